@@ -410,8 +410,20 @@
       fix: "Use the same settings, unless they are the change under test."
     - code: table/settings
       severity: [warning, info]
-      meaning: "The runs in one row of a table differ in another setting, or the reports have only hashes of a variable."
+      meaning: "The rows of a table, or the runs in one row, differ in another setting, or the reports have only hashes of a variable."
       fix: "Add the setting to `--by`, or name the values with `--label`."
+    - code: table/empty-column
+      severity: [warning]
+      meaning: "No run has a value for a column."
+      fix: "Check the name, the statistic and the labels of the column."
+    - code: compare/unused-tolerance
+      severity: [warning]
+      meaning: "A tolerance applies to no compared metric, or to no column of a table."
+      fix: "Name one of the listed measures."
+    - code: compare/failed-thresholds
+      severity: [warning]
+      meaning: "Runs after the change failed their own thresholds, which do not affect a comparison."
+      fix: "Check the exit code of each run too."
     - code: table/unreadable
       severity: [warning]
       meaning: "A file is not a readable report. The table lacks that run, so its result is inconclusive."
@@ -425,8 +437,8 @@
       meaning: "Metrics were not compared, because they have no baseline."
     - code: compare/inconclusive
       severity: [warning]
-      meaning: "With `--fail-on-inconclusive`: the runs vary too much to rule out a regression in the named metrics."
-      fix: "Add runs, make them longer, or raise the tolerance."
+      meaning: "The runs [cannot rule out a regression](../guides/regression-testing.md#when-is-a-gate-inconclusive)."
+      fix: "Follow the remedy in the message, such as adding runs."
     - code: compare/no-breakdown
       severity: [info]
       meaning: "A latency regression has no breakdown, because the reports of one side have none."

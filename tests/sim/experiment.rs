@@ -5,6 +5,8 @@ mod compare_stored_runs;
 mod experiment_input;
 mod experiment_outputs;
 mod experiment_runs;
+mod gate_evidence;
 mod report_tables;
 mod run_variation;
+mod table_messages;
 mod table_uncertainty;

@@ -10,6 +10,7 @@
 //! Latencies are compared on a logarithmic scale, because changes usually affect them multiplicatively.
 
 mod breakdown;
+pub(crate) mod capacity;
 mod change_points;
 mod comparability;
 mod component_rows;
@@ -26,10 +27,15 @@ pub(crate) mod own_traffic;
 pub(crate) mod run_selection;
 pub(crate) mod samples;
 mod significance;
+mod tolerances;
+mod verdict;
+
+use std::collections::BTreeSet;
 
 use kperf_report::{Finding, Metric, Outcome, Report};
-use run_result::experiment::Bound;
+use run_result::{ThresholdStatus, experiment::Bound};
 
+pub(crate) use self::tolerances::{tolerance, tolerates_failures, unused_tolerance_findings};
 pub use self::{
     comparability::{
         FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY, chosen_settings,
@@ -37,6 +43,8 @@ pub use self::{
     conclusion::Conclusion,
     history::{Change, History, Run, Trend, history},
     measure::Measure,
+    tolerances::Tolerance,
+    verdict::{Cause, Verdict},
 };
 use self::{
     inconclusive::MissingResults,
@@ -53,101 +61,6 @@ const ALPHA: f64 = 0.01;
 const OVERALL_LATENCY_ALPHA: f64 = 0.008;
 /// Name of the overall latency row. It is a released name: it appears in metric labels and JUnit case names.
 const OVERALL_LATENCY_NAME: &str = "all times";
-
-/// The largest regression that is accepted.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Tolerance {
-    /// `None` applies to all measures that have no tolerance of their own, except the error ratio.
-    pub measure: Option<Measure>,
-    /// The tolerated change: 0.1 is 10 % of the baseline. For the error ratio it is the absolute difference.
-    pub fraction: f64,
-}
-
-impl std::str::FromStr for Tolerance {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (measure, percent) = match text.split_whitespace().collect::<Vec<_>>().as_slice() {
-            [percent] => (None, (*percent).to_owned()),
-            [measure, percent] => (Some(measure.parse()?), (*percent).to_owned()),
-            _ => return Err("expected a tolerance such as `10%` or `p99 10%`".to_owned()),
-        };
-        let number = percent.strip_suffix('%').unwrap_or(&percent);
-        match number.parse::<f64>() {
-            Ok(number) if number.is_finite() && number >= 0.0 => Ok(Self {
-                measure,
-                fraction: number / 100.0,
-            }),
-            _ => Err(format!("`{percent}` is not a non-negative percentage")),
-        }
-    }
-}
-
-/// The result of comparing one metric, ordered from worst to best.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
-    /// Every run before the change has the metric, and no run after it does.
-    Missing,
-    /// Significantly worse, by more than the tolerance.
-    Regression,
-    /// Like a regression, but in an informational row.
-    Increase,
-    /// Inconclusive: the send lag is large enough to hide a regression.
-    MaskedBySendLag,
-    /// Inconclusive: the work without a latency could explain or hide a regression.
-    MaskedByMissingSamples,
-    /// Inconclusive: a regression only if both sides vary equally. Contains an estimate of the additional runs, like
-    /// `Inconclusive`.
-    Unconfirmed(Option<usize>),
-    /// Inconclusive: the runs show no regression, but send lag makes the interval too wide for equivalence.
-    WidenedBySendLag,
-    /// Inconclusive: the runs show no regression, but failures prevent equivalence or an improvement.
-    WidenedByMissingSamples,
-    /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
-    /// if more than 100 would be needed in total.
-    Inconclusive(Option<usize>),
-    /// Inconclusive: the metric shows no regression, but too few runs are valid to rely on that.
-    TooFewRuns,
-    /// Inconclusive: some runs have only a bound, such as a peak that they did not sample.
-    MixedSampling,
-    /// Significantly better.
-    Improvement,
-    /// The confidence interval lies within the tolerance, or within 5 % if there is no tolerance.
-    Equivalent,
-}
-
-impl Verdict {
-    pub fn is_inconclusive(self) -> bool {
-        self.prevents_pass()
-            || matches!(
-                self,
-                Self::WidenedBySendLag
-                    | Self::WidenedByMissingSamples
-                    | Self::Inconclusive(_)
-                    | Self::TooFewRuns
-                    | Self::MixedSampling
-            )
-    }
-
-    fn is_caused_by_send_lag(self) -> bool {
-        matches!(self, Self::MaskedBySendLag | Self::WidenedBySendLag)
-    }
-
-    fn is_caused_by_missing_samples(self) -> bool {
-        matches!(
-            self,
-            Self::MaskedByMissingSamples | Self::WidenedByMissingSamples
-        )
-    }
-
-    /// True if the runs show signs of a regression that they cannot confirm.
-    fn prevents_pass(self) -> bool {
-        matches!(
-            self,
-            Self::MaskedBySendLag | Self::MaskedByMissingSamples | Self::Unconfirmed(_)
-        )
-    }
-}
 
 /// One metric before and after the change.
 #[derive(Clone, Debug, PartialEq)]
@@ -239,6 +152,9 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
     }
     comparison.findings.extend(warnings.into_findings());
     comparison
+        .findings
+        .extend(failed_thresholds_finding(&after));
+    comparison
 }
 
 /// The runs of an experiment with the same repetition are a pair.
@@ -298,6 +214,8 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         Verdict::Inconclusive(_) => (row.is_informational, Verdict::Inconclusive(None)),
         verdict => (row.is_informational, verdict),
     });
+    let measures = Vec::from_iter(rows.iter().map(|row| row.measure));
+    findings.extend(unused_tolerance_findings(tolerances, &measures, &[]));
     Comparison {
         input_runs: runs,
         runs,
@@ -328,6 +246,26 @@ fn new_metrics_finding(names: Vec<String>) -> Option<Finding> {
     })
 }
 
+/// A comparison passes if both sides are equally bad, so the reader must learn of failed thresholds.
+fn failed_thresholds_finding(after: &[&Report]) -> Option<Finding> {
+    let failed: BTreeSet<String> = after
+        .iter()
+        .flat_map(|run| {
+            let thresholds = run.thresholds.iter();
+            thresholds
+                .filter(|threshold| ThresholdStatus::of(threshold, run) == ThresholdStatus::Failed)
+        })
+        .map(|threshold| format!("`{}`", threshold.expression))
+        .collect();
+    (!failed.is_empty()).then(|| {
+        let message = format!(
+            "thresholds failed in runs after the change, but do not affect the comparison: {}",
+            abbreviate_list(Vec::from_iter(failed))
+        );
+        Finding::warning(code::COMPARE_FAILED_THRESHOLDS, message)
+    })
+}
+
 /// Joins the first five names, followed by the number of remaining names.
 pub(crate) fn abbreviate_list(mut names: Vec<String>) -> String {
     let more = names.len().saturating_sub(5);
@@ -336,25 +274,6 @@ pub(crate) fn abbreviate_list(mut names: Vec<String>) -> String {
         names.push(format!("{more} more"));
     }
     names.join(", ")
-}
-
-/// Returns the tolerance for a measure. A tolerance for the specific measure takes precedence over the general
-/// tolerance. The general tolerance does not apply to the error ratio: accepting 10 % higher latency does not mean
-/// accepting that 10 % of the requests fail.
-pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f64> {
-    let last = |key: Option<Measure>| {
-        tolerances
-            .iter()
-            .rev()
-            .find(|tolerance| tolerance.measure == key)
-    };
-    let general = || last(None).filter(|_| measure != Measure::ErrorRatio);
-    let tolerance = last(Some(measure)).or_else(general)?;
-    Some(tolerance.fraction)
-}
-
-pub(crate) fn tolerates_failures(tolerances: &[Tolerance]) -> bool {
-    tolerance(tolerances, Measure::ErrorRatio).is_some_and(|fraction| fraction > 0.0)
 }
 
 impl Comparison {

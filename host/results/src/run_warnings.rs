@@ -4,7 +4,7 @@ mod figure_ranges;
 
 use kperf_report::{Finding, Report, Severity};
 
-use crate::compare::abbreviate_list;
+use crate::{compare::abbreviate_list, names::code};
 
 #[derive(Debug, Default)]
 pub struct RunWarnings {
@@ -29,7 +29,15 @@ impl RunWarnings {
     pub fn add(&mut self, variant: &str, report: &Report) {
         self.runs += 1;
         let findings = report.findings.iter();
-        for finding in findings.filter(|finding| finding.severity() != Some(Severity::Info)) {
+        let warnings = findings.filter(|finding| finding.severity() != Some(Severity::Info));
+        // The verdict of a benchmark often quotes the finding that caused it.
+        let is_repetition = |verdict: &Finding| {
+            verdict.code == code::BENCHMARK_FAILED
+                && warnings.clone().any(|cause| {
+                    cause.code != verdict.code && verdict.message.ends_with(&cause.message)
+                })
+        };
+        for finding in warnings.clone().filter(|finding| !is_repetition(finding)) {
             match self.groups.iter_mut().find(|group| group.includes(finding)) {
                 Some(group) => group.add(self.runs, variant, &finding.message),
                 None => self.groups.push(Group {

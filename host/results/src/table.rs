@@ -9,9 +9,9 @@ mod inference;
 mod noise;
 mod slopes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_report::{Answer, Labels, Outcome, Report};
+use kperf_report::{Answer, Finding, Labels, Outcome, Report};
 use run_result::{
     RunResult,
     experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table},
@@ -22,7 +22,7 @@ pub use self::columns::ColumnSpec;
 use self::{columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor};
 use crate::compare::{
     Measure, Tolerance, effect::Effect, run_selection, samples::is_quorum, tolerance,
-    tolerates_failures,
+    tolerates_failures, unused_tolerance_findings,
 };
 
 /// The probability of any false difference or slope in a table (weighted Bonferroni correction).
@@ -43,6 +43,8 @@ pub struct TableBuilder {
     chosen: usize,
     tolerances: Vec<Tolerance>,
     variants: BTreeMap<Vec<String>, Vec<Record>>,
+    /// The file names of the readable reports.
+    reports: BTreeSet<String>,
     has_thresholds: bool,
     /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
     has_outage: bool,
@@ -67,6 +69,7 @@ impl TableBuilder {
     /// Adds a run. Its report, if there is one, determines its status.
     pub fn add(&mut self, levels: Vec<String>, mut run: Run, report: Option<&Report>) {
         let readings = report.and_then(|report| self.measure(&mut run, report));
+        self.reports.extend(report.map(|_| run.report.clone()));
         let records = self.variants.entry(levels).or_default();
         records.push((run, readings.unwrap_or_default()));
     }
@@ -82,7 +85,7 @@ impl TableBuilder {
             RunResult::Fail => (RunStatus::Failed, message),
             _ if !is_valid => (
                 RunStatus::Invalid,
-                Some(run_selection::exclusion_reason(report).1.to_owned()),
+                Some(run_selection::exclusion_reason(report).1),
             ),
             RunResult::Inconclusive => (RunStatus::Ok, message),
             RunResult::Pass | RunResult::Completed => (RunStatus::Ok, None),
@@ -120,6 +123,24 @@ impl TableBuilder {
         variants.map(|levels| levels[factor].clone()).collect()
     }
 
+    /// Returns a warning for each tolerance that applies to no column.
+    pub fn unused_tolerance_findings(&self) -> Vec<Finding> {
+        let mut measures = Vec::new();
+        for (index, column) in self.columns.iter().enumerate() {
+            let mut records = self.variants.values().flatten();
+            match records.find_map(|(_, readings)| readings.get(index)?.as_ref()) {
+                Some(reading) => {
+                    measures.push((column.spec.measure(&reading.unit), &*column.title))
+                }
+                // Without a value, the measure of the user's column is unknown.
+                None if index < self.chosen => return Vec::new(),
+                None => {}
+            }
+        }
+        let (measures, titles): (Vec<_>, Vec<_>) = measures.into_iter().unzip();
+        unused_tolerance_findings(&self.tolerances, &measures, &titles)
+    }
+
     /// `baseline` is the result of [`factors::baseline`]. The labels are those of the table's document.
     pub fn finish(
         mut self,
@@ -147,7 +168,7 @@ impl TableBuilder {
         if gate.undecided > 0 {
             labels.insert(INCONCLUSIVE_LABEL.to_owned(), gate.undecided.to_string());
         }
-        let answer = self.result(&table, gate, fail_on_inconclusive);
+        let answer = self.result(&table, gate, advisor, fail_on_inconclusive);
         (table, answer, labels)
     }
 
@@ -248,7 +269,7 @@ impl TableBuilder {
         effects
     }
 
-    fn result(&self, table: &Table, gate: Gate, is_strict: bool) -> Answer {
+    fn result(&self, table: &Table, gate: Gate, advisor: Advisor, is_strict: bool) -> Answer {
         let runs = table.rows.iter().flat_map(|row| &row.runs);
         let describe_runs = |predicate: &dyn Fn(&Run) -> bool, problem: &str| {
             let count = runs.clone().filter(|run| predicate(run)).count();
@@ -279,7 +300,11 @@ impl TableBuilder {
         let problem = describe_runs(&is_undecided, "had no conclusive result")
             .or(has_empty_row.then(|| "a variant has no valid run".to_owned()))
             .map(|problem| {
-                format!("{problem}; fix the cause in the footnotes, and repeat those runs")
+                let stored = runs
+                    .clone()
+                    .filter(|run| run.reason.is_some() && self.reports.contains(&run.report));
+                let remedy = advisor.repeat_runs(stored.map(|run| run.report.clone()).collect());
+                format!("{problem}; fix the cause in the footnotes, then {remedy}")
             })
             .or(gate.obstacle);
         let outcome = match has_criteria {

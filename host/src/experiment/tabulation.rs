@@ -26,7 +26,10 @@ use run_result::{
     is_comparison,
 };
 
-use super::journal::{Factor, Header, Progress, RunEnd, TableOptions};
+use super::{
+    empty_columns::MetricNames,
+    journal::{Factor, Header, Progress, RunEnd, TableOptions},
+};
 use crate::{
     input::report_files::{SavedResults, expand_paths, read_saved_results},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -145,6 +148,7 @@ struct Reader {
     known_names: BTreeSet<String>,
     /// The normalised names of the recorded settings, without labels.
     setting_names: BTreeSet<String>,
+    metric_names: MetricNames,
     warnings: RunWarnings,
     versions: BTreeMap<String, Vec<String>>,
     servers: BTreeSet<String>,
@@ -244,6 +248,7 @@ impl Reader {
             let variant = Vec::from_iter(pairs.map(|(name, level)| format!("{name}={level}")));
             self.warnings.add(&variant.join(" "), report);
             self.record_versions(report);
+            self.metric_names.add(report);
             self.servers.insert(report.server.clone());
             self.descriptions.insert(report.description.clone());
             if report.is_simulated() {
@@ -282,6 +287,30 @@ impl Reader {
         }
     }
 
+    /// Warns if the rows differ in more than their names. An experiment differs only in what it planned.
+    fn confounding_finding(&self, header: Option<&Header>) -> Option<Finding> {
+        let planned = header.map_or(&[][..], |header| &header.factors);
+        let is_planned = |name: &String| planned.iter().any(|factor| factor.name == *name);
+        let is_expected = |name: &str| {
+            name == VERSION_KEY
+                || self.mixed_settings.contains(name)
+                || self.by.iter().any(|by| normalise(by) == normalise(name))
+        };
+        let first = self.settings.values().next()?;
+        let differing: BTreeSet<&str> = (self.settings.values().flatten())
+            .filter(|(name, value)| first.get(*name).is_some_and(|first| first != *value))
+            .map(|(name, _)| name.as_str())
+            .filter(|name| !is_expected(name))
+            .collect();
+        (!differing.is_empty() && !self.by.iter().all(is_planned)).then(|| {
+            let names = Vec::from_iter(differing).join(", ");
+            let message = format!(
+                "the rows also differ in {names}; unless that is the change under test, use the same settings in all runs"
+            );
+            Finding::warning(code::TABLE_SETTINGS, message)
+        })
+    }
+
     fn finish(self, header: Option<&Header>, options: &TableOptions) -> anyhow::Result<Report> {
         let cause = self.unreadable.first().map_or("", |first| &first.message);
         ensure!(
@@ -289,6 +318,8 @@ impl Reader {
             "no file is the report of a run. {cause}"
         );
         let mut findings = self.unreadable.clone();
+        findings.extend(self.builder.unused_tolerance_findings());
+        findings.extend(self.confounding_finding(header));
         let mut resolved = Vec::new();
         for (index, name) in self.by.iter().enumerate() {
             let found = self.builder.levels(index);
@@ -324,6 +355,7 @@ impl Reader {
         let (mut table, mut answer, labels) =
             self.builder
                 .finish(resolved, baseline, options.fail_on_inconclusive);
+        findings.splice(..0, self.metric_names.empty_column_findings(&table));
         if !cause.is_empty() && answer.outcome() != Some(Outcome::Failed) {
             answer = Answer::new(Outcome::Inconclusive, "not every report is readable");
         }

@@ -116,7 +116,7 @@ fn outputs_agree_on_cells_and_problems() {
             ],
         );
     }
-    assert!(terminal.ends_with("RESULT: FAIL (1 regression, exit code 3)\n"));
+    assert!(terminal.ends_with("RESULT: FAIL (1 regression; 1 of 10 runs failed, exit code 3)\n"));
     assert_eq!(csv.lines().count(), 5);
     assert!(csv.lines().all(|line| line.split(',').count() == 19));
     assert_contains(

@@ -6,6 +6,7 @@ use run_result::experiment::Verdict;
 use serde_json::{Value, json};
 
 use super::{
+    gate_evidence::with_failures,
     report_tables::{BASELINE, load, tabulate, verdict, with_metric, write_runs},
     table_uncertainty::{assert_gates, deviation, edit_run, with_phase},
 };
@@ -132,13 +133,8 @@ fn send_lag_is_not_blamed_for_noise() {
     assert!(!text.contains("needs a free CPU"), "{text}");
 }
 
-/// Sends 100 requests.
 fn failing(failed: u64) -> Value {
-    let mut report = load(20.0);
-    let overall = &mut report["overall"];
-    (overall["sent"], overall["failed"], overall["succeeded"]) =
-        (json!(100), json!(failed), json!(100 - failed));
-    report
+    with_failures(load(20.0), failed)
 }
 
 #[test]

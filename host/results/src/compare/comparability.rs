@@ -99,7 +99,11 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
             }
             for name in ENVIRONMENT_KEYS {
                 let value = report.environment.get(name);
-                let value = value.map_or("unknown", String::as_str);
+                let value = match name {
+                    // Runners reach the built-in simulator through a new temporary kubeconfig in each run.
+                    "target" if report.is_simulated() => "the simulator",
+                    _ => value.map_or("unknown", String::as_str),
+                };
                 record(&mut environment, name.to_owned(), side, value);
             }
             let plugins = report

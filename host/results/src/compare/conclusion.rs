@@ -2,7 +2,7 @@
 
 use kperf_text::count;
 
-use super::{Measure, Row, Verdict};
+use super::{Measure, Row, Verdict, metric_extraction::is_capacity};
 
 /// Ordered from most to least relevant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +40,7 @@ impl Row {
             Measure::P99 => "p99 latency",
             Measure::Mean => "an internal latency",
             Measure::ErrorRatio => "error ratio",
+            _ if is_capacity(&self.name) => "capacity",
             Measure::Rate | Measure::Throughput => "throughput",
             Measure::Cpu | Measure::Cores | Measure::EtcdCpu => "CPU usage",
             Measure::Memory => "memory usage",

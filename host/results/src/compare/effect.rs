@@ -13,6 +13,8 @@ const MIN_EFFECT: f64 = 0.01;
 /// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
 /// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
 pub(super) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
+/// A run had an outage if its error ratio exceeds that of every run of the baseline by more than this difference.
+const OUTAGE_ERROR_INCREASE: f64 = 0.5;
 /// Probability in each tail outside the 95 % confidence interval.
 pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Maximum number of runs per side to recommend; more would take too long.
@@ -126,6 +128,8 @@ impl Criteria {
 /// The reason why a gate can neither fail nor pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Obstacle {
+    /// Most of the work failed in some runs. The test would take that for noise.
+    Outage,
     /// Some values within the bounds of the samples are a significant regression, and others are not.
     Bounds,
     /// The regression is significant only if the runs of both sides vary equally, or without an outlier.
@@ -148,6 +152,7 @@ pub(crate) struct Effect {
     pub(crate) has_missing_samples: bool,
     /// True if the change exceeds the tolerance once the variance of an outlier no longer hides it.
     is_hidden_by_outlier: bool,
+    has_outage: bool,
     error: SamplingError,
     /// The size of the smaller set.
     runs: usize,
@@ -160,6 +165,9 @@ impl Effect {
         let [old, new] = [before, after].map(|runs| runs.without_outlier(criteria.measure.sign()));
         effect.is_hidden_by_outlier = old.len() + new.len() < before.len() + after.len()
             && Self::of_all_runs(&old, &new, criteria).is_some_and(|rest| rest.exceeds_tolerance());
+        let [old, new] = [before, after].map(|runs| runs.values().into_iter().fold(0.0, f64::max));
+        effect.has_outage = criteria.measure == Measure::ErrorRatio
+            && new - old > OUTAGE_ERROR_INCREASE.max(criteria.tolerance);
         Some(effect)
     }
 
@@ -211,6 +219,7 @@ impl Effect {
             untolerated_range: range(sides.map(Samples::slack), [before_blocking, after_blocking]),
             has_missing_samples: before_missing + after_missing > 0.0,
             is_hidden_by_outlier: false,
+            has_outage: false,
             error,
             runs: before.len().min(after.len()),
         }
@@ -256,9 +265,9 @@ impl Effect {
         self.exceeds(-worst, 0.0)
     }
 
-    /// The largest change in either direction that the 95 % interval includes.
-    pub(crate) fn largest_change(&self) -> f64 {
-        self.limit_to_possible(self.largest_within_bounds() + self.error.margin(ALPHA_PER_TAIL))
+    /// The largest change in either direction that [`Self::interval`] includes.
+    pub(crate) fn largest_change(&self, alpha: f64) -> f64 {
+        self.limit_to_possible(self.largest_within_bounds() + self.error.margin(alpha))
     }
 
     /// A ratio cannot change by more than 100 percentage points.
@@ -276,7 +285,8 @@ impl Effect {
     /// True if the 95 % interval lies within the equivalence margin.
     pub(crate) fn is_equivalent(&self) -> bool {
         let headroom = self.criteria.equivalence_margin - self.largest_within_bounds();
-        self.error.is_significant(headroom, ALPHA_PER_TAIL) || self.largest_change() == 0.0
+        self.error.is_significant(headroom, ALPHA_PER_TAIL)
+            || self.largest_change(ALPHA_PER_TAIL) == 0.0
     }
 
     /// True if the bounds alone leave room for a change beyond the equivalence margin, and more runs do not help.
@@ -297,6 +307,8 @@ impl Effect {
         let [best, worst] = self.criteria.severity(self.blocking_range);
         if self.exceeds_tolerance() {
             None
+        } else if self.has_outage {
+            Some(Obstacle::Outage)
         } else if self.exceeds(measured, tolerance) || self.exceeds(worst, equivalence_margin) {
             Some(Obstacle::Bounds)
         } else {

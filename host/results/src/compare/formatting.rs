@@ -1,6 +1,6 @@
 //! Formats a comparison as text, and converts it to a report for exporters.
 
-use std::{fmt, time::SystemTime};
+use std::time::SystemTime;
 
 use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
@@ -61,7 +61,7 @@ impl Comparison {
             return format!("inconclusive: {missing}");
         }
         if has_unresolved_metrics(&self.findings) {
-            return inconclusive::summary(self.rows.iter()).to_owned();
+            return inconclusive::summary(self.rows.iter());
         }
         Conclusion::from_rows(&self.rows).describe(|_| None)
     }
@@ -238,60 +238,6 @@ impl Row {
             .into_iter()
             .filter(|metric| metric.value.is_finite())
             .collect()
-    }
-}
-
-impl Verdict {
-    /// The value of the `verdict` label in reports. These values are released and must not change.
-    pub(super) fn as_label(self) -> &'static str {
-        match self {
-            Self::Missing => "gone",
-            Self::Regression => "worse",
-            Self::Increase => "higher",
-            Self::MaskedBySendLag
-            | Self::MaskedByMissingSamples
-            | Self::WidenedByMissingSamples
-            | Self::Unconfirmed(_)
-            | Self::WidenedBySendLag
-            | Self::Inconclusive(_)
-            | Self::TooFewRuns
-            | Self::MixedSampling => "cannot tell",
-            Self::Improvement => "better",
-            Self::Equivalent => "same",
-        }
-    }
-}
-
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Missing => f.write_str("missing"),
-            Self::Regression => f.write_str("regression"),
-            Self::Increase => f.write_str("increase (informational)"),
-            Self::WidenedBySendLag => {
-                f.write_str("inconclusive: send lag widens the interval, needs a free CPU")
-            }
-            Self::MaskedBySendLag => {
-                f.write_str("inconclusive: send lag too high, needs a free CPU")
-            }
-            Self::MaskedByMissingSamples | Self::WidenedByMissingSamples => {
-                f.write_str("inconclusive: failed or unfinished work has no latency")
-            }
-            Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
-            Self::MixedSampling => {
-                f.write_str("inconclusive: some runs have only a bound, after gaps or errors")
-            }
-            Self::Improvement => f.write_str("improvement"),
-            Self::Equivalent => f.write_str("equivalent"),
-            Self::Unconfirmed(_) => f.write_str("inconclusive: likely regression, needs more runs"),
-            Self::Inconclusive(None) => {
-                f.write_str("inconclusive: variance too high, needs longer runs")
-            }
-            Self::Inconclusive(Some(runs)) => {
-                let runs = kperf_text::count(*runs, "more run");
-                write!(f, "inconclusive: needs about {runs} per side")
-            }
-        }
     }
 }
 

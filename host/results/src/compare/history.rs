@@ -14,7 +14,7 @@ use kperf_report::{Finding, Outcome, Report};
 use self::series::{MetricSeries, collect_series, trends};
 use super::{
     Measure, Row, Tolerance, abbreviate_list, change_points::MIN_SEGMENT_LEN, comparability,
-    inconclusive, run_selection,
+    inconclusive, run_selection, unused_tolerance_findings,
 };
 use crate::{names::code, run_warnings::RunWarnings};
 
@@ -90,6 +90,8 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     findings.extend(outlier_finding(&series, &included));
     findings.extend(condition_changes(&included, &trends));
     findings.extend(discontinued_metrics_finding(&series, included.len()));
+    let measures = Vec::from_iter(trends.iter().map(|trend| trend.last.measure));
+    findings.extend(unused_tolerance_findings(tolerances, &measures, &[]));
     let mut warnings = RunWarnings::default();
     for run in &included {
         warnings.add("", run);

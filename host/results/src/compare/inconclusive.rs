@@ -5,12 +5,11 @@ use std::fmt;
 use kperf_report::{Finding, Report};
 
 use super::{
-    Measure, Row, Verdict, abbreviate_list, component_rows, effect::MATERIAL_ERROR_INCREASE,
-    run_selection::without_success, samples::LAG_REMEDY,
+    Cause, Measure, Row, Verdict, abbreviate_list, component_rows,
+    effect::MATERIAL_ERROR_INCREASE,
+    run_selection::{has_ended_early, without_success},
 };
 use crate::{component_metrics::components, names::code};
-
-const MISSING_SAMPLES_REMEDY: &str = "fix the errors, or allow more time for the work to finish";
 
 impl Row {
     pub(super) fn prevents_pass(&self) -> bool {
@@ -37,7 +36,7 @@ pub(super) fn withhold_improvements_after_failures(rows: &mut [Row]) {
             && row.measure != Measure::ErrorRatio
             && row.verdict == Verdict::Improvement
         {
-            row.verdict = Verdict::WidenedByMissingSamples;
+            row.verdict = Verdict::Widened(Cause::MissingSamples);
         }
     }
 }
@@ -47,12 +46,7 @@ pub(super) fn unconfirmed_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Op
     let rows = Vec::from_iter(rows.filter(|row| row.prevents_pass()));
     // Bounds are ordered before noise.
     let advice = match rows.iter().map(|row| row.verdict).min()? {
-        Verdict::MaskedBySendLag => {
-            format!("send lag could explain or hide it; {LAG_REMEDY}")
-        }
-        Verdict::MaskedByMissingSamples => {
-            format!("work without a latency could explain or hide it; {MISSING_SAMPLES_REMEDY}")
-        }
+        Verdict::Masked(cause) => format!("{cause}; {}", cause.remedy()),
         Verdict::Unconfirmed(Some(runs)) => format!(
             "the runs vary too much to confirm it; add about {} on each side",
             kperf_text::count(runs, "run")
@@ -86,16 +80,8 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
     } else {
         "`--tolerance N%`"
     };
-    let remedy = if rows.iter().any(|row| row.verdict.is_caused_by_send_lag()) {
-        "free a CPU core for each load generator thread"
-    } else if rows
-        .iter()
-        .any(|row| row.verdict.is_caused_by_missing_samples())
-    {
-        "fix the errors"
-    } else {
-        "add runs, make them longer"
-    };
+    let cause = rows.iter().filter_map(|row| row.verdict.cause()).min();
+    let remedy = cause.map_or("add runs, make them longer", Cause::remedy);
     (!rows.is_empty()).then(|| {
         let message = format!(
             "a regression cannot be ruled out in {}; {remedy}, or raise the tolerance with {flags}",
@@ -110,15 +96,23 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
 pub(super) enum MissingResults {
     /// This many runs had no successful request, which is a larger share than before the change.
     Outage(usize),
+    /// This many runs ended early, which is a larger share than before the change.
+    EarlyEnd(usize),
     ComponentMetrics,
 }
 
 impl MissingResults {
     /// `before` and `after` are all input runs.
     pub(super) fn detect(before: &[Report], after: &[Report]) -> Option<Self> {
-        let [old, new] = [before, after].map(|runs| without_success(runs).len());
-        if new * before.len() > old * after.len() {
-            return Some(Self::Outage(new));
+        let excess = |count: fn(&[Report]) -> usize| {
+            let [old, new] = [before, after].map(count);
+            (new * before.len() > old * after.len()).then_some(new)
+        };
+        if let Some(runs) = excess(|runs| without_success(runs).len()) {
+            return Some(Self::Outage(runs));
+        }
+        if let Some(runs) = excess(|runs| runs.iter().filter(|run| has_ended_early(run)).count()) {
+            return Some(Self::EarlyEnd(runs));
         }
         let has_metrics = |runs: &[Report], name: &str| {
             let mut rows = runs.iter().flat_map(component_rows::from_report);
@@ -130,7 +124,8 @@ impl MissingResults {
     }
 
     pub(super) fn finding(self) -> Finding {
-        let message = format!("{self}; find the cause, and repeat the runs");
+        let message =
+            format!("{self}; fix the cause, and replace these reports with those of new runs");
         Finding::warning(code::COMPARE_INCONCLUSIVE, message)
     }
 }
@@ -142,6 +137,13 @@ impl fmt::Display for MissingResults {
                 let runs = kperf_text::count(*runs, "run");
                 write!(f, "no request succeeded in {runs} after the change")
             }
+            Self::EarlyEnd(runs) => {
+                let runs = kperf_text::count(*runs, "run");
+                write!(
+                    f,
+                    "an abort, a timeout or an unreachable server ended {runs} after the change"
+                )
+            }
             Self::ComponentMetrics => {
                 f.write_str("an observed component has no metrics after the change")
             }
@@ -151,18 +153,18 @@ impl fmt::Display for MissingResults {
 
 /// The conclusion if there is an [`unconfirmed_finding`] or an [`unresolved_finding`], which names the metrics and the
 /// next step.
-pub(super) fn summary<'a>(rows: impl Iterator<Item = &'a Row> + Clone) -> &'static str {
+pub(super) fn summary<'a>(rows: impl Iterator<Item = &'a Row> + Clone) -> String {
     let is_unconfirmed = rows.clone().any(Row::prevents_pass);
-    let mut verdicts = rows
+    let causes = rows
         .filter(|row| row.prevents_pass() || !is_unconfirmed && row.may_hide_regression)
-        .map(|row| row.verdict);
-    if verdicts.clone().any(Verdict::is_caused_by_send_lag) {
-        "inconclusive: the send lag is too high to rule out a regression"
-    } else if verdicts.any(Verdict::is_caused_by_missing_samples) {
-        "inconclusive: too many samples are missing to rule out a regression"
-    } else {
-        "inconclusive: the runs vary too much to rule out a regression"
-    }
+        .filter_map(|row| row.verdict.cause());
+    let reason = match causes.min() {
+        None => "the runs vary too much",
+        Some(Cause::SendLag) => "the send lag is too high",
+        Some(Cause::MissingSamples) => "too many samples are missing",
+        Some(cause) => return format!("inconclusive: {cause}"),
+    };
+    format!("inconclusive: {reason} to rule out a regression")
 }
 
 /// Returns true if one of the findings of this module is among `findings`.

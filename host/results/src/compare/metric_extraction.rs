@@ -2,7 +2,7 @@
 
 mod scraped_metrics;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, iter::zip};
 
 use kperf_formats::report_names::{FindingCode, MetricName};
 use kperf_report::{Distribution, Finding, Histogram, Phase, Report, Series};
@@ -16,6 +16,7 @@ use run_result::{
 
 use super::{
     Measure,
+    capacity::{CAPACITIES, Capacity},
     effect::MATERIAL_ERROR_INCREASE,
     samples::{Sample, has_only_jitter, is_saturated},
 };
@@ -27,6 +28,8 @@ use crate::{
     user_results::is_user_result,
 };
 
+/// The scope of the row that has the capacity.
+const SEARCH: &str = "search";
 const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
 
 /// The value of one metric in one run.
@@ -34,7 +37,7 @@ pub(super) struct Observation {
     pub(super) name: String,
     pub(super) measure: Measure,
     pub(super) unit: String,
-    /// Has only the bounds that the load generator causes.
+    /// Has only the bounds that the load generator causes, or the range of a search.
     pub(super) estimate: Estimate,
     /// The denominator of an error ratio.
     trials: Option<f64>,
@@ -64,6 +67,9 @@ impl Observation {
 /// Returns all observations of a report. A name occurs at most once per measure.
 pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
+    if collector.add_capacity(report).is_some() {
+        return collector.0;
+    }
     for (name, phase) in loads(report) {
         let generator = GeneratorEffect::in_phases(report, &[phase]);
         collector.add_phase(
@@ -115,6 +121,10 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     collector.add_controller_metrics(report);
     collector.add_component_metrics(report);
     collector.0
+}
+
+pub(super) fn is_capacity(row_name: &str) -> bool {
+    row_name == RowKind::CAPACITY.in_scope(SEARCH)
 }
 
 fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {
@@ -180,6 +190,20 @@ impl Collector {
             bound: None,
         });
         self.0.last_mut()
+    }
+
+    /// Returns `None` unless the run is a search.
+    fn add_capacity(&mut self, report: &Report) -> Option<()> {
+        let (names, measure) = zip(CAPACITIES, [Measure::Rate, Measure::Throughput])
+            .find(|(names, _)| names.iter().any(|name| report.metric(name).is_some()))?;
+        let capacity = Capacity::from_report(report, names)?;
+        let name = RowKind::CAPACITY.in_scope(SEARCH);
+        let observation = self.add(&name, measure, capacity.estimate.value, true)?;
+        observation.estimate = capacity.estimate;
+        if measure == Measure::Throughput {
+            "count".clone_into(&mut observation.unit);
+        }
+        Some(())
     }
 
     fn add_quantiles(

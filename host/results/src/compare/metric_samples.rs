@@ -4,9 +4,9 @@ use kperf_report::Report;
 use run_result::experiment::Bound;
 
 use super::{
-    Measure, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
+    Cause, Measure, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
     effect::Criteria,
-    metric_extraction::{Observation, observations},
+    metric_extraction::{Observation, is_capacity, observations},
     repetition,
     samples::{Sample, Samples},
     significance::{self, Sampling},
@@ -24,6 +24,8 @@ pub(super) struct MetricSamples {
     pub(super) is_mixed: bool,
     /// Whether the bounds allow the true increase to be smaller than the measured one.
     pub(super) may_overstate: bool,
+    /// Whether a run before the change has an exact value.
+    pub(super) has_exact_baseline: bool,
     pub(super) before: Samples,
     pub(super) after: Samples,
 }
@@ -38,6 +40,7 @@ impl MetricSamples {
             bound: observation.bound,
             is_mixed: false,
             may_overstate: false,
+            has_exact_baseline: false,
             before: Samples::default(),
             after: Samples::default(),
         }
@@ -54,6 +57,7 @@ impl MetricSamples {
         self.may_overstate |= observation
             .bound
             .is_some_and(|bound| bound != harmless_bound);
+        self.has_exact_baseline |= side == 0 && observation.bound.is_none();
         samples.0.push(Sample {
             repetition: repetition(report),
             ..observation.sample(report)
@@ -78,8 +82,6 @@ impl MetricSamples {
         let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
             .tolerating_failures(tolerates_failures(tolerances));
         let result = significance::test(&self.before, &self.after, sampling, criteria);
-        // A lower bound above an exact baseline proves an increase.
-        let is_proven = result.verdict == Verdict::Regression && !self.may_overstate;
         Row {
             name: self.name.clone(),
             measure,
@@ -90,14 +92,35 @@ impl MetricSamples {
             change: measure.relative_change(self.after.mean() - before),
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
-            verdict: match result.verdict {
-                _ if self.is_mixed && !is_proven => Verdict::MixedSampling,
+            verdict: match self.allow_for_bounds(result.verdict) {
                 Verdict::Regression if is_informational => Verdict::Increase,
                 verdict => verdict,
             },
             is_informational,
             may_hide_regression: self.is_primary && result.may_hide_regression,
             bound: self.bound,
+        }
+    }
+
+    /// Adapts the verdict of the test to the bounds that only this metric knows.
+    fn allow_for_bounds(&self, verdict: Verdict) -> Verdict {
+        let cause = match (self.measure, self.bound) {
+            _ if is_capacity(&self.name) => Cause::SearchRange,
+            _ if !self.is_mixed => return verdict,
+            (Measure::Size, Some(Bound::AtMost)) => Cause::ErrorResponses,
+            _ => Cause::Sampling,
+        };
+        match verdict {
+            Verdict::Masked(_) => Verdict::Masked(cause),
+            Verdict::Widened(_) => Verdict::Widened(cause),
+            _ if !self.is_mixed => verdict,
+            // A lower bound above an exact baseline proves an increase.
+            Verdict::Regression if !self.may_overstate => verdict,
+            // A baseline that was never sampled is lower even if nothing has changed.
+            Verdict::Regression | Verdict::Unconfirmed(_) if self.has_exact_baseline => {
+                Verdict::Masked(cause)
+            }
+            _ => Verdict::Widened(cause),
         }
     }
 }
@@ -129,6 +152,7 @@ pub(super) fn overall_latency(
         bound: None,
         is_mixed: false,
         may_overstate: false,
+        has_exact_baseline: false,
         before: mean_per_run(|metric| &metric.before, runs.0),
         after: mean_per_run(|metric| &metric.after, runs.1),
     })

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use kperf_formats::report_names::FindingCode;
-use kperf_report::{Finding, LoadGeneratorStatus, Report};
+use kperf_report::{Finding, LoadGeneratorStatus, Outcome, Report};
 
 use super::{
     abbreviate_list,
-    metric_extraction::{has_success, observations},
+    metric_extraction::{has_success, is_capacity, observations},
     samples::LAG_REMEDY,
 };
 use crate::{estimate::GeneratorEffect, names::code};
@@ -24,6 +24,18 @@ pub(crate) fn valid(reports: &[Report]) -> Vec<&Report> {
 pub(crate) fn without_success(reports: &[Report]) -> Vec<&Report> {
     let is_unsuccessful = |report: &&Report| is_representative(report) && !has_success(report);
     reports.iter().filter(is_unsuccessful).collect()
+}
+
+/// True if the server may have kept the run from completing. The remaining runs would then be the better ones.
+pub(super) fn has_ended_early(report: &Report) -> bool {
+    let is_cause = |finding: &Finding| {
+        matches!(
+            &FindingCode(&finding.code),
+            code::TARGET_AWAY | code::THRESHOLD_ABORTED | code::RUN_TIMEOUT | code::PLUGIN_TIMEOUT
+        )
+    };
+    report.answer.outcome() == Some(Outcome::Unreachable)
+        || !report.is_completed() && report.findings.iter().any(is_cause)
 }
 
 fn is_representative(report: &Report) -> bool {
@@ -55,9 +67,9 @@ fn has_known_effect(report: &Report, error: &Finding) -> bool {
 
 /// True if send lag may have biased a metric of the run.
 pub(super) fn has_lag_bias(report: &Report) -> bool {
-    observations(report)
-        .iter()
-        .any(|observation| observation.sample(report).is_blocking)
+    observations(report).iter().any(|observation| {
+        !is_capacity(&observation.name) && observation.sample(report).is_blocking
+    })
 }
 
 /// Returns a finding that names the metrics from which runs with send lag were excluded, if there are any.
@@ -75,7 +87,7 @@ pub(super) fn exclusion_findings(
     included: &[&Report],
     side: &str,
 ) -> Vec<Finding> {
-    let mut reasons: BTreeMap<&str, (&str, Vec<String>)> = BTreeMap::new();
+    let mut reasons: BTreeMap<&str, (String, Vec<String>)> = BTreeMap::new();
     for report in reports {
         if included.iter().all(|run| !std::ptr::eq(*run, report)) {
             let (code, text) = exclusion_reason(report);
@@ -96,18 +108,18 @@ pub(super) fn exclusion_findings(
 }
 
 /// The reason for excluding a run, as a code and as text.
-pub(crate) fn exclusion_reason(report: &Report) -> (&str, &str) {
+pub(crate) fn exclusion_reason(report: &Report) -> (&str, String) {
     if !report.is_completed() {
-        return ("ended", "the run did not complete");
+        return ("ended", "the run did not complete".to_owned());
     }
     match self_check_errors(report).find(|error| !has_known_effect(report, error)) {
-        Some(error) => (&error.code, &error.message),
-        None if !has_success(report) => ("no-success", "no request succeeded"),
+        Some(error) => (&error.code, error.message.clone()),
+        None if !has_success(report) => ("no-success", "no request succeeded".to_owned()),
         None if has_lag_bias(report) => (
             "late",
-            "the send lag is large enough to distort the latencies; free a CPU core for each load generator thread, or lower the rate",
+            format!("the send lag is large enough to distort the latencies; {LAG_REMEDY}"),
         ),
-        None => ("invalid", "the load generator was saturated"),
+        None => ("invalid", "the load generator was saturated".to_owned()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Turns the change of a metric into the verdict of its row.
 
 use super::{
-    ALPHA, Verdict,
+    ALPHA, Cause, Verdict,
     effect::{ALPHA_PER_TAIL, Criteria, Effect, Obstacle},
     samples::Samples,
 };
@@ -46,7 +46,8 @@ pub(super) fn test(
     };
     let mut samples = before.0.iter().chain(&after.0);
     let is_complete = before.missing_slack() + after.missing_slack() == 0.0;
-    if is_complete && samples.all(|sample| sample.value == first.value && !sample.is_blocking) {
+    if is_complete && samples.all(|sample| sample.value == first.value && sample.slack == [0.0; 2])
+    {
         // For example, nothing ever failed.
         return untested(Verdict::Equivalent);
     }
@@ -64,18 +65,20 @@ pub(super) fn test(
             && Effect::between(before, after, criteria.with_alpha(ALPHA))
                 .is_some_and(|effect| !effect.exceeds_tolerance())
     };
+    let cause = if effect.has_missing_samples {
+        Cause::MissingSamples
+    } else {
+        Cause::SendLag
+    };
     let verdict = match effect.obstacle() {
-        Some(Obstacle::Bounds) if effect.has_missing_samples => Verdict::MaskedByMissingSamples,
-        Some(Obstacle::Bounds) => Verdict::MaskedBySendLag,
+        Some(Obstacle::Outage) => Verdict::Masked(Cause::Outage),
+        Some(Obstacle::Bounds) => Verdict::Masked(cause),
         Some(Obstacle::UnknownVariance) => Verdict::Unconfirmed(effect.additional_runs()),
         None if effect.exceeds_tolerance() && is_unconfirmed() => Verdict::Unconfirmed(None),
         None if effect.exceeds_tolerance() => Verdict::Regression,
         None if effect.is_better() => Verdict::Improvement,
         None if effect.is_equivalent() => Verdict::Equivalent,
-        None if effect.is_limited_by_bounds() && effect.has_missing_samples => {
-            Verdict::WidenedByMissingSamples
-        }
-        None if effect.is_limited_by_bounds() => Verdict::WidenedBySendLag,
+        None if effect.is_limited_by_bounds() => Verdict::Widened(cause),
         // A history cannot be extended with past runs, so do not recommend more runs.
         None if sampling == Sampling::AdjacentSegments => Verdict::Inconclusive(None),
         None => Verdict::Inconclusive(effect.additional_runs()),

@@ -3,11 +3,12 @@
 use anyhow::anyhow;
 use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
-use run_result::{RunResult, experiment::Bound, named, names::metric};
+use run_result::{experiment::Bound, named, names::metric};
 
 use super::footnote::Footnote;
 use crate::{
     compare::{
+        capacity::{CAPACITIES, Capacity},
         metric_extraction::loads,
         samples::{has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
@@ -19,17 +20,6 @@ use crate::{
 };
 
 pub(super) const RUN_DURATION: &str = "run_duration";
-/// The highest passing and the lowest failing step of a search.
-const CAPACITIES: [[&str; 2]; 2] = [
-    [
-        metric::HIGHEST_RATE.as_str(),
-        metric::LOWEST_RATE_MISSED.as_str(),
-    ],
-    [
-        metric::HIGHEST_COUNT.as_str(),
-        metric::LOWEST_COUNT_MISSED.as_str(),
-    ],
-];
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
 
@@ -162,37 +152,29 @@ fn without_jitter(estimate: Estimate, report: &Report) -> Estimate {
     }
 }
 
-/// The highest passing step of a search, with the lowest failing step as its upper bound.
-fn capacity(report: &Report, names: [&str; 2]) -> Option<Reading> {
-    let [passed, failed] = names.map(|name| named(report, name).next());
-    let step = passed.or(failed)?;
+fn capacity(report: &Report, names: [&'static str; 2]) -> Option<Reading> {
+    let Capacity {
+        estimate,
+        unit,
+        bound,
+    } = Capacity::from_report(report, names)?;
     let cause = named(report, metric::LATENCY_CAUSE)
         .find_map(|cause| Component::parse(cause.label("component")?));
     let bottleneck = cause.map_or("unknown", Component::title).to_owned();
     let text = |reason: &str| Footnote::Text(format!("{reason}; bottleneck: {bottleneck}"));
-    let (bound, [lower, upper], footnote) = match (passed, failed) {
-        (Some(passed), Some(failed)) if RunResult::of(report) == RunResult::Pass => {
-            let range = [passed.value, failed.value];
-            (None, range, Footnote::Capacity { range, bottleneck })
-        }
-        (Some(_), _) => {
-            let reason = "the search did not reach the server's limit; its report has the remedy";
-            (
-                Some(Bound::AtLeast),
-                [step.value, f64::INFINITY],
-                text(reason),
-            )
-        }
-        (None, _) => {
-            let reason = "even the lowest step failed; start the search lower";
-            (Some(Bound::AtMost), [0.0, step.value], text(reason))
-        }
+    let footnote = match bound {
+        None => Footnote::Capacity {
+            range: [estimate.lower, estimate.upper],
+            bottleneck,
+        },
+        Some(Bound::AtMost) => text("even the lowest step failed; start the search lower"),
+        Some(_) => text("the search did not reach the server's limit; its report has the remedy"),
     };
     Some(Reading {
-        estimate: Estimate::exact(step.value).widen(lower, upper, Uncertainty::SearchPrecision),
+        estimate,
         bound,
         footnote: Some(footnote),
-        ..Reading::exact(step.value, &step.unit)
+        ..Reading::exact(0.0, unit)
     })
 }
 
@@ -249,6 +231,13 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     }
     if columns.is_empty() {
         columns = workload_columns(report);
+        // The response to a watch request does not show how fast its events arrive.
+        let has_events = report.distributions.iter().any(|latency| {
+            latency.name == crate::names::metric::WATCH_DELIVERY && latency.times.count > 0
+        });
+        if has_events {
+            columns.extend(["p50", "p99"].map(|q| format!("watch_delivery {q}")));
+        }
     }
     columns.extend(error_columns(report));
     let without_usage = columns.len();

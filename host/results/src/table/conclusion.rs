@@ -6,7 +6,10 @@ use run_result::{
 };
 
 use super::noise::{self, Advisor, digits};
-use crate::{compare::effect::Effect, terminal_summary::format_value};
+use crate::{
+    compare::effect::{ALPHA_PER_TAIL, Effect},
+    terminal_summary::format_value,
+};
 
 const MAX_STATEMENTS_PER_COLUMN: usize = 3;
 
@@ -70,6 +73,9 @@ fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>], advisor: A
     );
     let is_coarse = undecided.iter().any(|effect| effect.is_limited_by_bounds());
     let statement = match advisor.describe(column, &undecided) {
+        _ if table.valid_runs() > 0 && !table.has_values(0) => {
+            return format!("no run has a value for {title}");
+        }
         _ if table.rows.len() == 1 => {
             let formatted = FormattedTable::new(table, format_value);
             return format!("{title}: {}", formatted.columns[0][0].value());
@@ -87,12 +93,25 @@ fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>], advisor: A
             format!("too imprecise to tell whether {title} differs: {extent}")
         }
         Some(extent) => format!("too noisy to tell whether {title} differs: {extent}"),
-        None => format!("no significant difference in {title}"),
+        None => match noise::widest(effects.iter().flatten())
+            .filter(|effect| !looks_equivalent(effect))
+        {
+            Some(effect) => format!(
+                "no significant difference in {title} (without the correction, the 95% interval is {})",
+                noise::describe_interval(column, effect, ALPHA_PER_TAIL)
+            ),
+            None => format!("no significant difference in {title}"),
+        },
     };
     match untested {
         0 => statement,
         _ => format!("{statement}; {untested} of {total} not tested"),
     }
+}
+
+/// Equivalence needs only the 95 % interval. The table shows a wider one, which may exceed the margin.
+fn looks_equivalent(effect: &Effect) -> bool {
+    effect.largest_change(effect.criteria.alpha) <= effect.criteria.equivalence_margin
 }
 
 fn magnitude(changes: &[(&Row, Change)]) -> f64 {

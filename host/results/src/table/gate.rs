@@ -6,7 +6,7 @@ use run_result::experiment::{Row, RunStatus, Table};
 
 use super::{noise::Advisor, slopes};
 use crate::compare::{
-    abbreviate_list,
+    Cause, abbreviate_list,
     effect::{Effect, Obstacle},
     samples::is_quorum,
 };
@@ -77,9 +77,12 @@ fn obstacle(
         return Some("a tolerance needs at least two variants; add --vary".to_owned());
     }
     if values < row.count(RunStatus::Ok) {
-        return Some(format!(
-            "not every valid run of {variant} has {title}; check the column's name and labels"
-        ));
+        return Some(match table.has_values(column) {
+            true => format!(
+                "not every valid run of {variant} has {title}; check the warnings of its runs, or leave out the column"
+            ),
+            false => format!("no run has a value for {title}; check the column's name and labels"),
+        });
     }
     if !is_quorum(values, row.runs.len()) {
         return Some(format!(
@@ -99,6 +102,11 @@ fn obstacle(
     // Without an effect, the baseline lacks values, which its own row reports.
     let effect = effect?;
     Some(match effect.obstacle()? {
+        Obstacle::Outage => format!(
+            "{title} may have regressed with {variant}: {}; {}",
+            Cause::Outage,
+            Cause::Outage.remedy()
+        ),
         Obstacle::UnknownVariance => format!(
             "{title} may have regressed with {variant}, but the runs vary too much to confirm it; {}",
             advisor.remedy(&[effect])

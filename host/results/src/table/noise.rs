@@ -1,9 +1,12 @@
 //! States how large a change the runs could hide, and what would settle the question.
 
-use run_result::experiment::Column;
+use run_result::{comparison::format_interval, experiment::Column};
 
 use crate::{
-    compare::effect::{Effect, MAX_RECOMMENDED_RUNS},
+    compare::{
+        abbreviate_list,
+        effect::{Effect, MAX_RECOMMENDED_RUNS},
+    },
     terminal_summary::format_value,
 };
 
@@ -16,18 +19,10 @@ pub(super) struct Advisor {
 }
 
 impl Advisor {
-    /// Describes the effect with the widest interval. `effects` are the undecided effects of a column.
+    /// Quotes the widest interval, as the table shows it. `effects` are the undecided effects of a column.
     pub(super) fn describe(self, column: &Column, effects: &[&Effect]) -> Option<String> {
-        let widest = effects
-            .iter()
-            .max_by(|a, b| a.largest_change().total_cmp(&b.largest_change()))?;
-        let size = match widest.largest_change() {
-            size if size.is_infinite() => "any size".to_owned(),
-            size if widest.criteria.is_logarithmic => {
-                format!("up to {}", relative_size(size.exp()))
-            }
-            size => format!("up to {}", absolute_size(size, column)),
-        };
+        let widest = widest(effects.iter().copied())?;
+        let size = describe_interval(column, widest, widest.criteria.alpha);
         Some(format!(
             "the runs could hide a change of {size}; {}",
             self.remedy(effects)
@@ -60,17 +55,39 @@ impl Advisor {
             false => "add runs",
         }
     }
+
+    /// `reports` are those of the runs to repeat. `--resume` executes only the runs without a report.
+    pub(super) fn repeat_runs(self, reports: Vec<String>) -> String {
+        match (self.is_resumable, abbreviate_list(reports).as_str()) {
+            (true, "") => "repeat the command of the experiment with --resume".to_owned(),
+            (true, reports) => format!(
+                "remove the reports of those runs ({reports}), and repeat the command of the experiment with --resume"
+            ),
+            (false, "") => "finish each experiment with --resume".to_owned(),
+            (false, reports) => {
+                format!("replace the reports of those runs ({reports}) with new reports")
+            }
+        }
+    }
 }
 
 pub(super) fn absolute_size(size: f64, column: &Column) -> String {
     format_value(size, &column.unit).replace('%', " percentage points")
 }
 
-fn relative_size(ratio: f64) -> String {
-    match ratio {
-        10_000.0.. => "a factor of more than 10,000".to_owned(),
-        2.0.. => format!("a factor of {}", digits(ratio)),
-        _ => digits(100.0 * (ratio - 1.0)) + "%",
+pub(super) fn widest<'a>(effects: impl Iterator<Item = &'a Effect>) -> Option<&'a Effect> {
+    let sizes = effects.map(|effect| (effect.largest_change(effect.criteria.alpha), effect));
+    Some(sizes.max_by(|a, b| a.0.total_cmp(&b.0))?.1)
+}
+
+/// Returns `-8% to +12%`, or `up to 3 percentage points` for a column without relative changes.
+pub(super) fn describe_interval(column: &Column, effect: &Effect, alpha: f64) -> String {
+    match effect.largest_change(alpha) {
+        size if size.is_infinite() => "any size".to_owned(),
+        _ if effect.criteria.is_logarithmic => {
+            format_interval(effect.interval(alpha).map(f64::exp_m1).into(), "")
+        }
+        size => format!("up to {}", absolute_size(size, column)),
     }
 }
 

@@ -10,7 +10,7 @@ use run_result::{
 };
 
 use super::{
-    layout::{GridColumn, Layout, Tone, WIDTH},
+    layout::{COLUMN_GAP, GridColumn, Layout, Tone, WIDTH},
     number_format,
     sanitise_and_wrap::break_words,
     write_findings,
@@ -19,8 +19,6 @@ use crate::table::INCONCLUSIVE_LABEL;
 
 /// Of an estimate, an interval or a change. Together, they leave space for the name of the variant.
 const MAX_VALUE_WIDTH: usize = 18;
-/// Of an estimate with its interval and its change.
-const MAX_GROUP_WIDTH: usize = 60;
 /// A longer word of a title is broken.
 const MAX_TITLE_WIDTH: usize = 24;
 /// The space for the column `n`, the gaps, and the quotes around a keyword in a name.
@@ -31,16 +29,15 @@ const MAX_CONCLUSIONS: usize = 12;
 
 pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     let formatted = FormattedTable::new(table, number_format::value);
-    let groups: Vec<_> = (table.columns.iter().zip(&formatted.columns))
-        .map(|(column, cells)| value_columns(&column.title, cells))
-        .collect();
-    let widest = groups
-        .iter()
-        .map(|group| GridColumn::total_width(group))
-        .max();
-    let mut columns = variant_columns(table, WIDTH.saturating_sub(widest.unwrap_or(0)));
+    let groups = |max_width| {
+        let columns = table.columns.iter().zip(&formatted.columns);
+        columns.map(move |(column, cells)| value_columns(&column.title, cells, max_width))
+    };
+    // An interval on a line of its own is easier to read than a broken name, so the names get their space first.
+    let needed = groups(0).map(|group| GridColumn::total_width(&group)).max();
+    let mut columns = variant_columns(table, WIDTH.saturating_sub(needed.unwrap_or(0)));
     let repeated = columns.len();
-    for group in groups {
+    for group in groups(WIDTH.saturating_sub(GridColumn::total_width(&columns))) {
         if GridColumn::total_width(&columns) + GridColumn::total_width(&group) > WIDTH {
             out.grid(&columns);
             columns.truncate(repeated);
@@ -93,7 +90,7 @@ fn variant_columns(table: &Table, max_width: usize) -> Vec<GridColumn> {
     columns
 }
 
-fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
+fn value_columns(title: &str, cells: &[FormattedCell<'_>], max_width: usize) -> Vec<GridColumn> {
     let estimates = cells
         .iter()
         .map(|cell| (cell.estimate.clone(), Tone::Plain));
@@ -120,7 +117,7 @@ fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
     ];
     let mut columns: Vec<_> = values.into_iter().flatten().collect();
     // A change and its interval may use the width that the value leaves.
-    let width = MAX_GROUP_WIDTH.saturating_sub(GridColumn::total_width(&columns));
+    let width = max_width.saturating_sub(GridColumn::total_width(&columns) + COLUMN_GAP);
     let changes = GridColumn::new("change", width.max(MAX_VALUE_WIDTH), changes);
     columns.extend(changes.map(GridColumn::align_left));
     columns
@@ -130,7 +127,7 @@ pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -
     let rows = || table.rows.iter();
     let total: usize = rows().map(|row| row.runs.len()).sum();
     let failed: usize = rows().map(|row| row.count(RunStatus::Failed)).sum();
-    let valid: usize = rows().map(|row| row.valid_runs()).sum();
+    let valid = table.valid_runs();
     let changes = table.cells().filter_map(|cell| cell.change);
     let regressions = changes.filter(|change| change.exceeds_tolerance).count();
     let runs = kperf_text::count(total, "run");
@@ -152,6 +149,10 @@ pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -
         return format!("no significant regression; {inconclusive} of {changes} inconclusive");
     }
     match result {
+        _ if regressions > 0 && failed > 0 => {
+            let regressions = kperf_text::count(regressions, "regression");
+            format!("{regressions}; {failed} of {runs} failed")
+        }
         _ if regressions > 0 => kperf_text::count(regressions, "regression"),
         _ if failed > 0 => format!("{failed} of {runs} failed"),
         _ if valid < total => format!("{valid} of {runs} valid"),

@@ -12,7 +12,7 @@ use super::sanitise_and_wrap::{clean, width, wrap};
 pub const WIDTH: usize = 80;
 
 const INDENT: usize = 2;
-const COLUMN_GAP: usize = 2;
+pub(super) const COLUMN_GAP: usize = 2;
 const MIN_LABEL_WIDTH: usize = 8;
 /// Minimum width of a column of values, so that the columns of most tables are equally wide.
 const MIN_CELL_WIDTH: usize = 7;

@@ -85,17 +85,23 @@ pub(super) fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
     lines
 }
 
-/// Sanitises text, and inserts spaces into the words that are wider than `limit`.
+/// Sanitises text, and inserts spaces into the words that are wider than `limit`, if possible after a separator.
 pub(super) fn break_words(text: &str, limit: usize) -> String {
     let (mut broken, mut word_width) = (String::new(), 0);
-    for c in clean(text).chars() {
-        let width = c.width().unwrap_or(0);
-        word_width = if c == ' ' { 0 } else { word_width + width };
-        if word_width > limit {
+    for part in clean(text).split_inclusive([' ', ',', '=', '/', ':']) {
+        if word_width > 0 && word_width + width(part.trim_end()) > limit {
             broken.push(' ');
-            word_width = width;
+            word_width = 0;
         }
-        broken.push(c);
+        for c in part.chars() {
+            let width = c.width().unwrap_or(0);
+            word_width = if c == ' ' { 0 } else { word_width + width };
+            if word_width > limit {
+                broken.push(' ');
+                word_width = width;
+            }
+            broken.push(c);
+        }
     }
     broken
 }

@@ -59,16 +59,8 @@ fn write_rows(title: &str, mut rows: Vec<&Row>, out: &mut Layout) {
 pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
     let tone = match row.verdict {
         Verdict::Missing | Verdict::Regression => Tone::Bad,
-        Verdict::Increase
-        | Verdict::MaskedBySendLag
-        | Verdict::MaskedByMissingSamples
-        | Verdict::WidenedByMissingSamples
-        | Verdict::Unconfirmed(_)
-        | Verdict::WidenedBySendLag
-        | Verdict::Inconclusive(_)
-        | Verdict::TooFewRuns
-        | Verdict::MixedSampling => Tone::Caution,
         Verdict::Improvement | Verdict::Equivalent => Tone::Good,
+        _ => Tone::Caution,
     };
     let cells = [
         format_cell(row.before, &row.unit),
@@ -120,7 +112,7 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
         if index == 0 {
             writeln!(text);
         }
-        let message = kperf_text::markdown(&finding.message);
+        let message = kperf_text::markdown_message(&finding.message);
         writeln!(text, "- {}: {message}", finding.severity);
     }
     text.into_text()

@@ -32,8 +32,9 @@ impl RowKind {
     pub const CONTROLLER_THROUGHPUT: Self = Self::new("all", "throughput", "throughput");
     pub const CONTROLLER_QUEUE_WAIT: Self = Self::new("queue wait", "mean", "mean queue wait");
     pub const RECONCILE_ERRORS: Self = Self::new("reconciles", "failed", "reconcile error ratio");
+    pub const CAPACITY: Self = Self::new("capacity", "throughput", "capacity");
 
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 16] = [
         Self::EXPECTED_REJECTIONS,
         Self::ITERATION_RATE,
         Self::SERVER_CPU,
@@ -48,6 +49,8 @@ impl RowKind {
         Self::CONTROLLER_THROUGHPUT,
         Self::CONTROLLER_QUEUE_WAIT,
         Self::RECONCILE_ERRORS,
+        Self::CAPACITY,
+        Self::new(Self::CAPACITY.subject, "rate", Self::CAPACITY.title),
     ];
 
     const fn new(subject: &'static str, measure: &'static str, title: &'static str) -> Self {

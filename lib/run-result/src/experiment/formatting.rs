@@ -216,6 +216,16 @@ impl Table {
         self.rows.iter().flat_map(|row| &row.cells)
     }
 
+    pub fn valid_runs(&self) -> usize {
+        self.rows.iter().map(Row::valid_runs).sum()
+    }
+
+    /// Returns true if any run has a value in the column with this index.
+    pub fn has_values(&self, column: usize) -> bool {
+        let mut cells = self.rows.iter().filter_map(|row| row.cells.get(column));
+        cells.any(|cell| cell.estimate.is_some())
+    }
+
     /// Returns the conclusions that the message of the result does not contain.
     pub fn further_conclusions(&self, report: &Report) -> Vec<&str> {
         let all = self.conclusions.iter().map(String::as_str);

@@ -13,7 +13,7 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         change: 0.0,
         interval: Some((0.0, f64::INFINITY)),
         critical_value: 1.0,
-        verdict: Verdict::MaskedBySendLag,
+        verdict: Verdict::Masked(crate::compare::Cause::SendLag),
         may_hide_regression: true,
         is_informational: false,
         bound: None,

@@ -202,6 +202,7 @@ impl MetricSeries {
                 // One such run must not disable a long history. A finding reports a change of the sampling.
                 is_mixed: false,
                 may_overstate: false,
+                has_exact_baseline: false,
                 before,
                 after,
             };

@@ -32,10 +32,16 @@ fn only_large_send_lag_masks_a_regression() {
         )
     };
     assert!(matches!(with_lag(0.1).verdict, Verdict::Inconclusive(_)));
-    assert_eq!(with_lag(8.0).verdict, Verdict::MaskedBySendLag);
+    assert_eq!(
+        with_lag(8.0).verdict,
+        Verdict::Masked(crate::compare::Cause::SendLag)
+    );
     // The values before the change may have been better by any factor.
     let unbounded = with_lag(12.0);
-    assert_eq!(unbounded.verdict, Verdict::MaskedBySendLag);
+    assert_eq!(
+        unbounded.verdict,
+        Verdict::Masked(crate::compare::Cause::SendLag)
+    );
     assert_eq!(unbounded.interval.unwrap().1, f64::INFINITY);
 }
 

@@ -1,0 +1,146 @@
+//! Outages, searches, watches and bounds, which a gate must neither overlook nor take for a regression.
+
+use kperf_report::{Answer, Finding, Outcome};
+use kperf_tests::{Kperf, ProcessOutput};
+use serde_json::{Value, json};
+
+use super::{
+    report_tables::{BASELINE, load, stored, tabulate, with_metric, write_runs},
+    table_uncertainty::{assert_gates, edit_run, with_phase},
+};
+
+/// Compares the levels `a` and `b` of `write_runs`.
+pub(super) fn compare(kperf: &Kperf, flags: &[&str]) -> ProcessOutput {
+    let files = |level| (0..5).map(move |run| format!("runs/{level}-{run}.json"));
+    let files = Vec::from_iter(files("a").chain(["--".to_owned()]).chain(files("b")));
+    let mut arguments = [&["compare"], flags].concat();
+    arguments.extend(files.iter().map(String::as_str));
+    kperf.run(&arguments)
+}
+
+/// Sends 100 requests.
+pub(super) fn with_failures(mut report: Value, failed: u64) -> Value {
+    let overall = &mut report["overall"];
+    (overall["sent"], overall["failed"], overall["succeeded"]) =
+        (json!(100), json!(failed), json!(100 - failed));
+    with_phase(report)
+}
+
+#[test]
+fn partial_outage_of_some_runs_is_not_noise() {
+    for (level, outcome) in [("b", Outcome::Inconclusive), ("a", Outcome::Passed)] {
+        let kperf = write_runs(&["a", "b"], |_, noise| with_failures(load(20.0 * noise), 0));
+        for run in [1, 3] {
+            edit_run(&kperf, level, run, |report| {
+                *report = with_failures(report.take(), 90);
+            });
+        }
+        let message = assert_gates(&kperf, &["--tolerance=10%"], &outcome.to_string());
+        assert_eq!(message.contains("most of the work failed"), level == "b");
+    }
+}
+
+#[test]
+fn surviving_runs_do_not_stand_in_for_those_that_the_server_ended() {
+    for (code, level, exit_code) in [
+        ("target/away", "b", 3),
+        ("threshold/aborted", "b", 3),
+        ("target/away", "a", 0),
+        ("other", "b", 0),
+    ] {
+        let kperf = write_runs(&["a", "b"], |_, noise| with_phase(load(20.0 * noise)));
+        edit_run(&kperf, level, 2, |report| {
+            report["ended"] = json!("interrupted");
+            report["findings"] = json!([Finding::error(code, "planted")]);
+        });
+        let _ = compare(&kperf, &[]).assert_exit_code(exit_code);
+    }
+}
+
+/// Like a real search, names its steps after their rates.
+fn search(capacity: f64, precision: f64) -> Value {
+    let mut report = stored("summary/search");
+    report["metrics"] = json!([]);
+    for (index, phase) in report["phases"]
+        .as_array_mut()
+        .unwrap()
+        .iter_mut()
+        .enumerate()
+    {
+        phase["name"] = json!(format!("{}/s", index as f64 * capacity.round()));
+    }
+    [
+        ("highest_rate", capacity),
+        ("lowest_rate_missed", capacity * (1.0 + precision)),
+    ]
+    .into_iter()
+    .fold(report, |report, (name, rate)| {
+        with_metric(report, name, rate, "requests-per-second", &json!({}))
+    })
+}
+
+#[test]
+fn searches_are_compared_by_their_capacity() {
+    for (capacity, precision, exit_code, expected) in [
+        (30.0, 0.03, 0, "PASS (capacity 3.0× higher)"),
+        (10.0, 0.03, 0, "equivalent search: capacity"),
+        (6.0, 0.03, 3, "FAIL (capacity -40%"),
+        (8.0, 0.5, 3, "lower --precision"),
+    ] {
+        let kperf = write_runs(&["a", "b"], |index, _| {
+            search([10.0, capacity][index], precision)
+        });
+        let output = compare(&kperf, &["--tolerance=10%"]);
+        let text = output.assert_exit_code(exit_code).text();
+        assert!(text.contains(expected), "{text}");
+        tabulate(&kperf, &[BASELINE, "--tolerance=10%"], exit_code);
+    }
+}
+
+#[test]
+fn one_incomplete_value_does_not_hide_a_regression() {
+    for (factor, exit_code) in [(3.0, 3), (1.0, 0)] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            let mut labels = json!({"component": "c"});
+            let report = with_metric(load(20.0), "component_instances", 1.0, "count", &labels);
+            labels["statistic"] = json!("max");
+            if index == 0 && noise == 1.0 {
+                labels["bound"] = json!("at-least");
+            }
+            let bytes = 1e8 * [1.0, factor][index] * noise;
+            with_metric(report, "component_memory", bytes, "bytes", &labels)
+        });
+        let text = compare(&kperf, &[]).assert_exit_code(exit_code).text();
+        assert!(text.contains("some runs have only a bound"), "{text}");
+    }
+}
+
+#[test]
+fn default_columns_include_the_delivery_of_events() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = load(20.0 * noise);
+        let times = load([5.0, 50.0][index] * noise)["overall"]["response_time"].take();
+        report["distributions"] = json!([{"name": "watch_delivery", "times": times, "missing": 0}]);
+        report
+    });
+    let table = tabulate(&kperf, &[BASELINE, "--tolerance=10%"], 3);
+    let expected = "x=b raises watch delivery p50 by a factor of 10";
+    assert_eq!(table.conclusions[1], expected);
+}
+
+#[test]
+fn comparison_warns_about_failed_thresholds() {
+    let kperf = write_runs(&["a", "b"], |_, noise| {
+        let mut report = with_phase(load(20.0 * noise));
+        report["thresholds"] = json!([
+            {"expression": "response p50 < 1ms", "measured": 0.02, "limit": 0.001, "unit": "seconds", "passed": false}
+        ]);
+        report["answer"] = json!(Answer::new(Outcome::Failed, "planted"));
+        report
+    });
+    let text = compare(&kperf, &[]).assert_exit_code(0).text();
+    assert!(
+        text.contains("do not affect the comparison: `response p50 < 1ms`"),
+        "{text}"
+    );
+}

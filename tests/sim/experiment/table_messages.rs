@@ -1,0 +1,202 @@
+//! The names, warnings and remedies of tables and comparisons.
+
+use std::fs;
+
+use kperf_report::{Answer, Finding, Outcome};
+use kperf_tests::{Kperf, kperf, repo_root};
+use run_result::comparison::format_interval;
+use serde_json::json;
+
+use super::{
+    gate_evidence::{compare, with_failures},
+    report_tables::{BASELINE, load, tabulate, write_runs},
+    table_uncertainty::{deviation, with_phase},
+};
+
+fn steady_runs() -> Kperf {
+    write_runs(&["a", "b"], |_, noise| with_phase(load(20.0 * noise)))
+}
+
+/// The messages of the last table's findings.
+fn warnings(kperf: &Kperf) -> Vec<String> {
+    let findings: Vec<Finding> =
+        serde_json::from_value(kperf.json("runs/table.json")["findings"].take()).unwrap();
+    findings
+        .into_iter()
+        .map(|finding| finding.message)
+        .collect()
+}
+
+#[test]
+fn names_break_only_at_separators() {
+    let long = "latency=20ms,5xx=0.03,respond=500:list:configmaps";
+    for (level, words) in [
+        ("latency=20ms,5xx=0.03", &["latency=20ms,5xx=0.03"][..]),
+        (long, &["latency", "20ms", "0.03", "respond", "configmaps"]),
+    ] {
+        let kperf = write_runs(&["a", level], |_, noise| {
+            load(20.0 * deviation(noise).exp())
+        });
+        let output = kperf.run(&["report", "runs", "--by=x", "--column=response p50"]);
+        let (table, _) = output.stdout.split_once("n counts").unwrap();
+        assert!(words.iter().all(|word| table.contains(word)), "{table}");
+        assert!(
+            table.lines().all(|line| line.chars().count() <= 80),
+            "{table}"
+        );
+    }
+}
+
+#[test]
+fn conclusion_quotes_the_interval_of_the_table() {
+    let noisy = |spread: f64| {
+        write_runs(&["a", "b"], |_, noise| {
+            load(20.0 * (spread * deviation(noise)).exp())
+        })
+    };
+    let table = tabulate(&noisy(0.1), &[], 0);
+    let interval = table.rows[1].cells[0].change.unwrap().interval.unwrap();
+    let interval = format_interval((interval.low, interval.high), "");
+    let expected = format!("could hide a change of {interval};");
+    assert!(table.conclusions[0].contains(&expected), "{table:?}");
+
+    let table = tabulate(&noisy(0.0175), &[], 0);
+    let expected = "no significant difference in response p50 (without the correction, the 95%";
+    assert!(table.conclusions[0].starts_with(expected), "{table:?}");
+}
+
+#[test]
+fn empty_column_has_a_warning_with_the_closest_name() {
+    let kperf = steady_runs();
+    for (column, hint) in [
+        ("respnse p50", "did you mean `response`?"),
+        ("server_memroy", "did you mean `server_memory`?"),
+        ("response p50 in \"other\"", "this load"),
+    ] {
+        let table = tabulate(&kperf, &["--column", column], 0);
+        assert!(
+            table.conclusions[0].starts_with("no run has a value"),
+            "{table:?}"
+        );
+        let warning = &warnings(&kperf)[0];
+        assert!(
+            warning.contains(column) && warning.ends_with(hint),
+            "{warning}"
+        );
+    }
+}
+
+#[test]
+fn unused_tolerance_has_a_warning() {
+    let kperf = steady_runs();
+    let mut gate = vec![
+        BASELINE,
+        "--column=response p50",
+        "--tolerance=50%",
+        "--tolerance=failed 1%",
+    ];
+    tabulate(&kperf, &gate, 0);
+    let has_warning = |text: &str| text.contains("has no effect");
+    assert!(!has_warning(&warnings(&kperf).concat()));
+    gate.push("--tolerance=p99 5%");
+    tabulate(&kperf, &gate, 0);
+    let expected = "the tolerance for `p99` has no effect; the measures of the columns are `p50` for response p50";
+    assert!(
+        warnings(&kperf)[0].starts_with(expected),
+        "{:?}",
+        warnings(&kperf)
+    );
+
+    fs::remove_file(kperf.path("runs/table.json")).unwrap();
+    for (tolerance, is_unused) in [("--tolerance=rate 5%", true), ("--tolerance=p99 5%", false)] {
+        let history = kperf.run(&["compare", "--history", tolerance, "runs"]);
+        for output in [compare(&kperf, &[tolerance]), history] {
+            assert_eq!(has_warning(&output.assert_exit_code(0).text()), is_unused);
+        }
+    }
+}
+
+#[test]
+fn size_row_names_the_failed_requests() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        with_failures(load(20.0 * noise), 8 * index as u64)
+    });
+    let text = compare(&kperf, &[]).text();
+    let expected = "the size includes the responses to failed requests load response size";
+    assert!(text.contains(expected), "{text}");
+}
+
+#[test]
+fn remedy_names_the_reports_to_remove() {
+    let kperf = kperf!();
+    let stored = repo_root().join("tests/data/released/2026-12-29/experiment/finished");
+    for file in fs::read_dir(stored).unwrap().map(Result::unwrap) {
+        let name = format!("results/{}", file.file_name().display());
+        kperf.write(&name, &fs::read_to_string(file.path()).unwrap());
+    }
+    let name = "001-sim-faults=latency=100ms.json";
+    let path = format!("results/{name}");
+    let mut report = kperf.json(&path);
+    report["answer"] = json!(Answer::new(Outcome::Unreachable, "planted"));
+    kperf.write(&path, &report.to_string());
+    let output = kperf.run(&["report", "results", "--tolerance=1000%"]);
+    let text = output.assert_exit_code(3).text();
+    let expected = format!("remove the reports of those runs ({name}), and repeat the command");
+    assert!(text.contains(&expected), "{text}");
+}
+
+#[test]
+fn failure_of_a_benchmark_is_listed_once() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = load([20.0, 40.0][index] * noise);
+        report["findings"] = json!([
+            Finding::error("objects-missing", "objects were not ready"),
+            Finding::error("benchmark/failed", "operator: objects were not ready"),
+        ]);
+        report["answer"] = json!(Answer::new(Outcome::Failed, "planted"));
+        report
+    });
+    tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 3);
+    assert_eq!(
+        warnings(&kperf),
+        ["in 10 of 10 runs: objects were not ready"]
+    );
+    let text = kperf.run(&["report", "runs/table.json"]).text();
+    assert!(
+        text.contains("(2 regressions; 10 of 10 runs failed"),
+        "{text}"
+    );
+}
+
+#[test]
+fn kubeconfig_of_the_simulator_is_no_run_condition() {
+    for is_simulated in [true, false] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            let mut report = with_phase(load(20.0 * noise));
+            report["environment"] =
+                json!({"target": format!("context of /tmp/{index}/kubeconfig")});
+            if is_simulated {
+                report["environment"]["simulator"] = json!("true");
+            }
+            report
+        });
+        assert_eq!(
+            compare(&kperf, &[]).text().contains("target was"),
+            !is_simulated
+        );
+    }
+}
+
+#[test]
+fn table_warns_if_its_rows_differ_in_another_setting() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = load(noise);
+        report["phases"][0]["settings"]["rate"] = json!(["50", "10"][index]);
+        report["findings"] = json!([]);
+        report
+    });
+    tabulate(&kperf, &[], 0);
+    assert!(warnings(&kperf)[0].starts_with("the rows also differ in rate;"));
+    tabulate(&kperf, &["rate"], 0);
+    assert_eq!(warnings(&kperf), [""; 0]);
+}
