@@ -15,6 +15,7 @@ use flate2::{Compression, write::GzEncoder};
 use kperf_results::{
     histogram::decode,
     merge::{Merged, Merger, Options, merge_all},
+    threshold::{self, ThresholdSpec},
 };
 use serde_json::{Value, json};
 use support::{Exchange, Random, Run, document, exchanges};
@@ -534,6 +535,61 @@ fn mixed_option_allows_merging_reports_of_different_load_profiles() {
     assert_eq!(merged.report.plugins.len(), 2);
     assert_eq!(merged.report.series.len(), 3);
     assert_eq!(merged.report.overall.sent, 40);
+}
+
+#[test]
+fn runners_of_a_group_are_concurrent_although_their_loads_did_not_overlap() {
+    let part = exchanges(&mut Random::new(15), 20);
+    let runners = [
+        ("first-0", 0),
+        ("first-1", 1),
+        ("second-0", 2),
+        ("second-1", 3),
+    ]
+    .map(|(id, index)| {
+        let mut report = document(&Run {
+            id,
+            start_unix_us: START_US + index * 2 * LENGTH_NS / 1_000,
+            length_ns: LENGTH_NS,
+            exchanges: &part,
+            derived: false,
+        });
+        report["environment"]["runner-group"] = "group".into();
+        report
+    });
+    let rate = |documents: &[Value]| merge(documents).report.phases[0].settings["rate"].clone();
+    assert_eq!(rate(&runners[..2]), "200");
+    assert_eq!(rate(&runners), "200");
+    assert_eq!(rate(&runners[1..3]), "100");
+    let merged_before = merge(&runners[..1]).evaluate(&[], 1).report;
+    assert_eq!(rate(&[json!(merged_before), runners[1].clone()]), "200");
+}
+
+#[test]
+fn abandoned_requests_fail_an_error_threshold_only_in_a_completed_run() {
+    use run_result::ThresholdStatus::{self, Failed, NotEvaluated, Passed};
+    let part = exchanges(&mut Random::new(16), 100);
+    let mut report = merge(&[report_json("a", &part)]).report;
+    report.overall.failed = 40;
+    report.overall.errors = kperf_report::counts([
+        ("connection/given up after the end of the load", 20),
+        ("unknown/aborted", 10),
+        ("http/500", 10),
+    ]);
+    for (ended, expression, expected) in [
+        ("completed", "errors ratio < 20%", Failed),
+        ("interrupted", "errors ratio < 5%", Failed),
+        ("interrupted", "errors ratio < 20%", NotEvaluated),
+        ("interrupted", "errors ratio < 50%", Passed),
+        ("failed", "errors count <= 10", NotEvaluated),
+        ("interrupted", "failed < 10", Failed),
+        ("interrupted", "failed <= 10", NotEvaluated),
+    ] {
+        ended.clone_into(&mut report.ended);
+        let results = threshold::evaluate(&report, &[ThresholdSpec::parse(expression).unwrap()]);
+        let status = ThresholdStatus::of(&results[0], &report);
+        assert_eq!(status, expected, "{ended}: {results:?}");
+    }
 }
 
 #[test]

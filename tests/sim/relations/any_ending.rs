@@ -64,6 +64,7 @@ pub(super) const SAMPLE: &[Row] = &[
     (Kind::Operator, &[SignalInSetup]),
     (Kind::KubeBurner, &[Timeout]),
     (Kind::ClusterLoader2, &[FailedThreshold, FailedOutput]),
+    (Kind::ClusterLoader2, &[Abort]),
     (Kind::Perfscale, &[Keep]),
     (Kind::Bench, &[SignalInCleanup]),
     (Kind::ThirdPartyBenchmark, &[FailedPlugin]),
@@ -131,7 +132,10 @@ fn expected_exit(scenario: &Scenario, outcome: &Outcome) -> Exit {
         .filter(|event| !(**event == SignalInCleanup && scenario.has(FailedCleanup)))
         .map(|event| differences::exit_code(kind, *event).unwrap_or(exit_code(*event)))
         .collect();
-    if outcome.is_saturated() || differences::is_never_conclusive(kind) {
+    // A saturated load generator voids no threshold if it has still delivered the load.
+    let is_voided =
+        outcome.is_saturated() && outcome.threshold(Scenario::NO_ERRORS)["passed"] != true;
+    if is_voided || differences::is_never_conclusive(kind) {
         codes.push(Exit::NotPassed);
     }
     let first = PRECEDENCE.into_iter().find(|exit| codes.contains(exit));
@@ -297,6 +301,11 @@ fn check_findings(scenario: &Scenario, outcome: &Outcome, violations: &mut Viola
             violations.require_eq(code, is_reported, scenario.has(event));
         }
     }
+    violations.require_eq(
+        "the file's own threshold is listed as not evaluated",
+        finding(&outcome.report, "threshold/not-evaluated").is_some(),
+        scenario.has_pending_threshold(),
+    );
     if reports_thresholds {
         for expression in &scenario.thresholds {
             let results = items(&outcome.report["thresholds"]);

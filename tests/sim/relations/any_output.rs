@@ -1,9 +1,10 @@
 //! Any output: the summary, JUnit, Markdown and HTML have the result, the threshold results and the warnings of the JSON
 //! report. An output may omit warnings if it says how many.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use kperf_report::{Outcome, Report, Severity};
+use kperf_sim::{Lifecycle, Sim, SimConfig};
 use kperf_tests::{Kperf, ProcessOutput, repo_root};
 use run_result::{
     ThresholdStatus,
@@ -141,13 +142,20 @@ fn check_thresholds(name: &str, reading: &Reading, report: &Report, violations: 
             .filter(|finding| finding.code == code && finding.severity() == Some(severity))
             .count()
     };
-    let mut expected = vec!["fail"; count("threshold-exceeded", Severity::Error)];
-    expected.extend(vec!["pass"; count("threshold-passed", Severity::Info)]);
-    let statuses = Vec::from_iter(rows.iter().filter_map(|row| row.get(..4)));
+    let statuses = [
+        ("fail", "threshold-exceeded", Severity::Error),
+        ("notevaluated", "threshold/not-evaluated", Severity::Warning),
+        ("pass", "threshold-passed", Severity::Info),
+    ];
+    let expected = statuses.map(|(status, code, severity)| vec![status; count(code, severity)]);
+    let status_of = |row: &String| {
+        let mut labels = statuses.iter().map(|(status, ..)| *status);
+        labels.find(|status| row.starts_with(status))
+    };
     violations.require_eq(
         &format!("{name}: thresholds of the benchmark"),
-        statuses,
-        expected,
+        Vec::from_iter(rows.iter().filter_map(status_of)),
+        expected.concat(),
     );
 }
 
@@ -231,6 +239,7 @@ fn outputs_of_a_run_agree() {
     let sample: &[any_ending::Row] = &[
         (Kind::Profile, &[SignalInMeasurement]),
         (Kind::Loads, &[FailedPlugin]),
+        (Kind::KubeBurner, &[Abort]),
         (Kind::Experiment, &[FailedThreshold]),
     ];
     check_rows(&rows, sample, |&(kind, events), violations| {
@@ -328,7 +337,18 @@ jobs:
     let (kperf, mut violations) = (binary(), Violations::default());
     kperf.write("config.yaml", CONFIG);
     kperf.write("pod.yaml", POD);
-    check_command(&kperf, "run config.yaml --sim", &mut violations);
+    // If the events of a pod arrive together, its latency comes from timestamps in whole seconds, and must not be 0.
+    let sim = Sim::start(SimConfig {
+        lifecycle: Lifecycle {
+            start: Duration::from_secs(1),
+            ..Lifecycle::default()
+        },
+        ..SimConfig::default()
+    })
+    .unwrap();
+    kperf.write("kubeconfig", &sim.kubeconfig());
+    let command = "run config.yaml --kubeconfig=kubeconfig";
+    check_command(&kperf, command, &mut violations);
     let Violations {
         messages,
         transcript,
@@ -354,10 +374,22 @@ jobs:
 fn every_output_names_a_failed_output() {
     let kperf = binary();
     kperf.write("stored.json", &with_outcome("load", "passed").to_string());
-    let command = "report stored.json -o markdown -o r.json -o r.xml -o r.html -o csv=/dev/full";
+    let command = "report stored.json -o markdown -o r.json -o r.xml -o r.html -o junit=/dev/null -o csv=/dev/full";
     let output = kperf.run(&Vec::from_iter(command.split(' ')));
     let files =
         ["r.json", "r.xml", "r.html"].map(|name| fs::read_to_string(kperf.path(name)).unwrap());
+    let warnings = Vec::from_iter(
+        output
+            .stderr
+            .lines()
+            .filter(|line| line.contains("does not show")),
+    );
+    let expected =
+        "output junit does not show that output csv failed later: it cannot be written twice";
+    assert!(
+        matches!(warnings[..], [warning] if warning.ends_with(expected)),
+        "{warnings:?}"
+    );
     let retry = kperf.run(&["report", "r.json"]).assert_exit_code(0);
     for text in files
         .iter()

@@ -78,6 +78,9 @@ pub(super) fn write(kperf: &Kperf, scenario: &Scenario) -> Vec<String> {
             "steadyLoad": spec(scenario, "load", RATE), "trap": scenario.has(Event::FailedPlugin),
         }),
     };
+    if scenario.has_pending_threshold() {
+        add_own_threshold(scenario.kind, &mut file);
+    }
     if scenario.has_setup {
         file["setup"] = setup(scenario);
     }
@@ -110,6 +113,21 @@ pub(super) fn write(kperf: &Kperf, scenario: &Scenario) -> Vec<String> {
         .map(str::to_owned)
         .chain(thresholds.map(|threshold| format!("--threshold={threshold}")))
         .collect()
+}
+
+fn add_own_threshold(kind: Kind, file: &mut Value) {
+    match kind {
+        Kind::KubeBurner => {
+            let threshold = json!({"conditionType": "Ready", "metric": "P99", "threshold": "1h"});
+            file["global"] =
+                json!({"measurements": [{"name": "podLatency", "thresholds": [threshold]}]});
+        }
+        Kind::ClusterLoader2 => {
+            let step = |action| json!({"name": action, "measurements": [{"method": "PodStartupLatency", "identifier": "pods", "params": {"action": action}}]});
+            file["steps"] = json!([step("start"), file["steps"][0], step("gather")]);
+        }
+        _ => file["loads"][0]["thresholds"] = json!(["response p99 < 1h"]),
+    }
 }
 
 fn seconds(scenario: &Scenario) -> u64 {

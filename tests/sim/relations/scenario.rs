@@ -148,6 +148,13 @@ impl Scenario {
         self.has_any(&[Event::Abort, Event::Timeout, Event::SignalInMeasurement])
     }
 
+    /// Whether the file has a threshold that its benchmark would evaluate after the measurement that an event ends.
+    pub(super) fn has_pending_threshold(&self) -> bool {
+        use Kind::{ClusterLoader2, Incident, IncidentWithRunners, KubeBurner};
+        self.is_endless()
+            && [Incident, IncidentWithRunners, KubeBurner, ClusterLoader2].contains(&self.kind)
+    }
+
     pub(super) fn reaches_measurement(&self) -> bool {
         !self.has_any(&[
             Event::InvalidInput,

@@ -64,11 +64,19 @@ setup: [{manifest: {apiVersion: v1, kind: Secret, metadata: {name: s}}}]
 specs: [{rate: 50, total: 1000000, requests: [{request: {path: /api/v1/nodes/node-0}}]}]
 ",
     );
-    let command = "run load.yaml --namespace=default --max-outage=1s --cleanup-timeout=1s --server-metrics=off -o r.json --kubeconfig";
+    let command = "run load.yaml --namespace=default --max-outage=1s --cleanup-timeout=5s --server-metrics=off -o r.json --kubeconfig";
     let arguments = Vec::from_iter(command.split(' ').chain([sim.kubeconfig()]));
     let mut run = kperf.start_load(&arguments);
     drop(sim);
-    let _ = run.wait().assert_exit_code(4);
+    let stderr = run.wait().assert_exit_code(4).stderr;
+    let progress = stderr
+        .lines()
+        .filter_map(|line| line.split_once(" s left): "));
+    let statuses = Vec::from_iter(progress.map(|(_, status)| status));
+    assert!(
+        statuses.windows(2).all(|pair| pair[0] != pair[1]),
+        "{stderr}"
+    );
     let report = kperf.json("r.json");
     let id = report["run_id"].as_str().unwrap();
     let advice = finding(&report, "cleanup/left").unwrap();

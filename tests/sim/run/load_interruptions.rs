@@ -112,14 +112,19 @@ fn drain_timeout_or_signal_abandons_in_flight_requests() {
         "{message}"
     );
 
-    let long_drain = [&load[..], &["--duration=1s", "--drain=1h"]].concat();
+    let thresholds = [
+        "--threshold=errors ratio < 50%",
+        "--threshold=errors count < 5 over 1s",
+    ];
+    let long_drain = [&load[..], &["--duration=1s", "--drain=1h"], &thresholds].concat();
     let mut waiting = kperf.start(&long_drain);
     waiting.wait_for_stderr_line("a progress line after the end of the load", |line| {
         line.contains(" 3s ")
     });
     send_signal(waiting.id(), "TERM");
-    let _ = waiting.wait().assert_exit_code(130);
+    let summary = waiting.wait().assert_exit_code(130).stdout;
     assert!(finding(&kperf.json("r.json"), "self-check/given-up").is_some());
+    assert_eq!(summary.matches("NOT EVALUATED").count(), 2, "{summary}");
 }
 
 /// Starts the load with SIGHUP ignored, as `nohup` does.

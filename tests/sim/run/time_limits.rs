@@ -8,20 +8,21 @@ use std::sync::{
 use kperf_control_plane::Client;
 use kperf_tests::{ChildProcess, Kperf, SimServer, fault_injection::tcp_server::TcpServer, kperf};
 
-/// Starts a run, and interrupts it once the list at `path` has an object.
+/// Starts a run, and interrupts it once the list at `path` has `count` objects.
 fn interrupt_after_creation(
     kperf: &Kperf,
     sim: &SimServer,
     command: &str,
     path: &str,
+    count: usize,
 ) -> ChildProcess {
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
     let arguments = command.split(' ').chain(["--kubeconfig", sim.kubeconfig()]);
     let mut run = kperf.start(&Vec::from_iter(arguments));
-    run.wait_until("the run has created an object", || {
+    run.wait_until("the run has created its objects", || {
         let list = client.get(path).unwrap().json();
         list["items"]
-            .get(0)
+            .get(count - 1)
             .map(drop)
             .ok_or_else(|| list.to_string())
     });
@@ -59,20 +60,20 @@ specs: [{total: 1, requests: [{request: {path: /version}}]}]
 #[test]
 fn benchmark_warns_about_what_max_outage_does_not_end() {
     let kperf = kperf!();
-    for (flag, is_expected) in [("--max-outage=2s", true), ("--yes", false)] {
-        let command = [
-            "run",
-            "--plugin=pod_startup_latency",
-            "--sim",
-            "--dry-run",
-            flag,
-        ];
-        let stderr = kperf.run(&command).assert_exit_code(0).stderr;
-        assert_eq!(
-            stderr.contains("--max-outage does not end"),
-            is_expected,
-            "{stderr}"
-        );
+    for (command, expected) in [
+        ("run --plugin=pod_startup_latency", 0),
+        ("run --plugin=pod_startup_latency --max-outage=0", 0),
+        ("run --plugin=pod_startup_latency --max-outage=2s", 1),
+        (
+            "run --plugin=pod_startup_latency --max-outage=2s --repeat=2",
+            1,
+        ),
+        ("search --plugin=stale_list --max-outage=2s", 1),
+    ] {
+        let arguments = Vec::from_iter(command.split(' ').chain(["--sim", "--dry-run"]));
+        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
+        let warnings = stderr.matches("--max-outage does not end").count();
+        assert_eq!(warnings, expected, "{command}: {stderr}");
     }
 }
 
@@ -84,7 +85,7 @@ fn cleanup_timeout_ends_the_retries_for_a_node_pool() {
         "--faults=respond=429:deletecollection:nodes",
     ]);
     let command = "bench node10_job1_pod100 --cleanup-timeout=1s";
-    let output = interrupt_after_creation(&kperf, &sim, command, "/api/v1/nodes")
+    let output = interrupt_after_creation(&kperf, &sim, command, "/api/v1/nodes", 1)
         .wait()
         .assert_exit_code(130);
     let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
@@ -109,7 +110,8 @@ thresholds: ['create_to_ready p99 < 5s']
 ",
     );
     let path = "/api/v1/configmaps?labelSelector=app%3Dtest";
-    let mut run = interrupt_after_creation(&kperf, &sim, "run operator.yaml -o r.json", path);
+    // The threshold needs a sample, and the signal could overtake the watch event of the newest object.
+    let mut run = interrupt_after_creation(&kperf, &sim, "run operator.yaml -o r.json", path, 3);
     let _ = run.wait().assert_exit_code(130);
     let report = kperf.json("r.json");
     assert_eq!(report["thresholds"][0]["passed"], false);

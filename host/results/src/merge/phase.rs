@@ -89,7 +89,12 @@ impl PhaseAccumulator {
         let mut changes: Vec<(u64, i128)> = self
             .groups
             .values()
-            .flat_map(|group| [(group.start_ns, group.runners), (group.end_ns, -group.runners)])
+            .flat_map(|group| {
+                [
+                    (group.start_ns, group.runners),
+                    (group.end_ns, -group.runners),
+                ]
+            })
             .collect();
         changes.sort_unstable();
         let (mut active, mut peak) = (0, 1);

@@ -133,7 +133,9 @@ fn workflow_errors(selector: &Selector, report: &Report) -> f64 {
 }
 
 fn abandoned(series: &Series) -> u64 {
-    let counts = ABANDONED.iter().filter_map(|class| series.errors.get(*class));
+    let counts = ABANDONED
+        .iter()
+        .filter_map(|class| series.errors.get(*class));
     counts.copied().fold(0, u64::saturating_add)
 }
 

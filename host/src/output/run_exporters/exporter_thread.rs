@@ -205,7 +205,11 @@ async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> a
 }
 
 /// Uses a new instance of the exporter, because an instance finishes only once.
-async fn rewrite(output: &ExportTarget, run_id: &str, reports: &Arc<Reports>) -> anyhow::Result<()> {
+async fn rewrite(
+    output: &ExportTarget,
+    run_id: &str,
+    reports: &Arc<Reports>,
+) -> anyhow::Result<()> {
     anyhow::ensure!(output.is_rewritable(), "it cannot be written twice");
     let exporter = OpenExporter::open(output.clone(), run_id, &[]).await?;
     exporter.finish(reports).await.map_err(anyhow::Error::msg)
