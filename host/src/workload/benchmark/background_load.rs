@@ -2,14 +2,15 @@
 //! of this process or by a runner group.
 
 mod handle;
+mod in_process;
 mod late_start;
 mod limits;
+mod load_request;
 mod runner_groups;
 mod standby;
 
 use std::{
     collections::VecDeque,
-    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicU32, Ordering},
@@ -18,56 +19,39 @@ use std::{
     time::Instant,
 };
 
-use kperf_cluster::Session;
 use kperf_engine::{
     StopSignal,
     config::{EngineConfig, Growth, PhaseConfig},
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
-use kperf_results::{
-    report_builder::{self, MeasuredPhase},
-    threshold::{ParseError, ThresholdSpec},
-};
 use kperf_runtime::{
     Failure, async_trait,
-    benchmark::{LoadHandle, LoadHost, LoadOutcome, Second},
-    failure,
+    benchmark::{LoadHandle, LoadHost, Second},
 };
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
 
 use self::{
-    handle::{RunningLoad, load_outcome},
     limits::{LoadLimits, Senders},
+    load_request::{LoadRequest, invalid_load, phase_name},
     runner_groups::GroupTask,
     standby::StandbyLoads,
 };
-use super::{
-    checkpoints::RequestLog,
-    host_state::{Host, interrupted},
-    measured_work::MeasuredWork,
-    result_recorder::{LoadInfo, Recorder},
-};
+use super::{checkpoints::RequestLog, host_state::Host};
 use crate::{
-    input::profile::{self, PluginRef, Profile, ResolvedProfile},
     monitoring::{diagnosis::StageTimes, server_metrics::request_labels::SeriesClasses},
     output::run_exporters::IntervalSender,
     plugins::Plugins,
-    process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
-    run::{LiveThresholds, LoadFeed, Observation, Opening, Period, Run, count_work},
+    process::blocking_runtime::BlockingRuntime,
+    run::{LiveThresholds, Run},
     workload::{
         load::{
-            kind_discovery::{self, UnknownKind},
-            phases::{LoadSettings, PhaseListener, PhaseRunner, PreparedPhase},
+            phases::{LoadSettings, PreparedPhase},
             prepare_phases::prepare_phases,
         },
         runner_group::check_split,
     },
 };
-
-/// Limited because the report stores every profile.
-const MAX_PROFILE_BYTES: usize = 1 << 20;
 
 pub(super) struct BackgroundLoads {
     engine: LoadSettings,
@@ -85,20 +69,6 @@ pub(super) struct BackgroundLoads {
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
     standby: Mutex<StandbyLoads>,
     groups: Mutex<Vec<GroupTask>>,
-}
-
-/// A load that the plugin has requested.
-struct LoadRequest {
-    name: String,
-    /// The profile as the plugin wrote it.
-    text: String,
-    /// Paths in the profile are relative to this directory.
-    base_path: PathBuf,
-    profile: Profile,
-    resolved: ResolvedProfile,
-    /// The thresholds of the specs, with the names that their phases have in the run.
-    thresholds: Vec<ThresholdSpec>,
-    runners: u32,
 }
 
 #[async_trait]
@@ -149,114 +119,6 @@ impl LoadHost for Host {
 }
 
 impl Host {
-    fn parse_load_request(
-        &self,
-        name: String,
-        text: String,
-        runners: u32,
-    ) -> Result<LoadRequest, Failure> {
-        let files = &self.benchmark.files;
-        let base_path = files.load_profile_path();
-        let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
-        profile.files = Some(files.clone());
-        profile.scope = self.load_scope(&profile);
-        if profile.cleanup && !self.benchmark.is_builtin {
-            return Err(invalid_load(
-                &name,
-                "a third-party plugin's profile cannot contain `cleanup`; only the user can request it, with --cleanup",
-            ));
-        }
-        self.session.gate().load_objects().is_deletion_requested |= profile.cleanup;
-        if !self.benchmark.has_user_profile && profile.specs.iter().any(|spec| spec.user.is_some())
-        {
-            let checked = self.session.gate().check_impersonation();
-            checked.map_err(|denial| failure("denied", denial.to_string()))?;
-        }
-        for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
-            match &entry.plugin {
-                PluginRef::Path(path) => files.check_plugin(path)?,
-                PluginRef::Reference(name) => files.check_reference(name)?,
-                PluginRef::Name(name) => files.check_name(name)?,
-            }
-        }
-        let thresholds =
-            run_thresholds(&name, &profile).map_err(|error| invalid_load(&name, error))?;
-        self.thresholds.check(&thresholds)?;
-        self.thresholds
-            .check_phase_names(&name, &phase_names(&name, &profile))?;
-        Ok(LoadRequest {
-            thresholds,
-            name,
-            text,
-            base_path,
-            profile,
-            resolved,
-            runners,
-        })
-    }
-
-    /// Starts a load on a thread of this process. Returns once its first phase has started.
-    async fn start_thread(
-        &self,
-        request: &LoadRequest,
-        work: MeasuredWork,
-    ) -> Result<Box<dyn LoadHandle>, Failure> {
-        let loads = &self.loads;
-        let (specs, config) = self.prepare_to_start(request)?;
-        self.check_load_grants(&request.name, &request.profile, &specs)?;
-        let senders = Senders::in_process(&specs, &config);
-        let permit = loads
-            .limits
-            .acquire(&request.name, request.runners, senders)?;
-        self.recorder
-            .add_load(LoadInfo::new(&request.text, request.runners));
-        let stop = StopSignal::new();
-        let (started_tx, started_rx) = oneshot::channel();
-        let (outcome_tx, outcome_rx) = oneshot::channel();
-        let load = InProcessLoad {
-            name: request.name.clone(),
-            specs,
-            feed: loads.feed.clone(),
-            engine: LoadSettings {
-                config,
-                seed: loads.next_seed().1,
-                ..loads.engine.clone()
-            },
-            stop: stop.clone(),
-            session: Arc::clone(&self.session),
-            recorder: Arc::clone(&self.recorder),
-            classes: Arc::clone(&loads.classes),
-            thresholds: loads.thresholds.clone(),
-            request_log: Arc::clone(&loads.request_log),
-            observation: self.observation.clone(),
-            period_to_open: work.period_to_open.clone(),
-            epoch: self.epoch,
-        };
-        let thread = std::thread::Builder::new()
-            .name("load".to_owned())
-            .spawn(move || {
-                // The receiver may have been dropped.
-                outcome_tx.send(load.run(started_tx)).ok();
-                drop(permit);
-            })
-            .map_err(|error| {
-                failure(
-                    "failed",
-                    format!("cannot spawn a thread for the load: {error}"),
-                )
-            })?;
-        loads.threads.lock().push((stop.clone(), thread));
-        RunningLoad::wait_for_start(
-            stop,
-            started_rx,
-            outcome_rx,
-            &self.session,
-            work,
-            handle::cancel,
-        )
-        .await
-    }
-
     /// Stops the loads that are still running, and waits for their results.
     pub(super) fn stop_loads(&self, runtime: &BlockingRuntime) {
         let threads = std::mem::take(&mut *self.loads.threads.lock());
@@ -320,98 +182,6 @@ impl BackgroundLoads {
     }
 }
 
-fn invalid_load(load: &str, reason: impl std::fmt::Display) -> Failure {
-    failure(
-        "invalid",
-        format!("load `{load}`: {}", reason.to_string().trim_end()),
-    )
-}
-
-/// Parses a load's profile as if it were a file in `base_path`.
-fn parse_profile(
-    name: &str,
-    text: &str,
-    base_path: &Path,
-) -> Result<(Profile, ResolvedProfile), Failure> {
-    if text.len() > MAX_PROFILE_BYTES {
-        let mib = MAX_PROFILE_BYTES >> 20;
-        return Err(invalid_load(
-            name,
-            format!("the profile exceeds the limit of {mib} MiB"),
-        ));
-    }
-    let parsed =
-        profile::parse(text, base_path, false).map_err(|error| invalid_load(name, error))?;
-    let resolved = parsed
-        .profile
-        .resolve()
-        .map_err(|error| invalid_load(name, error))?;
-    let in_specs = parsed
-        .profile
-        .specs
-        .iter()
-        .flat_map(|spec| &spec.thresholds);
-    if parsed.profile.common.thresholds.len() > in_specs.count() {
-        return Err(invalid_load(
-            name,
-            "a plugin's profile cannot contain top-level thresholds, because they apply to the whole run; set them in a spec, or in the benchmark's configuration",
-        ));
-    }
-    if !parsed.profile.common.setup.is_empty() {
-        return Err(invalid_load(
-            name,
-            "a plugin's profile cannot contain `setup`; a benchmark creates objects with `create` or a bulk operation",
-        ));
-    }
-    if parsed.profile.common.observe.is_some() {
-        let reason = "a plugin's profile cannot contain `observe`; use --observe";
-        return Err(invalid_load(name, reason));
-    }
-    if !parsed.profile.common.grants.is_empty() {
-        return Err(invalid_load(
-            name,
-            "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
-        ));
-    }
-    if parsed.profile.order == profile::PhaseOrder::Concurrent {
-        return Err(invalid_load(
-            name,
-            "a plugin's profile cannot contain several `loads`; a benchmark starts each load itself",
-        ));
-    }
-    Ok((parsed.profile, resolved))
-}
-
-fn run_thresholds(load: &str, profile: &Profile) -> Result<Vec<ThresholdSpec>, ParseError> {
-    let thresholds = profile
-        .specs
-        .iter()
-        .zip(phase_names(load, profile))
-        .flat_map(|(spec, phase)| {
-            spec.thresholds
-                .iter()
-                .map(move |threshold| threshold.in_load(&phase))
-        });
-    thresholds.collect()
-}
-
-fn phase_names(load: &str, profile: &Profile) -> Vec<String> {
-    profile
-        .specs
-        .iter()
-        .enumerate()
-        .map(|(index, spec)| phase_name(load, spec.name.as_deref(), index, profile.specs.len() > 1))
-        .collect()
-}
-
-fn phase_name(load: &str, spec: Option<&str>, index: usize, is_multi_phase: bool) -> String {
-    match spec {
-        Some(spec) => format!("{load} {spec}"),
-        None if is_multi_phase => format!("{load}-{}", index + 1),
-        None => load.to_owned(),
-    }
-}
-
 /// Scales a phase so that this process alone sends the combined load of `runners` runners.
 fn scale_by_runners(plan: &mut PhaseConfig, runners: u32) {
     plan.pacing = plan.pacing.scaled(f64::from(runners));
@@ -419,121 +189,6 @@ fn scale_by_runners(plan: &mut PhaseConfig, runners: u32) {
     // The limit for clients on demand applies to the process.
     if plan.growth == Growth::Fixed {
         plan.clients = plan.clients.saturating_mul(runners);
-    }
-}
-
-/// A load that this process sends.
-struct InProcessLoad {
-    name: String,
-    specs: Vec<PreparedPhase>,
-    engine: LoadSettings,
-    feed: IntervalSender,
-    stop: StopSignal,
-    session: Arc<Session>,
-    recorder: Arc<Recorder>,
-    classes: Arc<SeriesClasses>,
-    thresholds: LiveThresholds,
-    request_log: Arc<RequestLog>,
-    observation: Option<Arc<Observation>>,
-    period_to_open: Option<Period>,
-    /// The start of the run.
-    epoch: Instant,
-}
-
-impl InProcessLoad {
-    fn run(self, started_tx: oneshot::Sender<()>) -> Result<LoadOutcome, Failure> {
-        let Self {
-            name,
-            specs,
-            engine,
-            feed,
-            stop,
-            session,
-            recorder,
-            classes,
-            thresholds,
-            request_log,
-            observation,
-            period_to_open,
-            epoch,
-        } = self;
-        let discovered = kind_discovery::connect(&specs, &engine.target, &[], UnknownKind::Wait);
-        discovered.map_err(|failed| match failed.exit {
-            Exit::Target => failure("unreachable", failed.to_string()),
-            _ => invalid_load(&name, failed),
-        })?;
-        let connected = PhaseRunner::connect(&engine, &specs, Arc::clone(session.gate()), &stop);
-        let mut runner = connected.map_err(|failed| match failed.exit {
-            Exit::Interrupted => interrupted(),
-            _ => failure("unreachable", failed.to_string()),
-        })?;
-        runner.set_classes(&classes);
-        runner.warm_up(&specs, &stop, &mut |interval| {
-            request_log.add(interval);
-            if let Some(observation) = &observation {
-                let series = report_builder::interval(interval).series;
-                observation.add_unmeasured(count_work(&series, &classes));
-            }
-        });
-        if let Some(period) = period_to_open.filter(|_| !session.stop().is_stopped()) {
-            let runtime =
-                BlockingRuntime::new().map_err(|error| failure("failed", error.to_string()))?;
-            runtime.block_on(period.open(Opening::AfterPreparation));
-        }
-        if session.stop().is_stopped() {
-            return Err(interrupted());
-        }
-        let mut listener = IntervalListener {
-            stop: stop.clone(),
-            feed,
-            thresholds: thresholds.feed(&stop),
-            started_tx: Some(started_tx),
-            phase: Arc::default(),
-            epoch,
-            recorder,
-            request_log,
-        };
-        let phases = runner.run(&specs, &stop, &mut listener);
-        Ok(load_outcome(&phases))
-    }
-}
-
-struct IntervalListener {
-    stop: StopSignal,
-    feed: IntervalSender,
-    thresholds: LoadFeed,
-    started_tx: Option<oneshot::Sender<()>>,
-    phase: Arc<str>,
-    /// The start of the run.
-    epoch: Instant,
-    recorder: Arc<Recorder>,
-    request_log: Arc<RequestLog>,
-}
-
-impl PhaseListener for IntervalListener {
-    fn on_start(&mut self, plan: &PhaseConfig) {
-        self.thresholds.start_phase(&plan.name);
-        self.phase = Arc::from(&*plan.name);
-        if let Some(started_tx) = self.started_tx.take() {
-            started_tx.send(()).ok();
-        }
-    }
-
-    fn on_interval(&mut self, _: &PhaseConfig, interval: Interval) {
-        self.feed.send(&interval);
-        self.thresholds.observe(&interval);
-        self.request_log.add(&interval);
-        self.recorder
-            .add_second(&self.phase, to_second(&interval, self.epoch));
-    }
-
-    fn on_end(&mut self, phase: &MeasuredPhase) {
-        self.thresholds.end_phase(&phase.report.name);
-        let mut phase = phase.clone();
-        if self.stop.is_stopped() {
-            kperf_results::workflow_results::mark_stopped(&mut phase.report);
-        }
-        self.recorder.add_phase(phase);
     }
 }
 

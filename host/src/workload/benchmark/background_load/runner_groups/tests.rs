@@ -25,7 +25,8 @@ fn records_per_request_samples_only_for_small_request_totals() {
         let text = format!(
             "version: 1\nspecs: [{{{spec}, requests: [{{shares: 1, staleList: {{version: v1, resource: pods}}}}]}}]"
         );
-        let (_, resolved) = super::super::parse_profile("x", &text, Path::new("profile")).unwrap();
+        let (_, resolved) =
+            super::super::load_request::parse_profile("x", &text, Path::new("profile")).unwrap();
         report_parts(&resolved, runners)
     };
     assert_eq!(parts_for("total: 1000", 10), Some(1));

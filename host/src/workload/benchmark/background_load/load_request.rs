@@ -1,0 +1,173 @@
+//! Parses and checks the profile of a load that a plugin requests, and names its phases.
+
+use std::path::{Path, PathBuf};
+
+use kperf_results::threshold::{ParseError, ThresholdSpec};
+use kperf_runtime::{Failure, failure};
+
+use crate::{
+    input::profile::{self, PluginRef, Profile, ResolvedProfile},
+    workload::benchmark::host_state::Host,
+};
+
+/// Limited because the report stores every profile.
+const MAX_PROFILE_BYTES: usize = 1 << 20;
+
+/// A load that the plugin has requested.
+pub(super) struct LoadRequest {
+    pub(super) name: String,
+    /// The profile as the plugin wrote it.
+    pub(super) text: String,
+    /// Paths in the profile are relative to this directory.
+    pub(super) base_path: PathBuf,
+    pub(super) profile: Profile,
+    pub(super) resolved: ResolvedProfile,
+    /// The thresholds of the specs, with the names that their phases have in the run.
+    pub(super) thresholds: Vec<ThresholdSpec>,
+    pub(super) runners: u32,
+}
+
+impl Host {
+    pub(super) fn parse_load_request(
+        &self,
+        name: String,
+        text: String,
+        runners: u32,
+    ) -> Result<LoadRequest, Failure> {
+        let files = &self.benchmark.files;
+        let base_path = files.load_profile_path();
+        let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
+        profile.files = Some(files.clone());
+        profile.scope = self.load_scope(&profile);
+        if profile.cleanup && !self.benchmark.is_builtin {
+            return Err(invalid_load(
+                &name,
+                "a third-party plugin's profile cannot contain `cleanup`; only the user can request it, with --cleanup",
+            ));
+        }
+        self.session.gate().load_objects().is_deletion_requested |= profile.cleanup;
+        if !self.benchmark.has_user_profile && profile.specs.iter().any(|spec| spec.user.is_some())
+        {
+            let checked = self.session.gate().check_impersonation();
+            checked.map_err(|denial| failure("denied", denial.to_string()))?;
+        }
+        for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
+            match &entry.plugin {
+                PluginRef::Path(path) => files.check_plugin(path)?,
+                PluginRef::Reference(name) => files.check_reference(name)?,
+                PluginRef::Name(name) => files.check_name(name)?,
+            }
+        }
+        let thresholds =
+            run_thresholds(&name, &profile).map_err(|error| invalid_load(&name, error))?;
+        self.thresholds.check(&thresholds)?;
+        self.thresholds
+            .check_phase_names(&name, &phase_names(&name, &profile))?;
+        Ok(LoadRequest {
+            thresholds,
+            name,
+            text,
+            base_path,
+            profile,
+            resolved,
+            runners,
+        })
+    }
+}
+
+pub(super) fn invalid_load(load: &str, reason: impl std::fmt::Display) -> Failure {
+    failure(
+        "invalid",
+        format!("load `{load}`: {}", reason.to_string().trim_end()),
+    )
+}
+
+/// Parses a load's profile as if it were a file in `base_path`.
+pub(super) fn parse_profile(
+    name: &str,
+    text: &str,
+    base_path: &Path,
+) -> Result<(Profile, ResolvedProfile), Failure> {
+    if text.len() > MAX_PROFILE_BYTES {
+        let mib = MAX_PROFILE_BYTES >> 20;
+        return Err(invalid_load(
+            name,
+            format!("the profile exceeds the limit of {mib} MiB"),
+        ));
+    }
+    let parsed =
+        profile::parse(text, base_path, false).map_err(|error| invalid_load(name, error))?;
+    let resolved = parsed
+        .profile
+        .resolve()
+        .map_err(|error| invalid_load(name, error))?;
+    let in_specs = parsed
+        .profile
+        .specs
+        .iter()
+        .flat_map(|spec| &spec.thresholds);
+    if parsed.profile.common.thresholds.len() > in_specs.count() {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain top-level thresholds, because they apply to the whole run; set them in a spec, or in the benchmark's configuration",
+        ));
+    }
+    if !parsed.profile.common.setup.is_empty() {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain `setup`; a benchmark creates objects with `create` or a bulk operation",
+        ));
+    }
+    if parsed.profile.common.observe.is_some() {
+        let reason = "a plugin's profile cannot contain `observe`; use --observe";
+        return Err(invalid_load(name, reason));
+    }
+    if !parsed.profile.common.grants.is_empty() {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
+        ));
+    }
+    if parsed.profile.order == profile::PhaseOrder::Concurrent {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain several `loads`; a benchmark starts each load itself",
+        ));
+    }
+    Ok((parsed.profile, resolved))
+}
+
+fn run_thresholds(load: &str, profile: &Profile) -> Result<Vec<ThresholdSpec>, ParseError> {
+    let thresholds = profile
+        .specs
+        .iter()
+        .zip(phase_names(load, profile))
+        .flat_map(|(spec, phase)| {
+            spec.thresholds
+                .iter()
+                .map(move |threshold| threshold.in_load(&phase))
+        });
+    thresholds.collect()
+}
+
+fn phase_names(load: &str, profile: &Profile) -> Vec<String> {
+    profile
+        .specs
+        .iter()
+        .enumerate()
+        .map(|(index, spec)| phase_name(load, spec.name.as_deref(), index, profile.specs.len() > 1))
+        .collect()
+}
+
+pub(super) fn phase_name(
+    load: &str,
+    spec: Option<&str>,
+    index: usize,
+    is_multi_phase: bool,
+) -> String {
+    match spec {
+        Some(spec) => format!("{load} {spec}"),
+        None if is_multi_phase => format!("{load}-{}", index + 1),
+        None => load.to_owned(),
+    }
+}
