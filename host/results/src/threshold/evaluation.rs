@@ -145,7 +145,11 @@ impl Evaluation {
             Decision::Inconclusive => reasons.min_by_key(|reason| match reason {
                 Uncertainty::GeneratorFailed | Uncertainty::UndeliveredLoad => 0,
                 Uncertainty::MissingSamples {
-                    cause: MissingCause::Failed | MissingCause::Pending | MissingCause::Untimed,
+                    cause:
+                        MissingCause::Failed
+                        | MissingCause::Unfinished
+                        | MissingCause::Pending
+                        | MissingCause::Untimed,
                     ..
                 } if self.is_within_limit() => 1,
                 // This reason is recorded only if it exceeds the effect of the send lag.
