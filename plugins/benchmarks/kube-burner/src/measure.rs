@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, label, tracked_objects};
+use workload::label;
 
 mod definitions;
 mod exec_pod;
 mod latency_documents;
 mod latency_evaluation;
+mod latency_report;
+mod measurement_tracker;
 mod network_policy_latency;
 pub(crate) mod pending_thresholds;
 mod pprof;
@@ -19,15 +20,14 @@ mod service_latency;
 mod vm_creation;
 
 use crate::{
-    config_file::{Job, Measurement, Threshold},
+    config_file::{Job, Measurement},
     create_job::CreateJob,
     execute::{Execution, JobPlan},
     names::code,
-    namespaces,
 };
 use definitions::{MEASUREMENTS, MeasurementDefinition};
 pub(crate) use definitions::{METRICS, conditions};
-use latency_evaluation::{evaluate, latencies_ns};
+use measurement_tracker::MeasurementTracker;
 use network_policy_latency::NetworkPolicyLatency;
 use pprof::Pprof;
 use pvc_resize::PvcResize;
@@ -89,153 +89,6 @@ fn merge_measurements(global: &[Measurement], overrides: &[Measurement]) -> Vec<
         }
     }
     merged
-}
-
-/// The objects that are tracked for one measurement.
-struct MeasurementTracker {
-    definition: &'static MeasurementDefinition,
-    tracker: Tracker,
-    /// Trackers of the VMs from whose creation the latencies are measured.
-    vm_trackers: Vec<Tracker>,
-    /// Number of objects that existed before the measurement started.
-    preexisting: u64,
-    /// Resource versions of the pre-existing objects, if the measurement includes objects that have changed since.
-    initial_versions: Vec<String>,
-    thresholds: Vec<Threshold>,
-    /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
-    namespace_filter: Option<Job>,
-    start_unix_us: u64,
-    /// When the watch was stopped.
-    end_ns: u64,
-}
-
-impl MeasurementTracker {
-    fn start(
-        execution: &Execution<'_>,
-        job: &Job,
-        definition: &'static MeasurementDefinition,
-        thresholds: &[Threshold],
-    ) -> Result<Self, Failure> {
-        let selector = &execution.measurement_selector;
-        // Track the VMs first, because the latencies of the other objects are measured from their creation.
-        let vm_trackers = definition.start_vm_trackers(selector, job)?;
-        let tracker = definition.start_tracker(selector, job)?;
-        let has_jobs = !execution.source.file.jobs.is_empty();
-        let preexisting = tracker.counts().seen;
-        let mut initial_versions = Vec::new();
-        if definition.includes_changed_objects() {
-            initial_versions.extend(
-                tracked_objects::objects(&tracker)
-                    .map(|object| definitions::resource_version(&object)),
-            );
-        }
-        Ok(Self {
-            definition,
-            preexisting,
-            initial_versions,
-            tracker,
-            vm_trackers,
-            thresholds: thresholds.to_vec(),
-            namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
-            start_unix_us: execution.start_unix_us + run::now_ns() / 1000,
-            end_ns: 0,
-        })
-    }
-
-    /// Number of measured objects.
-    fn count(&self) -> u64 {
-        if self.namespace_filter.is_none() && self.initial_versions.is_empty() {
-            return self.tracker.counts().seen - self.preexisting;
-        }
-        let mut count = 0;
-        self.for_each(|_, _| count += 1);
-        count
-    }
-
-    fn stop(&mut self) {
-        self.tracker.stop();
-        self.vm_trackers.iter().for_each(Tracker::stop);
-        self.end_ns = run::now_ns();
-    }
-
-    /// Returns the ages at `end_ns` of the objects that have not reached a condition.
-    fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<u64> {
-        let milestones = self.tracker.counts().milestones;
-        let index = milestones
-            .iter()
-            .position(|milestone| milestone.name == condition);
-        let mut ages_ns = Vec::new();
-        self.for_each(|object, _| {
-            ages_ns.extend(
-                index.and_then(|index| tracked_objects::pending_age_ns(object, index, end_ns)),
-            );
-        });
-        ages_ns
-    }
-
-    /// Explains the missing samples of the next distribution.
-    fn describe_missing_samples(&self, condition: &str, has_given_up: bool) {
-        // The kinds of all measurements have a regular plural.
-        let plural = format!("{}s", self.definition.kind.to_lowercase());
-        let mut description = MissingSamples::for_resource(&plural, self.start_unix_us);
-        for age_ns in self.pending_ages_ns(condition, self.end_ns) {
-            match has_given_up {
-                true => description.unfinished += 1,
-                false => description.add_pending(age_ns),
-            }
-        }
-        workload::describe_missing_samples(&description);
-    }
-
-    /// Gives the youngest objects, for which the job may not have waited, as much time as the thresholds allow.
-    fn wait_until_due(&self) -> Result<(), Failure> {
-        let limits = self
-            .thresholds
-            .iter()
-            .map(|threshold| threshold.threshold.ns);
-        let limit_ns = limits.max().and_then(|ns| u64::try_from(ns).ok());
-        let condition = self.definition.ready_condition;
-        let Some(limit_ns) = limit_ns.filter(|_| !condition.is_empty()) else {
-            return Ok(());
-        };
-        let youngest_ns = self
-            .pending_ages_ns(condition, run::now_ns())
-            .into_iter()
-            .min();
-        youngest_ns.map_or(Ok(()), |age_ns| {
-            let timeout_ns = limit_ns.saturating_sub(age_ns);
-            workload::wait_for_milestones([(&self.tracker, condition, 0)], timeout_ns)
-        })
-    }
-
-    /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
-    /// started, and true for older objects that have changed since.
-    fn for_each(&self, mut visit: impl FnMut(&Tracked, bool)) {
-        // kube-burner omits pods that never became ready.
-        let required = self.definition.document.map(|names| names.required);
-        let milestones = self.tracker.counts().milestones;
-        let required = milestones
-            .iter()
-            .position(|milestone| Some(&*milestone.name) == required);
-        for (index, object) in tracked_objects::objects(&self.tracker).enumerate() {
-            let is_new = index as u64 >= self.preexisting;
-            let version = self.initial_versions.get(index);
-            let has_changed =
-                version.is_some_and(|initial| *initial != definitions::resource_version(&object));
-            let mut job = self.namespace_filter.iter();
-            let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
-            let was_ready = || {
-                let stamp = required.and_then(|index| object.stamps.get(index));
-                // A VMI that was running before the job also changes when it is stopped, which must not count as a
-                // start.
-                let is_vmi = self.definition.kind == "VirtualMachineInstance";
-                stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || !is_vmi))
-            };
-            if is_in_job && (is_new || has_changed && was_ready()) {
-                visit(&object, !is_new);
-            }
-        }
-    }
 }
 
 /// Starts probing Services. Returns `None` if the job does not measure `serviceLatency`, or if the probes cannot start.
@@ -528,147 +381,11 @@ impl JobMeasurements {
         self.waits_for_ready && self.job_counts.problems > 0
     }
 
-    /// Reports a condition that no object has reached, if the objects should reach it. Without a distribution, a
-    /// threshold would evaluate only the other jobs.
-    fn report_without_samples(&self, tracked: &MeasurementTracker, condition: &str) {
-        if !condition.is_empty() && condition == tracked.definition.ready_condition {
-            let labels = [self.labels(), vec![label("condition", condition)]].concat();
-            tracked.describe_missing_samples(condition, self.has_given_up());
-            let missing = tracked.count() as usize;
-            workload::report_latencies(tracked.definition.distribution, &labels, &[], missing);
-        }
-    }
-
     /// The subject of the finding names a JUnit test case, so it must not change.
     fn fail_threshold(&self, execution: &mut Execution<'_>, measurement: &str, message: String) {
         let subject = format!("{}: {measurement}", self.job);
         let problems = &mut execution.problems;
         problems.add_with_subject(&subject, code::THRESHOLD_EXCEEDED, message);
-    }
-
-    /// Returns a message if the threshold has failed, and otherwise reports that it has passed.
-    fn evaluate(
-        &self,
-        measurement: &str,
-        threshold: &Threshold,
-        latency: &Latency,
-        samples_ns: &[u64],
-    ) -> Option<String> {
-        let Counts {
-            created,
-            failed_creations: failed,
-            ..
-        } = self.job_counts;
-        let violation = evaluate(measurement, threshold, latency, samples_ns).or_else(|| {
-            // A failed creation is assumed to stand for as many objects as a successful creation.
-            let absent = (failed * (latency.count + latency.missing)).div_ceil(created.max(1));
-            let planned = Latency {
-                missing: latency.missing + absent,
-                ..*latency
-            };
-            let message = evaluate(measurement, threshold, &planned, samples_ns)?;
-            Some(format!(
-                "{message}, because {failed} of {} creations failed",
-                created + failed
-            ))
-        });
-        if violation.is_none() {
-            let subject = format!("{}: {measurement}", self.job);
-            let (metric, condition) = (&threshold.metric, &threshold.condition_type);
-            let limit = go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0));
-            let message =
-                format!("{subject}: {metric} of {condition} is within its threshold of {limit}");
-            workload::finding_subjects::report_passed_threshold(&subject, &message);
-        }
-        violation
-    }
-
-    /// Reports the latencies of each condition. Returns a message for each failed threshold.
-    fn report_and_evaluate(
-        &self,
-        tracked: &MeasurementTracker,
-        vms: &VmCreationTimes,
-        is_complete: bool,
-    ) -> Result<Vec<String>, Failure> {
-        let MeasurementTracker {
-            definition,
-            tracker,
-            preexisting,
-            thresholds,
-            namespace_filter,
-            ..
-        } = tracked;
-        // The tracker's statistics cannot select the objects of a job, or measure from VM creation.
-        let uses_tracker_statistics =
-            *preexisting == 0 && vms.is_empty() && namespace_filter.is_none();
-        let counts = tracker.counts();
-        let (distribution, total) = (definition.distribution, tracked.count());
-        let mut violations = Vec::new();
-        for (name, condition) in definition.conditions {
-            // An object without a VM is measured from its own creation.
-            if *condition == "seen" && vms.is_empty() {
-                continue;
-            }
-            let reached = counts.milestones.iter().find(|count| count.name == *name);
-            let applicable: Vec<&Threshold> = thresholds
-                .iter()
-                .filter(|_| is_complete)
-                .filter(|threshold| threshold.condition_type == *name)
-                .collect();
-            let mut labels = self.labels();
-            labels.push(label("condition", *name));
-            let services = self.services.as_ref().filter(|_| is_complete);
-            if let Some(services) =
-                services.filter(|_| (definition.name, *name) == (SERVICE_LATENCY, "Ready"))
-            {
-                let (samples_ns, total) = services.finish()?;
-                let missing = total as usize - samples_ns.len();
-                workload::describe_missing_samples(&MissingSamples {
-                    unfinished: missing as u64,
-                    ..MissingSamples::for_resource("services", tracked.start_unix_us)
-                });
-                workload::report_latencies(distribution, &labels, &samples_ns, missing);
-                let latency = latency_evaluation::summarise(&samples_ns, total);
-                violations.extend(applicable.iter().filter_map(|threshold| {
-                    self.evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
-                }));
-                continue;
-            }
-            if reached.is_none_or(|count| count.reached == 0) {
-                self.report_without_samples(tracked, name);
-                // A threshold on `Lost` passes if no PVC was lost.
-                let applicable = applicable.iter().filter(|_| *name != "Lost");
-                violations.extend(applicable.map(|threshold| {
-                    format!(
-                        "{}: no object reached condition {name}, so its threshold of {} failed",
-                        definition.name,
-                        go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0))
-                    )
-                }));
-                continue;
-            }
-            let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
-            let samples_ns = needs_samples.then(|| latencies_ns(tracked, name, vms));
-            let samples_ns = samples_ns.unwrap_or_default();
-            let is_optional = applicable.is_empty() && *name != definition.ready_condition;
-            if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
-                continue;
-            }
-            tracked.describe_missing_samples(name, self.has_given_up());
-            let latency = if uses_tracker_statistics {
-                let (from, clock) = ("created", clock::RECEIVED);
-                tracker.report_latency(distribution, &labels, from, name, clock)?
-            } else {
-                let missing = (total as usize).saturating_sub(samples_ns.len());
-                workload::report_latencies(distribution, &labels, &samples_ns, missing);
-                latency_evaluation::summarise(&samples_ns, total)
-            };
-            let to_evaluate = applicable.into_iter();
-            violations.extend(to_evaluate.filter_map(|threshold| {
-                self.evaluate(definition.name, threshold, &latency, &samples_ns)
-            }));
-        }
-        Ok(violations)
     }
 
     /// Waits until the measurement watches have received the events that the job waited for.

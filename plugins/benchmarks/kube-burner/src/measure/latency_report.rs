@@ -1,0 +1,150 @@
+//! Reports the latency distributions of a job's measurements, and the results of their thresholds.
+
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::prelude::*;
+use workload::{MissingSamples, label};
+
+use super::{
+    Counts, JobMeasurements, MeasurementTracker, SERVICE_LATENCY,
+    latency_evaluation::{self, evaluate, latencies_ns},
+    vm_creation::VmCreationTimes,
+};
+use crate::config_file::Threshold;
+
+impl JobMeasurements {
+    /// Reports a condition that no object has reached, if the objects should reach it. Without a distribution, a
+    /// threshold would evaluate only the other jobs.
+    pub(super) fn report_without_samples(&self, tracked: &MeasurementTracker, condition: &str) {
+        if !condition.is_empty() && condition == tracked.definition.ready_condition {
+            let labels = [self.labels(), vec![label("condition", condition)]].concat();
+            tracked.describe_missing_samples(condition, self.has_given_up());
+            let missing = tracked.count() as usize;
+            workload::report_latencies(tracked.definition.distribution, &labels, &[], missing);
+        }
+    }
+
+    /// Returns a message if the threshold has failed, and otherwise reports that it has passed.
+    pub(super) fn evaluate(
+        &self,
+        measurement: &str,
+        threshold: &Threshold,
+        latency: &Latency,
+        samples_ns: &[u64],
+    ) -> Option<String> {
+        let Counts {
+            created,
+            failed_creations: failed,
+            ..
+        } = self.job_counts;
+        let violation = evaluate(measurement, threshold, latency, samples_ns).or_else(|| {
+            // A failed creation is assumed to stand for as many objects as a successful creation.
+            let absent = (failed * (latency.count + latency.missing)).div_ceil(created.max(1));
+            let planned = Latency {
+                missing: latency.missing + absent,
+                ..*latency
+            };
+            let message = evaluate(measurement, threshold, &planned, samples_ns)?;
+            Some(format!(
+                "{message}, because {failed} of {} creations failed",
+                created + failed
+            ))
+        });
+        if violation.is_none() {
+            let subject = format!("{}: {measurement}", self.job);
+            let (metric, condition) = (&threshold.metric, &threshold.condition_type);
+            let limit = go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0));
+            let message =
+                format!("{subject}: {metric} of {condition} is within its threshold of {limit}");
+            workload::finding_subjects::report_passed_threshold(&subject, &message);
+        }
+        violation
+    }
+
+    /// Reports the latencies of each condition. Returns a message for each failed threshold.
+    pub(super) fn report_and_evaluate(
+        &self,
+        tracked: &MeasurementTracker,
+        vms: &VmCreationTimes,
+        is_complete: bool,
+    ) -> Result<Vec<String>, Failure> {
+        let MeasurementTracker {
+            definition,
+            tracker,
+            preexisting,
+            thresholds,
+            namespace_filter,
+            ..
+        } = tracked;
+        // The tracker's statistics cannot select the objects of a job, or measure from VM creation.
+        let uses_tracker_statistics =
+            *preexisting == 0 && vms.is_empty() && namespace_filter.is_none();
+        let counts = tracker.counts();
+        let (distribution, total) = (definition.distribution, tracked.count());
+        let mut violations = Vec::new();
+        for (name, condition) in definition.conditions {
+            // An object without a VM is measured from its own creation.
+            if *condition == "seen" && vms.is_empty() {
+                continue;
+            }
+            let reached = counts.milestones.iter().find(|count| count.name == *name);
+            let applicable: Vec<&Threshold> = thresholds
+                .iter()
+                .filter(|_| is_complete)
+                .filter(|threshold| threshold.condition_type == *name)
+                .collect();
+            let mut labels = self.labels();
+            labels.push(label("condition", *name));
+            let services = self.services.as_ref().filter(|_| is_complete);
+            if let Some(services) =
+                services.filter(|_| (definition.name, *name) == (SERVICE_LATENCY, "Ready"))
+            {
+                let (samples_ns, total) = services.finish()?;
+                let missing = total as usize - samples_ns.len();
+                workload::describe_missing_samples(&MissingSamples {
+                    unfinished: missing as u64,
+                    ..MissingSamples::for_resource("services", tracked.start_unix_us)
+                });
+                workload::report_latencies(distribution, &labels, &samples_ns, missing);
+                let latency = latency_evaluation::summarise(&samples_ns, total);
+                violations.extend(applicable.iter().filter_map(|threshold| {
+                    self.evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
+                }));
+                continue;
+            }
+            if reached.is_none_or(|count| count.reached == 0) {
+                self.report_without_samples(tracked, name);
+                // A threshold on `Lost` passes if no PVC was lost.
+                let applicable = applicable.iter().filter(|_| *name != "Lost");
+                violations.extend(applicable.map(|threshold| {
+                    format!(
+                        "{}: no object reached condition {name}, so its threshold of {} failed",
+                        definition.name,
+                        go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0))
+                    )
+                }));
+                continue;
+            }
+            let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
+            let samples_ns = needs_samples.then(|| latencies_ns(tracked, name, vms));
+            let samples_ns = samples_ns.unwrap_or_default();
+            let is_optional = applicable.is_empty() && *name != definition.ready_condition;
+            if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
+                continue;
+            }
+            tracked.describe_missing_samples(name, self.has_given_up());
+            let latency = if uses_tracker_statistics {
+                let (from, clock) = ("created", clock::RECEIVED);
+                tracker.report_latency(distribution, &labels, from, name, clock)?
+            } else {
+                let missing = (total as usize).saturating_sub(samples_ns.len());
+                workload::report_latencies(distribution, &labels, &samples_ns, missing);
+                latency_evaluation::summarise(&samples_ns, total)
+            };
+            let to_evaluate = applicable.into_iter();
+            violations.extend(to_evaluate.filter_map(|threshold| {
+                self.evaluate(definition.name, threshold, &latency, &samples_ns)
+            }));
+        }
+        Ok(violations)
+    }
+}
