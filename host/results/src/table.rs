@@ -306,21 +306,23 @@ impl TableBuilder {
                 let remedy = advisor.repeat_runs(stored.map(|run| run.report.clone()).collect());
                 format!("{problem}; fix the cause in the footnotes, then {remedy}")
             })
-            .or(gate.obstacle);
+            .or(gate.inconclusive_reason);
         let outcome = match has_criteria {
-            _ if problem.is_some() || is_strict && gate.doubt.is_some() => Outcome::Inconclusive,
+            _ if problem.is_some() || is_strict && gate.noise_note.is_some() => {
+                Outcome::Inconclusive
+            }
             true => Outcome::Passed,
             false => Outcome::Completed,
         };
         let mut parts = match problem {
             Some(problem) => vec![problem],
             None => Vec::from_iter(
-                gate.doubt
+                gate.noise_note
                     .into_iter()
                     .chain(table.conclusions.first().cloned()),
             ),
         };
-        // The doubt about the first column may be the headline.
+        // The note on the noise of the first column may be the headline.
         parts.dedup();
         parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
         Answer::new(outcome, parts.join("; "))

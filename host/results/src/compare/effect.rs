@@ -92,15 +92,15 @@ impl Criteria {
     }
 
     /// How far missing work may raise the latency of `side`, and the part of that which can block a gate.
-    fn missing_slack(&self, side: &Samples, other: &Samples) -> [f64; 2] {
-        let slack = side.missing_slack();
+    fn max_increase_from_missing(&self, side: &Samples, other: &Samples) -> [f64; 2] {
+        let increase = side.max_increase_from_missing();
         // If the other side lacks as much work, the remaining samples are comparable.
-        if slack == 0.0 || !side.is_censored() && !self.lacks_more_work(side, other) {
+        if increase == 0.0 || !side.is_censored() && !self.lacks_more_work(side, other) {
             return [0.0; 2];
         }
         let is_tolerated =
             self.tolerates_failures && side.missing_kinds().all(|kind| kind == MissingKind::Failed);
-        [slack, if is_tolerated { 0.0 } else { slack }]
+        [increase, if is_tolerated { 0.0 } else { increase }]
     }
 
     fn lacks_more_work(&self, side: &Samples, other: &Samples) -> bool {
@@ -127,7 +127,7 @@ impl Criteria {
 
 /// The reason why a gate can neither fail nor pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Obstacle {
+pub(crate) enum InconclusiveReason {
     /// Most of the work failed in some runs. The test would take that for noise.
     Outage,
     /// Some values within the bounds of the samples are a significant regression, and others are not.
@@ -199,8 +199,8 @@ impl Effect {
 
     fn new(before: &Samples, after: &Samples, criteria: Criteria, error: SamplingError) -> Self {
         let difference = after.mean() - before.mean();
-        let [before_missing, before_blocking] = criteria.missing_slack(before, after);
-        let [after_missing, after_blocking] = criteria.missing_slack(after, before);
+        let [before_missing, before_blocking] = criteria.max_increase_from_missing(before, after);
+        let [after_missing, after_blocking] = criteria.max_increase_from_missing(after, before);
         let range = |[before, after]: [[f64; 2]; 2], [before_missing, after_missing]: [f64; 2]| {
             [
                 difference - after[0] - before[1] - before_missing,
@@ -211,12 +211,18 @@ impl Effect {
         Self {
             criteria,
             difference,
-            range: range(sides.map(Samples::slack), [before_missing, after_missing]),
+            range: range(
+                sides.map(Samples::error_bounds),
+                [before_missing, after_missing],
+            ),
             blocking_range: range(
-                sides.map(Samples::blocking_slack),
+                sides.map(Samples::blocking_error_bounds),
                 [before_blocking, after_blocking],
             ),
-            untolerated_range: range(sides.map(Samples::slack), [before_blocking, after_blocking]),
+            untolerated_range: range(
+                sides.map(Samples::error_bounds),
+                [before_blocking, after_blocking],
+            ),
             has_missing_samples: before_missing + after_missing > 0.0,
             is_hidden_by_outlier: false,
             has_outage: false,
@@ -295,7 +301,7 @@ impl Effect {
             && self.additional_runs().is_none()
     }
 
-    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
+    pub(crate) fn inconclusive_reason(&self) -> Option<InconclusiveReason> {
         let Criteria {
             alpha,
             tolerance,
@@ -308,13 +314,13 @@ impl Effect {
         if self.exceeds_tolerance() {
             None
         } else if self.has_outage {
-            Some(Obstacle::Outage)
+            Some(InconclusiveReason::Outage)
         } else if self.exceeds(measured, tolerance) || self.exceeds(worst, equivalence_margin) {
-            Some(Obstacle::Bounds)
+            Some(InconclusiveReason::Bounds)
         } else {
             let is_suspect =
                 best >= min_effect && self.error.may_be_significant(best - tolerance, alpha);
-            (is_suspect || self.is_hidden_by_outlier).then_some(Obstacle::UnknownVariance)
+            (is_suspect || self.is_hidden_by_outlier).then_some(InconclusiveReason::UnknownVariance)
         }
     }
 
@@ -335,8 +341,8 @@ impl Effect {
     pub(crate) fn critical_difference(&self) -> f64 {
         let criteria = &self.criteria;
         let (sign, [best, _]) = (criteria.measure.sign(), criteria.severity(self.range));
-        let slack = sign * self.difference - best;
-        sign * (criteria.tolerance + self.error.margin(criteria.alpha) + slack)
+        let error_bound = sign * self.difference - best;
+        sign * (criteria.tolerance + self.error.margin(criteria.alpha) + error_bound)
     }
 
     /// The number of additional runs per side that would decide the test, if the means and the variances stayed the same.

@@ -22,7 +22,7 @@ pub(crate) const LAG_REMEDY: &str =
 pub(crate) struct Sample {
     pub(crate) value: f64,
     /// How far the true value may be below and above `value`.
-    pub(crate) slack: [f64; 2],
+    pub(crate) error_bounds: [f64; 2],
     /// Whether the bounds make a gate inconclusive if they allow a regression. The resolution of a histogram or a
     /// search does not: like noise, it is present in every run.
     pub(crate) is_blocking: bool,
@@ -30,7 +30,7 @@ pub(crate) struct Sample {
     pub(crate) is_lagged: bool,
     /// The denominator of an error ratio.
     pub(crate) trials: Option<f64>,
-    /// The work that a latency lacks. It is not a part of `slack`.
+    /// The work that a latency lacks. It is not a part of `error_bounds`.
     pub(crate) missing: Option<MissingWork>,
     pub(crate) repetition: Option<usize>,
 }
@@ -54,7 +54,7 @@ impl Sample {
         let is_lagged = is_material && is_caused_by_generator(estimate);
         Self {
             value,
-            slack: [value - lower, upper - value],
+            error_bounds: [value - lower, upper - value],
             is_blocking: is_material && (is_saturated || !is_lagged),
             is_lagged,
             ..Self::default()
@@ -67,9 +67,9 @@ impl Sample {
             |field: fn(&Self) -> f64| samples.iter().map(field).sum::<f64>() / samples.len() as f64;
         Self {
             value: mean(|sample| sample.value),
-            slack: [
-                mean(|sample| sample.slack[0]),
-                mean(|sample| sample.slack[1]),
+            error_bounds: [
+                mean(|sample| sample.error_bounds[0]),
+                mean(|sample| sample.error_bounds[1]),
             ],
             is_blocking: samples.iter().any(|sample| sample.is_blocking),
             is_lagged: samples.iter().any(|sample| sample.is_lagged),
@@ -146,15 +146,15 @@ impl Samples {
     }
 
     /// How far the true mean may be below and above [`Self::mean`].
-    pub(super) fn slack(&self) -> [f64; 2] {
-        [0, 1].map(|side| self.mean_of(|sample| sample.slack[side]))
+    pub(super) fn error_bounds(&self) -> [f64; 2] {
+        [0, 1].map(|side| self.mean_of(|sample| sample.error_bounds[side]))
     }
 
-    pub(super) fn blocking_slack(&self) -> [f64; 2] {
+    pub(super) fn blocking_error_bounds(&self) -> [f64; 2] {
         [0, 1].map(|side| {
             self.mean_of(|sample| {
                 if sample.is_blocking {
-                    sample.slack[side]
+                    sample.error_bounds[side]
                 } else {
                     0.0
                 }
@@ -172,7 +172,7 @@ impl Samples {
     }
 
     /// How far missing work may raise the mean of a latency, on the logarithmic scale.
-    pub(super) fn missing_slack(&self) -> f64 {
+    pub(super) fn max_increase_from_missing(&self) -> f64 {
         self.mean_of(|sample| sample.missing.unwrap_or_default().increase.ln_1p())
     }
 
@@ -231,7 +231,9 @@ impl Samples {
     /// A stall of the load generator does not describe the server, but its variance would hide a regression.
     pub(crate) fn without_lagged(&self, tolerance: f64) -> Self {
         let mut usable = self.0.clone();
-        usable.retain(|sample| !sample.is_lagged || sample.slack[0] + sample.slack[1] <= tolerance);
+        usable.retain(|sample| {
+            !sample.is_lagged || sample.error_bounds[0] + sample.error_bounds[1] <= tolerance
+        });
         match is_quorum(usable.len(), self.len()) {
             true => Self(usable),
             false => self.clone(),

@@ -2,7 +2,7 @@
 
 use super::{
     ALPHA, Cause, Verdict,
-    effect::{ALPHA_PER_TAIL, Criteria, Effect, Obstacle},
+    effect::{ALPHA_PER_TAIL, Criteria, Effect, InconclusiveReason},
     samples::Samples,
 };
 
@@ -45,8 +45,9 @@ pub(super) fn test(
         return untested(Verdict::Missing);
     };
     let mut samples = before.0.iter().chain(&after.0);
-    let is_complete = before.missing_slack() + after.missing_slack() == 0.0;
-    if is_complete && samples.all(|sample| sample.value == first.value && sample.slack == [0.0; 2])
+    let is_complete = before.max_increase_from_missing() + after.max_increase_from_missing() == 0.0;
+    if is_complete
+        && samples.all(|sample| sample.value == first.value && sample.error_bounds == [0.0; 2])
     {
         // For example, nothing ever failed.
         return untested(Verdict::Equivalent);
@@ -70,10 +71,10 @@ pub(super) fn test(
     } else {
         Cause::SendLag
     };
-    let verdict = match effect.obstacle() {
-        Some(Obstacle::Outage) => Verdict::Masked(Cause::Outage),
-        Some(Obstacle::Bounds) => Verdict::Masked(cause),
-        Some(Obstacle::UnknownVariance) => Verdict::Unconfirmed(effect.additional_runs()),
+    let verdict = match effect.inconclusive_reason() {
+        Some(InconclusiveReason::Outage) => Verdict::Masked(Cause::Outage),
+        Some(InconclusiveReason::Bounds) => Verdict::Masked(cause),
+        Some(InconclusiveReason::UnknownVariance) => Verdict::Unconfirmed(effect.additional_runs()),
         None if effect.exceeds_tolerance() && is_unconfirmed() => Verdict::Unconfirmed(None),
         None if effect.exceeds_tolerance() => Verdict::Regression,
         None if effect.is_better() => Verdict::Improvement,
@@ -117,7 +118,7 @@ impl SplitTest {
         let std_error = (1.0 / before.len() as f64 + 1.0 / after.len() as f64).sqrt();
         Self {
             is_significant: effect.exceeds_tolerance() || effect.is_better(),
-            is_masked: effect.obstacle().is_some(),
+            is_masked: effect.inconclusive_reason().is_some(),
             distance: effect.difference.abs() / std_error,
         }
     }

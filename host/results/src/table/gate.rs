@@ -7,7 +7,7 @@ use run_result::experiment::{Row, RunStatus, Table};
 use super::{noise::Advisor, slopes};
 use crate::compare::{
     Cause, abbreviate_list,
-    effect::{Effect, Obstacle},
+    effect::{Effect, InconclusiveReason},
     samples::is_quorum,
 };
 
@@ -16,9 +16,9 @@ use crate::compare::{
 pub(super) struct Gate {
     pub(super) regression: Option<String>,
     /// The reason why the gate cannot pass, with a remedy.
-    pub(super) obstacle: Option<String>,
+    pub(super) inconclusive_reason: Option<String>,
     /// Noise or resolution that could hide a regression. It matters only with `--fail-on-inconclusive`.
-    pub(super) doubt: Option<String>,
+    pub(super) noise_note: Option<String>,
     /// The number of changes that could hide a regression.
     pub(super) undecided: usize,
 }
@@ -50,21 +50,23 @@ impl Gate {
                         gate.regression.get_or_insert(message);
                     }
                     None => {
-                        gate.obstacle = gate
-                            .obstacle
-                            .or_else(|| obstacle(table, index, row, effect.as_ref(), advisor))
+                        gate.inconclusive_reason = gate.inconclusive_reason.or_else(|| {
+                            inconclusive_reason(table, index, row, effect.as_ref(), advisor)
+                        })
                     }
                 }
             }
             let tested = effects.iter().flatten();
             gate.undecided += tested.filter(|effect| effect.may_hide_regression()).count();
-            gate.doubt = gate.doubt.or_else(|| doubt(table, index, effects, advisor));
+            gate.noise_note = gate
+                .noise_note
+                .or_else(|| noise_note(table, index, effects, advisor));
         }
         gate
     }
 }
 
-fn obstacle(
+fn inconclusive_reason(
     table: &Table,
     column: usize,
     row: &Row,
@@ -101,17 +103,17 @@ fn obstacle(
     };
     // Without an effect, the baseline lacks values, which its own row reports.
     let effect = effect?;
-    Some(match effect.obstacle()? {
-        Obstacle::Outage => format!(
+    Some(match effect.inconclusive_reason()? {
+        InconclusiveReason::Outage => format!(
             "{title} may have regressed with {variant}: {}; {}",
             Cause::Outage,
             Cause::Outage.remedy()
         ),
-        Obstacle::UnknownVariance => format!(
+        InconclusiveReason::UnknownVariance => format!(
             "{title} may have regressed with {variant}, but the runs vary too much to confirm it; {}",
             advisor.remedy(&[effect])
         ),
-        Obstacle::Bounds => {
+        InconclusiveReason::Bounds => {
             let reason = [row, baseline]
                 .iter()
                 .find_map(|row| row.cells[column].reason.as_deref());
@@ -121,7 +123,7 @@ fn obstacle(
     })
 }
 
-fn doubt(
+fn noise_note(
     table: &Table,
     index: usize,
     effects: &[Option<Effect>],

@@ -8,7 +8,7 @@ use super::{columns::Reading, footnote};
 use crate::{
     compare::{
         Measure,
-        effect::{Criteria, Effect, Obstacle},
+        effect::{Criteria, Effect, InconclusiveReason},
         samples::{LAG_REMEDY, Sample, Samples},
     },
     statistics::{estimate, pooled_variance::PooledVariance},
@@ -170,7 +170,9 @@ impl ColumnTest {
             interval: interval(ends.map(f64::exp_m1))
                 .filter(|_| self.is_logarithmic && ends[0].is_finite()),
             verdict: match effect.is_worse() {
-                _ if effect.obstacle() == Some(Obstacle::Bounds) => Verdict::NotTested,
+                _ if effect.inconclusive_reason() == Some(InconclusiveReason::Bounds) => {
+                    Verdict::NotTested
+                }
                 true if self.measure == Measure::Value => Verdict::Changed,
                 true => Verdict::Regression,
                 false if effect.is_better() => Verdict::Improvement,

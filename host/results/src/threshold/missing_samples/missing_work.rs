@@ -11,7 +11,7 @@ use crate::{
     threshold::{Statistic, ThresholdSpec, column::MISSING_SAMPLES_MARGIN},
 };
 
-/// Ordered from least to most doubt about the measured latency.
+/// Ordered from least to most uncertainty about the measured latency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MissingKind {
     /// The error ratio counts this work.
