@@ -48,6 +48,7 @@ pub use self::{
 };
 use self::{
     inconclusive::MissingResults,
+    metric_extraction::is_capacity,
     metric_samples::{MetricSamples, collect_samples, overall_latency},
     samples::is_quorum,
     significance::Sampling,
@@ -176,9 +177,11 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         metrics.clear();
     }
     // A metric that is absent after the change counts as missing only if it is primary and every run before the change
-    // had it.
+    // had it. The steps of a search depend on its capacity, so none of them is missing.
+    let is_search = metrics.iter().any(|metric| is_capacity(&metric.name));
     metrics.retain(|metric| {
-        !metric.after.is_empty() || metric.is_primary && metric.before.len() == runs.0
+        let is_expected = metric.is_primary && (!is_search || is_capacity(&metric.name));
+        !metric.after.is_empty() || is_expected && metric.before.len() == runs.0
     });
     let (mut existing, new): (Vec<MetricSamples>, Vec<MetricSamples>) = metrics
         .into_iter()

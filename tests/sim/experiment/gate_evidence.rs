@@ -57,6 +57,20 @@ fn surviving_runs_do_not_stand_in_for_those_that_the_server_ended() {
     }
 }
 
+#[test]
+fn runs_without_the_report_of_a_runner_do_not_pass() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = with_phase(load(20.0 * noise));
+        if index == 1 {
+            let message = "no report from 1 of 2 runners".to_owned();
+            report["answer"] = json!(Answer::new(Outcome::Incomplete, message));
+        }
+        report
+    });
+    let text = compare(&kperf, &[]).assert_exit_code(3).text();
+    assert!(text.contains("no report from 1 of 2 runners"), "{text}");
+}
+
 /// Like a real search, names its steps after their rates.
 fn search(capacity: f64, precision: f64) -> Value {
     let mut report = stored("summary/search");
@@ -67,7 +81,7 @@ fn search(capacity: f64, precision: f64) -> Value {
         .iter_mut()
         .enumerate()
     {
-        phase["name"] = json!(format!("{}/s", index as f64 * capacity.round()));
+        phase["name"] = json!(format!("{}/s", capacity + index as f64 / 10.0));
     }
     [
         ("highest_rate", capacity),
@@ -83,7 +97,7 @@ fn search(capacity: f64, precision: f64) -> Value {
 fn searches_are_compared_by_their_capacity() {
     for (capacity, precision, exit_code, expected) in [
         (30.0, 0.03, 0, "PASS (capacity 3.0× higher)"),
-        (10.0, 0.03, 0, "equivalent search: capacity"),
+        (10.0, 0.03, 0, "search: capacity 10 req/s 10 req/s +0.0%"),
         (6.0, 0.03, 3, "FAIL (capacity -40%"),
         (8.0, 0.5, 3, "lower --precision"),
     ] {

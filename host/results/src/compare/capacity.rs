@@ -1,4 +1,4 @@
-//! The result of a search. Its steps differ from run to run, so only the capacity is comparable.
+//! The result of a search. Unlike its steps, every search has it.
 
 use kperf_report::Report;
 use run_result::{RunResult, experiment::Bound, named, names::metric};

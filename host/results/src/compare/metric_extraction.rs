@@ -67,9 +67,7 @@ impl Observation {
 /// Returns all observations of a report. A name occurs at most once per measure.
 pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
-    if collector.add_capacity(report).is_some() {
-        return collector.0;
-    }
+    collector.add_capacity(report);
     for (name, phase) in loads(report) {
         let generator = GeneratorEffect::in_phases(report, &[phase]);
         collector.add_phase(

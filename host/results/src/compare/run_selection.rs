@@ -43,7 +43,13 @@ fn is_representative(report: &Report) -> bool {
     let is_bounded =
         has_errors && self_check_errors(report).all(|error| has_known_effect(report, error));
     report.is_completed()
+        && !is_incomplete(report)
         && (report.load_generator_status() != Some(LoadGeneratorStatus::Saturated) || is_bounded)
+}
+
+/// A run that lacks the report of a runner, for example, may have had only a part of the load.
+fn is_incomplete(report: &Report) -> bool {
+    report.answer.outcome() == Some(Outcome::Incomplete)
 }
 
 /// Errors from the load generator's self-check. Other errors do not affect the metrics.
@@ -111,6 +117,9 @@ pub(super) fn exclusion_findings(
 pub(crate) fn exclusion_reason(report: &Report) -> (&str, String) {
     if !report.is_completed() {
         return ("ended", "the run did not complete".to_owned());
+    }
+    if is_incomplete(report) {
+        return ("incomplete", report.answer.message.clone());
     }
     match self_check_errors(report).find(|error| !has_known_effect(report, error)) {
         Some(error) => (&error.code, error.message.clone()),
