@@ -16,7 +16,6 @@ use kperf_cluster::{
     object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
     session::stall_diagnosis::Selection,
 };
-use kperf_formats::report_names::DECLARATION;
 use kperf_report::{self as report, Severity};
 use kperf_results::names::{code, metric};
 use kperf_runtime::{
@@ -49,9 +48,6 @@ impl TrackingHost for Host {
     async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
         let namespace = &options.within.namespace;
         self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
-        if options.name == DECLARATION {
-            return Err(failure("denied", "a declaration starts no watch"));
-        }
         let resource = self.authorize_watch(&options).await?;
         let spec = spec::from_options(&options, &resource)?;
         let track_options = TrackOptions::default();

@@ -140,6 +140,7 @@ pub(crate) fn run(
         execution.run_hooks(*plan, "afterGC")?;
     }
     report_nodes();
+    workload::bulk_operations::start_measurement();
     let mut windows = Vec::new();
     for (index, plan) in plans.iter().enumerate() {
         windows.push(execution.run_job(*plan, index + 1 == plans.len())?);

@@ -6,6 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::tracked_objects::capture;
 
 use self::prober::ServiceProber;
+pub(super) use self::prober::declare_prober;
 use super::{MINUTE, Selector, milestone_latencies};
 use crate::test_config::decode::Fields;
 use crate::{
