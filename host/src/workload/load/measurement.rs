@@ -238,8 +238,8 @@ impl Measurement for LoadMeasurement<'_> {
         }
         runtime.block_on(run.period.open(opening));
         let stop = &run.job.stop;
-        // The launcher expects a report from each runner that has agreed to start.
-        if stop.is_stopped() && is_standalone {
+        // The launcher expects a report from each runner that has agreed to start. An abort has a result to report.
+        if stop.is_stopped() && is_standalone && !run.thresholds.has_aborted() {
             let error = anyhow!("interrupted before the load started; nothing was measured");
             return Err(Exit::Interrupted.with_error(error));
         }
