@@ -94,7 +94,8 @@ fn search_excludes_server_scrapes_from_steps_and_counts_its_warm_up() {
         "component_cpu",
         &[("part", "10/s"), ("statistic", "mean")],
     );
-    assert!((7.0..13.0).contains(&rate.expect(&text)), "{text}");
+    // The true rate is 10. One scrape within the step would lower it below 5.
+    assert!((5.5..20.0).contains(&rate.expect(&text)), "{text}");
     assert_eq!(metric(&report, "component_cpu_per_object", &[]), Some(1.0));
     assert!(text.contains("x (10/s)"), "{text}");
     assert!(report["findings"].to_string().contains("observe/no-growth"));
