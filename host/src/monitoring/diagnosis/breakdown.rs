@@ -239,9 +239,9 @@ impl<'a> Breakdown<'a> {
         let mut outside = (service - times.total()).max(0.0);
         if missing < -tolerance {
             // The run's requests may have been slower than those of other clients, up to the servers' whole time.
-            let doubtful = outside.min(server.times.total() * (1.0 - share) / sent.requests);
-            self.leave_unattributed(&mut times, doubtful, Ambiguity::ForeignRequests);
-            outside -= doubtful;
+            let ambiguous = outside.min(server.times.total() * (1.0 - share) / sent.requests);
+            self.leave_unattributed(&mut times, ambiguous, Ambiguity::ForeignRequests);
+            outside -= ambiguous;
         } else if missing > tolerance + sent.timeouts {
             self.leave_unattributed(&mut times, outside, Ambiguity::UncountedRequests);
             return times;

@@ -86,7 +86,7 @@ pub(crate) fn conclude(
     let mut deciding = results
         .iter()
         .take(if worst.is_degraded() { 1 } else { usize::MAX });
-    let doubt = if let Some(invalid) = deciding.find(|result| !result.impact.is_valid) {
+    let uncertainty = if let Some(invalid) = deciding.find(|result| !result.impact.is_valid) {
         run::conclude_from(&invalid.phase);
         Some("the load generator was saturated; run kperf-host on a machine with idle CPU cores")
     } else if !worst.is_degraded() && results.iter().any(|result| result.has_stalled_baseline) {
@@ -99,10 +99,12 @@ pub(crate) fn conclude(
     // Thresholds have bounds of their own, and need no baseline.
     let has_thresholds = context.label(THRESHOLDS_LABEL).is_some()
         || incident.loads.iter().any(MeasuredLoad::has_thresholds);
-    let sentences = match doubt {
+    let sentences = match uncertainty {
         None => sentences,
-        Some(doubt) if has_thresholds => format!("{sentences}. The impact is uncertain: {doubt}"),
-        Some(doubt) => return Ok(inconclusive(&format!("{doubt}. {sentences}"))),
+        Some(uncertainty) if has_thresholds => {
+            format!("{sentences}. The impact is uncertain: {uncertainty}")
+        }
+        Some(uncertainty) => return Ok(inconclusive(&format!("{uncertainty}. {sentences}"))),
     };
     results.iter().for_each(report_thresholds);
     let passed = results

@@ -82,7 +82,7 @@ pub(crate) struct RequestWorkload {
     runners: u32,
     is_first_step: Cell<bool>,
     /// The rates of the steps whose backlog grew, but by too few requests to fail them.
-    doubtful_rates: RefCell<Vec<f64>>,
+    uncertain_rates: RefCell<Vec<f64>>,
 }
 
 impl RequestWorkload {
@@ -121,7 +121,7 @@ impl RequestWorkload {
             workflows,
             runners: config.runners.max(1),
             is_first_step: Cell::new(true),
-            doubtful_rates: RefCell::default(),
+            uncertain_rates: RefCell::default(),
         })
     }
 
@@ -224,7 +224,7 @@ impl RequestWorkload {
                 needed as f64 * MIN_STEPS
             ));
         }
-        self.doubtful_rates.borrow().contains(&rate).then(|| {
+        self.uncertain_rates.borrow().contains(&rate).then(|| {
             format!(
                 "the backlog grew slightly at {rate}/s, and a step of {seconds} s cannot distinguish that from noise, \
                  so the capacity may be lower; raise --step"
@@ -276,7 +276,7 @@ impl RequestWorkload {
             ));
         }
         if backlog.may_be_growing() {
-            self.doubtful_rates.borrow_mut().push(rate);
+            self.uncertain_rates.borrow_mut().push(rate);
         }
         Ok(StepResult {
             evidence: Evidence {

@@ -92,13 +92,13 @@ fn short_step_fails_only_if_its_latency_rises_steadily() {
 }
 
 #[test]
-fn slight_growth_is_doubtful_only_in_a_short_step() {
-    let is_doubtful = |pending: f64, seconds| {
+fn slight_growth_is_uncertain_only_in_a_short_step() {
+    let is_uncertain = |pending: f64, seconds| {
         Backlog::new(&[Some(pending), None, Some(4.0)], 65.0, seconds).may_be_growing()
     };
-    assert!(is_doubtful(7.0, 1.0));
-    assert!(!is_doubtful(5.0, 1.0));
-    assert!(!is_doubtful(7.0, 30.0));
+    assert!(is_uncertain(7.0, 1.0));
+    assert!(!is_uncertain(5.0, 1.0));
+    assert!(!is_uncertain(7.0, 30.0));
 }
 
 #[test]
