@@ -82,9 +82,9 @@ impl Phase {
     pub(in crate::shard) fn record_pause(&mut self, pause: Duration) {
         // In an open loop, the arrivals that became due show how many requests the pause has delayed.
         let samples = if self.settings.is_open_loop {
-            self.clients.busy().min(1)
+            self.clients.in_flight().min(1)
         } else {
-            self.clients.busy()
+            self.clients.in_flight()
         };
         for _ in 0..samples {
             self.recorder.send_lag.record(as_ns(pause));
