@@ -344,7 +344,12 @@ impl ThresholdSpec {
                 Statistic::Quantile(q) => (1.0 - q).clamp(NEGLIGIBLE_FAILURES, MAJORITY),
                 _ => NEGLIGIBLE_FAILURES,
             };
-            let ratios = measured::series(report).map(error_ratio);
+            // A read causes no event, but a watch may depend on it.
+            let is_read =
+                |series: &Series| matches!(series.name.split_once(" /"), Some(("GET" | "LIST", _)));
+            let ratios = measured::series(report)
+                .filter(|series| !is_read(series) || error_ratio(series) > MAJORITY)
+                .map(error_ratio);
             (
                 ratios.fold(0.0, f64::max),
                 tolerated,

@@ -176,17 +176,20 @@ fn server_latency_does_not_pass_if_most_requests_failed() {
 
 #[test]
 fn watch_delivery_does_not_pass_if_watches_or_writes_failed() {
-    for (writes, watches, passes) in [
-        (0, 0, true),
-        (1, 0, true),
-        (100, 0, false),
-        (0, 1, false),
-        (0, 25, false),
+    for (writes, watches, reads, passes) in [
+        (0, 0, 0, true),
+        (1, 0, 0, true),
+        (100, 0, 0, false),
+        (0, 1, 0, false),
+        (0, 25, 0, false),
+        (0, 0, 10, true),
+        (0, 0, 30, false),
     ] {
         let report = Report {
             series: vec![
                 series("PATCH /x", &[MS; 300], writes),
                 series("WATCH /x", &[MS; 4], watches),
+                series("LIST /x", &[MS; 20], reads),
             ],
             distributions: vec![distribution("watch_delivery", &[], &[MS; 100], 0)],
             ..Report::default()
