@@ -112,6 +112,21 @@ fn searches_are_compared_by_their_capacity() {
 }
 
 #[test]
+fn search_without_a_passing_step_hides_a_regression() {
+    // The candidate's last step is at the rate that the baseline has passed.
+    for (removed, exit_code) in [("lowest_rate_missed", 0), ("highest_rate", 3)] {
+        let kperf = write_runs(&["a", "b"], |index, _| {
+            let mut report = search(10.0, 0.0);
+            let metrics = report["metrics"].as_array_mut().unwrap();
+            let missing = ["lowest_rate_missed", removed][index];
+            metrics.retain(|metric| metric["name"] != missing);
+            report
+        });
+        let _ = compare(&kperf, &["--tolerance=10%"]).assert_exit_code(exit_code);
+    }
+}
+
+#[test]
 fn one_incomplete_value_does_not_hide_a_regression() {
     for (factor, exit_code) in [(3.0, 3), (1.0, 0)] {
         let kperf = write_runs(&["a", "b"], |index, noise| {

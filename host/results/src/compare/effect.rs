@@ -15,6 +15,8 @@ const MIN_EFFECT: f64 = 0.01;
 pub(super) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
 /// A run had an outage if its error ratio exceeds that of every run of the baseline by more than this difference.
 const OUTAGE_ERROR_INCREASE: f64 = 0.5;
+/// With fewer requests, a few ordinary failures would look like an outage.
+const MIN_OUTAGE_TRIALS: f64 = 10.0;
 /// Probability in each tail outside the 95 % confidence interval.
 pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Maximum number of runs per side to recommend; more would take too long.
@@ -165,9 +167,11 @@ impl Effect {
         let [old, new] = [before, after].map(|runs| runs.without_outlier(criteria.measure.sign()));
         effect.is_hidden_by_outlier = old.len() + new.len() < before.len() + after.len()
             && Self::of_all_runs(&old, &new, criteria).is_some_and(|rest| rest.exceeds_tolerance());
-        let [old, new] = [before, after].map(|runs| runs.values().into_iter().fold(0.0, f64::max));
-        effect.has_outage = criteria.measure == Measure::ErrorRatio
-            && new - old > OUTAGE_ERROR_INCREASE.max(criteria.tolerance);
+        let highest_ratio = before.values().into_iter().fold(0.0, f64::max);
+        effect.has_outage = after.0.iter().any(|run| {
+            run.trials >= Some(MIN_OUTAGE_TRIALS)
+                && run.value - highest_ratio > OUTAGE_ERROR_INCREASE.max(criteria.tolerance)
+        });
         Some(effect)
     }
 

@@ -49,8 +49,7 @@ impl Sample {
                 value
             }
         });
-        let is_resolution = upper.is_finite() && estimate.reasons.iter().all(is_resolution);
-        let is_material = is_wide(estimate) && !is_resolution;
+        let is_material = is_wide(estimate) && !is_resolution(estimate);
         let is_lagged = is_material && is_caused_by_generator(estimate);
         Self {
             value,
@@ -107,11 +106,13 @@ pub(crate) fn is_saturated(report: &Report) -> bool {
     report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
 }
 
-fn is_resolution(reason: &Uncertainty) -> bool {
-    matches!(
-        reason,
-        Uncertainty::HistogramBucket | Uncertainty::SearchPrecision
-    )
+fn is_resolution(estimate: &Estimate) -> bool {
+    // The range must be closed on its worse side.
+    estimate.reasons.iter().all(|reason| match reason {
+        Uncertainty::HistogramBucket => estimate.upper.is_finite(),
+        Uncertainty::SearchPrecision => estimate.lower > 0.0,
+        _ => false,
+    })
 }
 
 /// True if `valid` runs can stand for `total` runs: at least two, and at least half.
