@@ -30,7 +30,7 @@ pub use create_list_delete::{
 pub use diagnosis::{MissingRunner, StartProblems, diagnose_missing_runners, diagnose_start};
 pub use engine_settings::EngineSettings;
 pub use manifests::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
-pub use permissions::{check_permissions, required_permissions};
+pub use permissions::{add_intents, check_permissions, required_permissions};
 pub use plan_file::{PackedComponent, Plan};
 pub use runner_files::{Bundle, BundleError, Component, PROFILE_FILE, unpack};
 pub use spec::{FlowControl, GroupSpec, Owner, SpecError};

@@ -11,16 +11,22 @@
 mod components;
 pub mod countdown;
 
-use std::{collections::BTreeMap, sync::mpsc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::mpsc,
+    time::Duration,
+};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     TargetSource,
+    access::rbac_preflight::Permission,
     api::{Code, json_accessors::full_name},
     observe::ComponentSpec,
     run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
 };
 use kperf_engine::StopSignal;
+use kperf_pods::runner_group;
 use parking_lot::Mutex;
 
 use super::{
@@ -76,6 +82,28 @@ pub struct Plan {
     pub description: Vec<String>,
     pub intents: Intents,
     pub components: Vec<ComponentSpec>,
+}
+
+impl Plan {
+    /// Adds the permissions for runner pods, and for their namespace if it is missing.
+    pub fn add_runner_pods(
+        &mut self,
+        namespace: &str,
+        scopes: &BTreeSet<String>,
+        accepts_commands: bool,
+    ) -> Result<(), ExitError> {
+        runner_group::add_intents(&mut self.intents, namespace, scopes, accepts_commands);
+        let path = format!("/api/v1/namespaces/{namespace}");
+        if let Some(cluster) = &self.cluster
+            && inspect(cluster, shutdown::signal(), async |inspector| {
+                inspector.is_missing(&path).await
+            })?
+        {
+            let creation = Permission::new(&["create"], "", "namespaces", false);
+            self.intents.add_host_permissions(&[creation], "");
+        }
+        Ok(())
+    }
 }
 
 /// Prints the plan of each run, the existing objects that it would affect, and the permissions that it lacks.

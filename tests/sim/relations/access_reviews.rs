@@ -1,6 +1,7 @@
 //! The simulator has no RBAC. This proxy allows and records access reviews, and can confine a tenant to one namespace.
 
 use std::{
+    collections::BTreeSet,
     io::{self, BufRead, BufReader, Read, Write as _},
     net::TcpStream,
     path::Path,
@@ -32,6 +33,18 @@ impl ReviewProxy {
         format!("http://127.0.0.1:{}", self.server.port())
     }
 
+    /// Returns the permission of each review, such as `patch pods/status` or `list jobs.batch`.
+    pub(super) fn reviewed_permissions(&self) -> BTreeSet<String> {
+        let reviews = self.reviews.lock().unwrap();
+        let describe = |review: &Value| {
+            let attributes = &review["spec"]["resourceAttributes"];
+            let text = |key: &str| attributes[key].as_str().unwrap_or_default();
+            let resource = format!("{}/{}", text("resource"), text("subresource"));
+            describe_permission(text("verb"), resource.trim_end_matches('/'), text("group"))
+        };
+        reviews.iter().map(describe).collect()
+    }
+
     /// Whether a review has covered the verb on the resource.
     pub(super) fn has_reviewed(&self, verb: &str, resource: &str) -> bool {
         self.reviews.lock().unwrap().iter().any(|review| {
@@ -41,6 +54,12 @@ impl ReviewProxy {
             covers("verb", verb) && covers("resource", resource)
         })
     }
+}
+
+pub(super) fn describe_permission(verb: &str, resource: &str, group: &str) -> String {
+    format!("{verb} {resource}.{group}")
+        .trim_end_matches('.')
+        .to_owned()
 }
 
 fn serve(

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use kperf_control_plane::Client;
-use kperf_tests::{ProcessOutput, kperf};
+use kperf_tests::{ProcessOutput, kperf, rbac};
 use serde_json::{Value, json};
 
 use super::{
     Violations,
-    access_reviews::ReviewProxy,
+    access_reviews::{ReviewProxy, describe_permission},
     audit_log::{AuditLog, Request},
     check_rows, differences,
     execution::{Counts, Execution, Outcome},
@@ -138,6 +138,93 @@ fn dry_run_reviews_the_requests_of_waits_and_measurements() {
         }
         check_permissions(&proxy, requests, violations);
     });
+}
+
+/// The tests with a real cluster compare the documented roles with the audit logs of the runs. Each row has a command,
+/// the roles that it must review in full, and the roles of its own workload.
+#[test]
+fn dry_run_reviews_the_documented_roles_of_runner_pods_and_node_pools() {
+    const RUNNERS: &str = rbac::RUNNER_GROUPS;
+    const POOLS: &str = "kperf-node-pools";
+    let rows: [(&str, &[&str], &[&str]); 6] = [
+        ("run load.yaml --runner-image=image", &[RUNNERS], &[]),
+        (
+            "rg run --runnergroup=group.yaml --runner-image=image",
+            &[RUNNERS],
+            &[],
+        ),
+        ("search load.yaml --runner-image=image", &[RUNNERS], &[]),
+        ("search --grow=nodes", &[POOLS], &[]),
+        (
+            "run incident.yaml --runners=2 --runner-image=image",
+            &[RUNNERS],
+            &["kperf-incident"],
+        ),
+        (
+            "bench node10_job1_pod100 --runner-image=image",
+            &[RUNNERS, POOLS],
+            &[rbac::SCENARIOS],
+        ),
+    ];
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let requests = json!([{"shares": 1, "staleList": {"version": "v1", "resource": "configmaps"}}]);
+    let load = json!({"version": 1, "specs": [{"rate": 20, "total": 5, "requests": requests}]});
+    kperf.write("load.yaml", &load.to_string());
+    kperf.write(
+        "group.yaml",
+        &json!({"count": 2, "loadProfile": load}).to_string(),
+    );
+    let incident = json!({
+        "incident": "lists",
+        "loads": [{"name": "a", "rate": 20, "requests": requests}],
+        "disruptions": [{"name": "b", "rate": 20, "requests": requests}],
+    });
+    kperf.write("incident.yaml", &incident.to_string());
+    let mut problems = Vec::new();
+    for (command, reviewed_roles, own_roles) in rows {
+        let proxy = ReviewProxy::start(&sim.kubeconfig, None);
+        let command = format!("{command} --dry-run --server={}", proxy.url());
+        kperf
+            .run(&Vec::from_iter(command.split(' ')))
+            .assert_exit_code(0);
+
+        let reviewed = proxy.reviewed_permissions();
+        let mut required = documented_permissions(reviewed_roles);
+        let mut permitted = documented_permissions(own_roles);
+        permitted.extend(required.clone());
+        // Only runners that accept commands watch ConfigMaps.
+        if !command.contains("--runners") {
+            required.remove("watch configmaps");
+        }
+        let omitted = required.difference(&reviewed);
+        problems.extend(omitted.map(|name| format!("{command}: no review of {name}")));
+        let excess = reviewed.difference(&permitted);
+        problems.extend(excess.map(|name| format!("{command}: no role has {name}")));
+    }
+    assert!(problems.is_empty(), "{problems:#?}");
+}
+
+fn documented_permissions(names: &[&str]) -> BTreeSet<String> {
+    let mut roles = rbac::roles();
+    roles.retain(|role| names.contains(&&*role.name));
+    let mut permissions = BTreeSet::new();
+    for rule in rbac::Roles(roles).cluster_rules() {
+        let texts = |key: &str| {
+            rule[key]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter_map(Value::as_str)
+        };
+        for group in texts("apiGroups") {
+            for resource in texts("resources") {
+                permissions
+                    .extend(texts("verbs").map(|verb| describe_permission(verb, resource, group)));
+            }
+        }
+    }
+    permissions
 }
 
 /// With `$index`, each runner and each faster step of a search addresses further objects. No row exceeds the 30 objects

@@ -18,6 +18,7 @@ mod list;
 mod names;
 mod node_manifest;
 mod ownership;
+mod permissions;
 mod shared_objects;
 mod spec;
 
@@ -32,6 +33,7 @@ pub use names::{
     TAINT_VALUE, TYPE_LABEL, TYPE_VALUE, node_selector,
 };
 pub use ownership::claim;
+pub use permissions::add_intents;
 pub use spec::PoolSpec;
 
 /// Describes the effects on a cluster that no field of a virtual node can prevent.

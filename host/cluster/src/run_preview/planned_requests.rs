@@ -7,7 +7,10 @@ use percent_encoding::percent_decode_str;
 
 use super::{affected_objects::Effect, describe_namespaces, request_options};
 use crate::{
-    access::grant::{Request, RequestClass, Verb},
+    access::{
+        grant::{Grant, Request, RequestClass, Verb},
+        rbac_preflight::{Permission, to_grants},
+    },
     api::{Manifest, is_namespace_name},
     session::object_operation::{Operation, OperationType},
 };
@@ -116,7 +119,7 @@ pub(super) struct TargetObjects {
     pub(super) is_partial: bool,
     /// True if all requests impersonate other users, whose permissions are not checked.
     pub(super) is_impersonated: bool,
-    /// True if all requests have `dryRun` set.
+    /// True if the requests only need a permission, and leave nothing for the cleanup: for example, with `dryRun` set.
     is_dry_run: bool,
 }
 
@@ -255,6 +258,23 @@ impl Intents {
         self.add(Intent::from_request(request, "v1"), "", 1);
     }
 
+    /// Adds the permissions for objects that the host manages itself. The list must include those for their deletion.
+    pub fn add_host_permissions(&mut self, permissions: &[Permission], namespace: &str) {
+        // An invalid namespace cannot contain objects.
+        let grants = to_grants(permissions, namespace).unwrap_or_default();
+        for request in grants.iter().flat_map(Grant::requests) {
+            let intent = Intent::from_request(&request, "v1");
+            if let Some(targets) = self.entry(intent, |new| new.is_dry_run = true) {
+                targets.is_impersonated = false;
+            }
+        }
+    }
+
+    /// Returns the namespace of each request, which is empty for a cluster-wide request.
+    pub fn scopes(&self) -> impl Iterator<Item = &str> {
+        self.groups.keys().map(|intent| intent.namespace.as_str())
+    }
+
     /// Returns the namespaces that the requests address, or in which they address objects.
     pub fn namespaces(&self) -> BTreeSet<&str> {
         let mut namespaces = BTreeSet::new();
@@ -309,9 +329,10 @@ impl Intents {
         optional.add_cleanup(|_| true);
         let all: Vec<Intent> = self
             .groups
-            .keys()
-            .chain(optional.groups.keys())
-            .cloned()
+            .iter()
+            .chain(&optional.groups)
+            .filter(|(_, targets)| !targets.is_dry_run)
+            .map(|(intent, _)| intent.clone())
             .collect();
         let deletes_namespaces = all
             .iter()

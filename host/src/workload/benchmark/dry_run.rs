@@ -12,8 +12,10 @@ use kperf_cluster::{
         authorization_gate::Access,
         grant::{Grant, Verb},
         policy::Policy,
+        rbac_preflight::Permission,
     },
     observe::ComponentSpec,
+    provisioning::nodepool,
     run_preview::Intents,
 };
 use kperf_runtime::{
@@ -48,10 +50,13 @@ use crate::{
         target::{self, RunTarget, TargetChoice},
     },
     terminal,
-    workload::load::{
-        self,
-        kind_discovery::{self, UnknownKind},
-        phases::{PreparedPhase, planned_seconds},
+    workload::{
+        load::{
+            self,
+            kind_discovery::{self, UnknownKind},
+            phases::{PreparedPhase, planned_seconds},
+        },
+        runner_group::Placement,
     },
 };
 
@@ -70,6 +75,7 @@ pub(super) struct Declarations {
     pub(super) components: Vec<ComponentSpec>,
     /// The phases are scaled to the load of all runners together.
     loads: Vec<(String, Vec<PreparedPhase>)>,
+    has_node_pool: bool,
     /// Whether the plugin passed a silent dry run.
     has_passed: bool,
     /// The error of a plugin that rejected its configuration in a silent dry run.
@@ -99,10 +105,11 @@ impl Host {
 
     pub(super) fn declare_node_pool(&self) {
         if self.benchmark.is_dry_run() {
-            let intents = &mut self.declared.lock().intents;
-            intents.add_access(Verb::Create, "v1", "Node", "");
-            let caveat = "the permissions to install kwok for the virtual nodes are not checked";
-            intents.add_caveat(caveat.to_owned());
+            let mut declared = self.declared.lock();
+            declared.has_node_pool = true;
+            // Of the permissions for a pool, the plugin needs a grant only for this one.
+            let creation = Permission::new(&["create"], "", "nodes", false);
+            declared.intents.add_host_permissions(&[creation], "");
         }
     }
 
@@ -191,6 +198,18 @@ pub(super) fn run(
     signals::new_stop();
     let _early_exit = EarlyExit::allow();
     let targets = Targets::choose(&mut job, &workload.benchmark, live)?;
+    let Benchmark {
+        runners,
+        split_between,
+        pools,
+        ..
+    } = &workload.benchmark;
+    let (runners, removes_eks_tolerations) = (runners.clone(), pools.removes_eks_tolerations);
+    let accepts_commands = split_between.is_some()
+        || job
+            .thresholds
+            .iter()
+            .any(|spec| spec.options().abort_after.is_some());
     // A dry run has no samples to evaluate.
     job.thresholds.clear();
     job.server = ServerMetrics::Off;
@@ -237,6 +256,7 @@ pub(super) fn run(
             intents.add_cleanup(|namespace| !existing.contains(namespace));
         }
     }
+    let mut load_scopes = BTreeSet::new();
     for (name, specs) in &declared.loads {
         if let Some(cluster) = &cluster {
             discover_kinds(specs, cluster, &setup);
@@ -244,20 +264,33 @@ pub(super) fn run(
         let heading = format!("plan of load {name}:");
         let (text, load_intents) = load::preview::describe(&heading, specs, 1, cluster.is_some());
         description.push(text);
+        load_scopes.extend(load_intents.scopes().map(str::to_owned));
         intents.merge(&load_intents);
     }
     if intents.is_empty() && cluster.is_some() {
         add_grants(&mut intents, &grants);
     }
+    if declared.has_node_pool {
+        nodepool::add_intents(&mut intents);
+        if removes_eks_tolerations {
+            eks::add_intents(&mut intents);
+        }
+    }
     components.extend(declared.components);
-    let plan = Some(Plan {
+    let mut plan = Plan {
         cluster,
         setup,
         description,
         intents,
         components,
-    });
-    Ok(DryRun { exit, plan })
+    };
+    if let Some(Placement::Cluster { namespace, .. }) = &runners {
+        plan.add_runner_pods(namespace, &load_scopes, accepts_commands)?;
+    }
+    Ok(DryRun {
+        exit,
+        plan: Some(plan),
+    })
 }
 
 /// The empty report of a dry run must not replace the results of a real run, in a file or on a server.

@@ -73,7 +73,7 @@ impl GroupWorkload {
 }
 
 impl Preflight for GroupWorkload {
-    fn dry_run(self, mut job: Job, live: &LiveView) -> Result<DryRun, ExitError> {
+    fn dry_run(self, mut job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
         let group_plan = &self.group.bundle.plan;
         job.access.clone_from(&group_plan.access);
         let heading = match group_plan.total_load {
@@ -98,13 +98,11 @@ impl Preflight for GroupWorkload {
                 if remains {
                     runners.push_str("; the group remains until `kperf-host rg delete`");
                 }
-                if let Some(Err(error)) = plan
-                    .cluster
-                    .as_ref()
-                    .map(|cluster| self.check_cluster(cluster, namespace))
-                {
-                    live.warn(format_args!("the runners cannot be created: {error}"));
-                }
+                let grants = self.group.account_grants();
+                let scopes = grants
+                    .iter()
+                    .map(|grant| grant.namespace().unwrap_or_default().to_owned());
+                plan.add_runner_pods(namespace, &scopes.collect(), group_plan.accepts_commands())?;
             }
         }
         plan.description.insert(0, kperf_text::line(&runners));

@@ -190,6 +190,9 @@ fn search_growth(
         findings::info(code::DRY_RUN, &workload.describe_plan());
         if let scale_step::Grow::Objects { manifest, .. } = grow {
             declare_objects(context, manifest, "delete");
+        } else if let scale_step::Grow::Nodes {} = grow {
+            // The host denies the call, but checks the permissions for it.
+            scale_step::add_pool("search", 1).ok();
         }
         return Ok(Verdict::passed("nothing was created"));
     }

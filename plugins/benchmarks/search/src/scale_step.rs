@@ -242,15 +242,7 @@ impl<'c> GrowthWorkload<'c> {
             return Ok(Vec::new());
         }
         let name = format!("search-{existing}-{size}");
-        let added = nodes::add_pool(&nodes::Pool {
-            name: name.clone(),
-            nodes: u32::try_from(size - existing).unwrap_or(u32::MAX),
-            cpu: 32,
-            memory_gib: 96,
-            max_pods: 110,
-            labels: Vec::new(),
-        });
-        match added {
+        match add_pool(&name, size - existing) {
             Ok(()) => {
                 pools.push((name, size - existing));
                 Ok(Vec::new())
@@ -469,4 +461,15 @@ fn watch_failures(watches: &load::Outcome, seconds: u64) -> Vec<String> {
     let has_failed = watches.failed as f64 > watches.sent as f64 * MAX_WATCH_ERROR_RATIO;
     let message = format!("{} of {} watches failed", watches.failed, watches.sent);
     has_failed.then_some(message).into_iter().collect()
+}
+
+pub(crate) fn add_pool(name: &str, size: u64) -> Result<(), Failure> {
+    nodes::add_pool(&nodes::Pool {
+        name: name.to_owned(),
+        nodes: u32::try_from(size).unwrap_or(u32::MAX),
+        cpu: 32,
+        memory_gib: 96,
+        max_pods: 110,
+        labels: Vec::new(),
+    })
 }

@@ -30,6 +30,7 @@ use super::{
         CONTROLLER_LABEL, MANAGED_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, PRIORITY_LEVEL,
         cluster_object_name,
     },
+    permissions,
     spec::PoolSpec,
 };
 use crate::api::{
@@ -115,19 +116,10 @@ pub(super) fn manifests(spec: &PoolSpec, user: PodUser) -> Vec<Value> {
 }
 
 fn cluster_role_and_binding(spec: &PoolSpec) -> [Value; 2] {
-    let read_write = &["create", "update", "patch", "watch", "list", "get"];
-    let rules = vec![
-        policy_rule("", "events", read_write),
-        policy_rule("", "nodes", &["watch", "list", "get"]),
-        policy_rule("", "nodes/status", &["update", "patch"]),
-        policy_rule(
-            "",
-            "pods",
-            &["watch", "list", "get", "delete", "update", "patch"],
-        ),
-        policy_rule("", "pods/status", &["update", "patch"]),
-        policy_rule("coordination.k8s.io", "leases", read_write),
-    ];
+    let rules = permissions::KWOK
+        .iter()
+        .map(|rule| policy_rule(rule.group, rule.resource, rule.verbs))
+        .collect();
     role_and_binding(
         &|| cluster_scoped_metadata(spec),
         rules,
