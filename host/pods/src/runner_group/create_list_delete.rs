@@ -90,25 +90,24 @@ pub async fn create(
             .await
             .map_err(without_cleanup)?;
     }
-    let result = create_in_namespace(cluster, spec, stop).await;
+    let ensure = || ensure_namespace(cluster, &spec.namespace, stop);
+    ensure().await.map_err(without_cleanup)?;
+    let result = create_or_clean_up(cluster, spec, stop).await;
     // The cleanup of another group deletes the shared namespace if it finds no group there.
-    if result.is_err()
-        && !stop.is_stopped()
+    if matches!(&result, Err((_, cleanup)) if cleanup.is_complete() && !stop.is_stopped())
         && matches!(namespace_exists(cluster, &spec.namespace).await, Ok(false))
     {
-        return create_in_namespace(cluster, spec, stop).await;
+        ensure().await.map_err(without_cleanup)?;
+        return create_or_clean_up(cluster, spec, stop).await;
     }
     result
 }
 
-async fn create_in_namespace(
+async fn create_or_clean_up(
     cluster: &Cluster,
     spec: &GroupSpec,
     stop: &StopSignal,
 ) -> Result<(), (LaunchError, CleanupReport)> {
-    ensure_namespace(cluster, &spec.namespace, stop)
-        .await
-        .map_err(|error| (error, CleanupReport::default()))?;
     let session = Arc::new(Session::new(
         cluster.clone(),
         spec.run.clone(),
