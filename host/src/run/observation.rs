@@ -61,7 +61,7 @@ impl Observation {
     /// Starts the observation. Work with a `scheduled` start does not wait for this call, and may even end first.
     pub(super) async fn begin(&self, scheduled: Option<Instant>) {
         let is_first = self.period.lock().is_none();
-        self.profiles.start();
+        self.can_abort.store(false, Relaxed);
         let period = match scheduled {
             Some(at) => self.observer.start_period(at),
             None => self.observer.open().await,
@@ -78,12 +78,15 @@ impl Observation {
         }
     }
 
-    /// Evaluates the aborting thresholds from now on, on the values since the last call of [`Self::begin`].
-    pub(super) fn enable_aborts(&self, thresholds: &LiveThresholds) {
+    /// Starts the profiles, and evaluates the aborting thresholds on the values since the last call of [`Self::begin`].
+    pub(super) fn confirm_start(&self, thresholds: &LiveThresholds) {
         let Some(period) = self.period.lock().clone() else {
             return;
         };
-        self.can_abort.store(true, Relaxed);
+        if self.can_abort.swap(true, Relaxed) {
+            return;
+        }
+        self.profiles.start();
         let can_abort = Arc::clone(&self.can_abort);
         let (thresholds, start) = (thresholds.clone(), Instant::now());
         let mut unchecked = thresholds.run_specs();
@@ -99,6 +102,11 @@ impl Observation {
             });
             let _ = thresholds.observe_components(metrics, None, start.elapsed());
         });
+    }
+
+    pub(super) async fn cancel_start(&self) {
+        self.can_abort.store(false, Relaxed);
+        self.profiles.discard().await;
     }
 
     /// The costs are divided by these requests too, because the components have served them within the period.

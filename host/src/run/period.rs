@@ -60,7 +60,7 @@ impl Period {
         self.confirm_start();
     }
 
-    /// Like [`Self::open`], if the next activity may still be set-up. No component aborts the run before the start is
+    /// Like [`Self::open`], if the next activity may still be set-up. Profiles and aborts wait until the start is
     /// confirmed, or the period is opened again.
     pub async fn open_provisionally(&self, opening: Opening) {
         let servers = self.servers.get();
@@ -90,14 +90,14 @@ impl Period {
 
     pub fn confirm_start(&self) {
         if let Some(components) = &self.components {
-            components.enable_aborts(&self.thresholds);
+            components.confirm_start(&self.thresholds);
         }
     }
 
-    /// Discards the profiles since a provisional start. The next opening starts them again.
-    pub async fn discard_profiles(&self) {
+    /// Undoes [`Self::confirm_start`] until the next opening, because a set-up or a warm-up follows.
+    pub async fn cancel_start(&self) {
         if let Some(components) = &self.components {
-            components.profiles.discard().await;
+            components.cancel_start().await;
         }
     }
 

@@ -57,11 +57,11 @@ impl Profiles {
         }
     }
 
-    /// Stops the recording, and deletes all files so far.
+    /// Cancels the recording, and deletes its files.
     pub async fn discard(&self) {
-        self.finish().await;
-        // Each profile has a finding. Without profiles, there is no directory.
-        if !self.take_findings().is_empty() {
+        let running = self.running.lock().take();
+        if let Some((_, mut tasks)) = running {
+            tasks.shutdown().await;
             std::fs::remove_dir_all(&self.directory).ok();
         }
     }

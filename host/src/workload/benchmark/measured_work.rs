@@ -18,8 +18,6 @@ use crate::{
     run::{Opening, Period},
 };
 
-const LOAD_INTERFACE: &str = "kperf:benchmark/load";
-
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Stage {
     #[default]
@@ -55,9 +53,8 @@ impl Host {
         self.session.retries().clear();
         self.period.open_provisionally(opening).await;
         // Only a warm-up shows that the earlier activity of a third-party plugin was set-up.
-        let mut interfaces = self.benchmark.plugin.inspection().interfaces.iter();
-        if !self.benchmark.is_builtin && interfaces.all(|used| used.name != LOAD_INTERFACE) {
-            self.start_measurement().await;
+        if !self.benchmark.is_builtin {
+            self.period.confirm_start();
         }
     }
 
@@ -89,7 +86,7 @@ impl Host {
         let previous = mem::replace(&mut *self.work.stage.lock(), Stage::Measuring);
         let opens = previous == Stage::SettingUp || previous == Stage::Starting && follows_setup;
         if opens {
-            self.period.discard_profiles().await;
+            self.period.cancel_start().await;
         } else if previous == Stage::Starting {
             self.period.confirm_start();
         } else if previous == Stage::CleaningUp {
@@ -108,7 +105,7 @@ impl Host {
         match stage {
             Stage::Starting => {
                 *self.work.stage.lock() = Stage::SettingUp;
-                self.period.discard_profiles().await;
+                self.period.cancel_start().await;
             }
             Stage::Measuring if is_one_bulk || Arc::strong_count(&self.work.running) > 1 => {
                 self.report_unmeasured_work();
@@ -140,9 +137,16 @@ impl Host {
     }
 
     /// Omits the costs of the whole run, unless the period is opened again.
-    pub(super) fn add_unknown_requests(&self) {
+    fn add_unknown_requests(&self) {
         if let Some(observation) = &self.observation {
             *observation.unmeasured.lock() = None;
+        }
+    }
+
+    /// The period of a third-party plugin includes its set-up, so its costs include the pools that it needs.
+    pub(super) fn add_node_pool_requests(&self) {
+        if self.benchmark.is_builtin {
+            self.add_unknown_requests();
         }
     }
 
