@@ -186,7 +186,7 @@
       fix: "Run inside the cluster to include it."
     - code: server/instance-restarted
       severity: [warning]
-      meaning: "An instance reset its counters. Its metrics omit everything before the reset."
+      meaning: "An instance reset its counters. Its metrics omit the time from its last scrape to the reset."
       fix: "Check why the instance restarted."
     - code: server/instance-changed
       severity: [warning]

@@ -38,3 +38,28 @@ pub(crate) fn has_restarted(metric: &Metric, report: &Report) -> bool {
             count.value > 0.0 && keys.iter().all(|key| count.label(key) == metric.label(key))
         })
 }
+
+/// The metrics of an API server that describe an instant, or the scrapes themselves.
+const UNAFFECTED_BY_RESTARTS: [&str; 8] = [
+    metric::SERVER_CORES.as_str(),
+    metric::SERVER_MEMORY.as_str(),
+    metric::SERVER_OBJECTS.as_str(),
+    metric::SERVER_OBSERVED_SINCE.as_str(),
+    metric::SERVER_OBSERVED_TIME.as_str(),
+    metric::SERVER_RESTARTED.as_str(),
+    metric::SERVER_SEATS.as_str(),
+    metric::SERVER_STORAGE_SIZE.as_str(),
+];
+
+/// True if the metric covers an API server that has restarted, and has thereby lost everything since its last scrape.
+pub(crate) fn lacks_time_before_restart(metric: &Metric, report: &Report) -> bool {
+    let is_covered = |restart: &Metric| {
+        let instance = metric.label("instance");
+        restart.value > 0.0
+            && restart.label("part") == metric.label("part")
+            && (instance.is_none() || instance == restart.label("instance"))
+    };
+    metric.name.starts_with("server_")
+        && !UNAFFECTED_BY_RESTARTS.contains(&&*metric.name)
+        && run_result::named(report, metric::SERVER_RESTARTED).any(is_covered)
+}

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, served_rate},
     histogram::quantile_seconds,
-    lower_bound::{AT_MOST, BOUND_LABEL},
+    lower_bound::{AT_MOST, BOUND_LABEL, lacks_time_before_restart},
     names::metric,
 };
 
@@ -53,6 +53,11 @@ impl Measurement {
         // A bucket excludes its lower boundary.
         if Bucket::is_overflow(metric) {
             measurement.estimate.lower = metric.value.next_up();
+        }
+        if lacks_time_before_restart(metric, report) {
+            let estimate = std::mem::take(&mut measurement.estimate);
+            measurement.estimate =
+                estimate.widen(metric.value, f64::INFINITY, Uncertainty::Restart);
         }
         measurement
     }

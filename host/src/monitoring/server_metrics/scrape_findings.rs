@@ -131,7 +131,7 @@ fn instance_findings(observations: &Observations) -> Vec<Finding> {
     let changes = &observations.changes;
     for change in changes.instances.iter().filter(|change| change.restarted) {
         let message = format!(
-            "the API server at {} reset its counters during the run and has probably restarted; its metrics omit everything before the reset",
+            "the API server at {} reset its counters during the run and has probably restarted; its metrics omit the time from its last scrape to the reset",
             change.instance
         );
         findings.push(Finding::warning(code::SERVER_INSTANCE_RESTARTED, message));

@@ -1,6 +1,7 @@
 //! Thresholds on values that have bounds.
 
 use super::*;
+use crate::estimate::Decision;
 
 /// Ten seconds of an open loop whose requests take `service_ms`. The last 2 % were sent `lag_ms` late.
 fn lagging_report(service_ms: u64, lag_ms: u64) -> Report {
@@ -212,4 +213,28 @@ fn distribution_without_samples_counts_among_the_others() {
     let healthy = distribution("d", &[("job", "healthy")], &[1_000_000_000], 0);
     report.distributions.push(healthy);
     assert_statuses(&report, &[("d p99 < 2s", Failed)]);
+}
+
+#[test]
+fn restart_of_an_api_server_leaves_only_lower_bounds() {
+    let report = |restarts| Report {
+        metrics: vec![
+            metric("server_latency", 0.4, "seconds", &[]),
+            metric("server_cpu", 1.0, "seconds", &[("instance", "other")]),
+            metric("server_objects", 5.0, "count", &[]),
+            metric("server_restarted", restarts, "count", &[("instance", "a")]),
+        ],
+        ..Report::default()
+    };
+    for (restarts, expression, decision) in [
+        (0.0, "server_latency < 1s", Decision::Pass),
+        (1.0, "server_latency < 1s", Decision::Inconclusive),
+        (1.0, "server_latency < 100ms", Decision::Fail),
+        (1.0, "server_cpu < 2s", Decision::Pass),
+        (1.0, "server_objects < 9", Decision::Pass),
+    ] {
+        let spec = ThresholdSpec::parse(expression).unwrap();
+        let evaluation = spec.evaluate(&report(restarts));
+        assert_eq!(evaluation.decision, decision, "{restarts}: {expression}");
+    }
 }
