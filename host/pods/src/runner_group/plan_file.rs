@@ -47,7 +47,7 @@ pub struct Plan {
     /// Whether the runners send their intervals to the launcher during the load.
     #[serde(default)]
     pub streams_intervals: bool,
-    /// The thresholds that can abort the load.
+    /// The run's thresholds, if any of them can abort the load.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub abort_thresholds: Vec<String>,
     /// The name of each phase in the launcher's report, to which thresholds refer, if the profile has another name.

@@ -41,6 +41,8 @@ pub struct Monitor {
     interval: Duration,
     loads: ConcurrentLoads,
     thresholds: Vec<MonitoredThreshold>,
+    /// Includes the thresholds without options, because they may limit the failures in a window.
+    specs: Vec<ThresholdSpec>,
     /// The first failure that aborts the load, and its time.
     abort: Option<(Threshold, Duration)>,
 }
@@ -60,6 +62,7 @@ impl MonitoredThreshold {
         interval: &Interval,
         step: &Step,
         kind_of: &dyn Fn(&str) -> SeriesKind,
+        specs: &[ThresholdSpec],
     ) -> Option<WindowResult> {
         let kinds: Vec<SeriesKind> = interval
             .series
@@ -69,7 +72,7 @@ impl MonitoredThreshold {
         for target in Target::all(&self.spec, interval, &kinds) {
             self.trackers
                 .entry(target)
-                .or_insert_with_key(|target| Tracker::new(&self.spec, target));
+                .or_insert_with_key(|target| Tracker::new(&self.spec, target, specs));
         }
         let mut failure = None;
         for (target, tracker) in &mut self.trackers {
@@ -88,6 +91,7 @@ impl Monitor {
             interval,
             loads: ConcurrentLoads::new(interval),
             thresholds: Vec::new(),
+            specs: Vec::new(),
             abort: None,
         };
         specs.iter().for_each(|spec| monitor.add(spec));
@@ -96,6 +100,7 @@ impl Monitor {
 
     /// Monitors one more threshold, if it has options.
     pub fn add(&mut self, spec: &ThresholdSpec) {
+        self.specs.push(spec.clone());
         if !spec.options.is_empty() {
             self.thresholds.push(MonitoredThreshold {
                 spec: spec.clone(),
@@ -154,7 +159,7 @@ impl Monitor {
         for threshold in &mut self.thresholds {
             if threshold.spec.load() == Some(&interval.phase) {
                 let step = threshold.timeline.advance(interval);
-                failure = failure.or(threshold.observe(interval, &step, kind_of));
+                failure = failure.or(threshold.observe(interval, &step, kind_of, &self.specs));
             }
         }
         can_abort && self.abort_on(failure.map(WindowResult::into_abort))
@@ -165,7 +170,7 @@ impl Monitor {
         while let Some((sum, step)) = self.loads.pop() {
             for threshold in &mut self.thresholds {
                 if threshold.spec.load.is_none() && !threshold.spec.is_on_objects() {
-                    failure = failure.or(threshold.observe(&sum, &step, kind_of));
+                    failure = failure.or(threshold.observe(&sum, &step, kind_of, &self.specs));
                 }
             }
         }

@@ -428,11 +428,12 @@ impl Group {
 
     /// Makes the runners send their intervals to a [`Supervisor`](super::Supervisor), for these thresholds.
     pub fn stream_intervals(&mut self, thresholds: &[ThresholdSpec]) {
-        let aborting = thresholds
-            .iter()
-            .filter(|spec| spec.options().abort_after.is_some());
-        self.bundle.plan.abort_thresholds =
-            aborting.map(|spec| spec.expression().to_owned()).collect();
+        let can_abort = |spec: &ThresholdSpec| spec.options().abort_after.is_some();
+        // An error threshold decides whether failures abort a latency threshold, so the runners need the others too.
+        if thresholds.iter().any(can_abort) {
+            let expressions = thresholds.iter().map(|spec| spec.expression().to_owned());
+            self.bundle.plan.abort_thresholds = expressions.collect();
+        }
         self.bundle.plan.streams_intervals = true;
     }
 

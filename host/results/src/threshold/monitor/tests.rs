@@ -115,6 +115,29 @@ fn wait_for_the_first_response_does_not_lower_the_throughput_of_a_window() {
 }
 
 #[test]
+fn failures_count_as_slow_in_a_window_unless_an_error_threshold_limits_them() {
+    let latency = "response p99 < 1s over 1s abort";
+    for (failed, expressions, aborts) in [
+        (0, &[latency][..], false),
+        (30, &[latency], true),
+        (30, &[latency, "errors ratio < 5%"], false),
+        (30, &["response p99 < 1s abort"], false),
+    ] {
+        let specs = Vec::from_iter(
+            expressions
+                .iter()
+                .flat_map(|text| ThresholdSpec::parse(text)),
+        );
+        let mut monitor = Monitor::new(&specs, SECOND);
+        let load = [healthy(3), seconds(1, 100 - failed, failed, 10), healthy(3)].concat();
+        let has_aborted = load
+            .iter()
+            .any(|interval| monitor.observe(interval, &kind_of, true));
+        assert_eq!(has_aborted, aborts, "{failed} {expressions:?}");
+    }
+}
+
+#[test]
 fn reports_the_worst_window() {
     let load = [
         healthy(20),

@@ -117,6 +117,8 @@ impl WindowResult {
 #[derive(Clone, Debug)]
 pub(super) struct Tracker {
     spec: ThresholdSpec,
+    /// All thresholds of the run.
+    specs: Vec<ThresholdSpec>,
     target: Target,
     window: Window,
     waiting: Vec<Waiting>,
@@ -127,7 +129,7 @@ pub(super) struct Tracker {
 }
 
 impl Tracker {
-    pub(super) fn new(spec: &ThresholdSpec, target: &Target) -> Self {
+    pub(super) fn new(spec: &ThresholdSpec, target: &Target, specs: &[ThresholdSpec]) -> Self {
         // The rounding of a window must not fail a count.
         let rounding = if spec.is_count() && spec.is_upper_bound() {
             Rounding::Down
@@ -139,6 +141,7 @@ impl Tracker {
                 Target::ApiCall(call) => spec.for_call(&call.labels()),
                 _ => spec.clone(),
             },
+            specs: specs.to_vec(),
             target: target.clone(),
             window: Window::new(spec.options.window, rounding),
             waiting: Vec::new(),
@@ -281,7 +284,13 @@ impl Tracker {
             };
         }
         let report = self.target.report(&sum);
-        let evaluation = self.spec.evaluate(&report);
+        // Without a window, the failures so far may still become negligible.
+        let evaluation = match self.spec.options.window {
+            Some(_) => {
+                (self.spec).evaluate_with(&report, self.spec.failures_among(&self.specs, &report))
+            }
+            None => self.spec.evaluate(&report),
+        };
         let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
         if evaluation.value().is_none() && !has_only_failures {
             return None;
