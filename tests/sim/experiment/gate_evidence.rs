@@ -97,7 +97,7 @@ fn search(capacity: f64, precision: f64) -> Value {
 fn searches_are_compared_by_their_capacity() {
     for (capacity, precision, exit_code, expected) in [
         (30.0, 0.03, 0, "PASS (capacity 3.0× higher)"),
-        (10.0, 0.03, 0, "search: capacity 10 req/s 10 req/s +0.0%"),
+        (10.0, 0.03, 0, "overall: capacity 10 req/s 10 req/s +0.0%"),
         (6.0, 0.03, 3, "FAIL (capacity -40%"),
         (8.0, 0.5, 3, "lower --precision"),
     ] {

@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// The scope of the row that has the capacity.
-const SEARCH: &str = "search";
+const CAPACITY_SCOPE: &str = "overall";
 const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
 
 /// The value of one metric in one run.
@@ -122,7 +122,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
 }
 
 pub(super) fn is_capacity(row_name: &str) -> bool {
-    row_name == RowKind::CAPACITY.in_scope(SEARCH)
+    row_name == RowKind::CAPACITY.in_scope(CAPACITY_SCOPE)
 }
 
 fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {
@@ -195,7 +195,7 @@ impl Collector {
         let (names, measure) = zip(CAPACITIES, [Measure::Rate, Measure::Throughput])
             .find(|(names, _)| names.iter().any(|name| report.metric(name).is_some()))?;
         let capacity = Capacity::from_report(report, names)?;
-        let name = RowKind::CAPACITY.in_scope(SEARCH);
+        let name = RowKind::CAPACITY.in_scope(CAPACITY_SCOPE);
         let observation = self.add(&name, measure, capacity.estimate.value, true)?;
         observation.estimate = capacity.estimate;
         if measure == Measure::Throughput {
