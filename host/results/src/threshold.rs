@@ -66,7 +66,9 @@ pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
 pub use load_scope::{add_load_distributions, load_distributions};
-pub(crate) use missing_samples::{MissingKind, MissingWork, Population, never_sent_ratio};
+pub(crate) use missing_samples::{
+    MissingKind, MissingWork, Population, missing_sample_documents, never_sent_ratio,
+};
 pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;

@@ -15,6 +15,43 @@ pub const NEXT_DISTRIBUTION: &str = "kperf-host.io/missing-samples";
 /// Ages are rounded down to fewer digits than this number has, which limits the size of a description.
 const AGE_PRECISION: u64 = 1000;
 
+/// The resources whose objects are often created by a controller.
+const CHILDREN: [&str; 2] = ["pods", "virtualmachineinstances"];
+const OWNERS: [&str; 9] = [
+    "daemonsets",
+    "deployments",
+    "jobs",
+    "replicasets",
+    "replicationcontrollers",
+    "statefulsets",
+    "virtualmachineinstancereplicasets",
+    "virtualmachineinstances",
+    "virtualmachines",
+];
+
+/// True if an object of the resource `created` is, or may own, an object of the resource `measured`.
+pub fn leads_to(created: &str, measured: &str) -> bool {
+    created == measured || CHILDREN.contains(&measured) && OWNERS.contains(&created)
+}
+
+/// The results of requests that create objects or their owners.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Creations {
+    pub succeeded: u64,
+    pub failed: u64,
+}
+
+impl Creations {
+    /// Estimates how many objects were never created. A failed creation is assumed to stand for as many objects as a
+    /// successful creation.
+    pub fn absent_objects(self, existing: u64) -> u64 {
+        match self.succeeded {
+            0 => self.failed,
+            succeeded => self.failed.saturating_mul(existing).div_ceil(succeeded),
+        }
+    }
+}
+
 /// The `missing` objects of the distribution that are neither unfinished nor pending have finished without a timestamp.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -24,11 +61,13 @@ pub struct MissingSamples {
     pub labels: BTreeMap<String, String>,
     /// Objects that do not exist because a creation failed. The distribution does not count them as `missing`.
     pub failed: u64,
+    /// Like `failed`, but it is unknown whether the objects would have belonged to the distribution.
+    pub possibly_failed: u64,
     /// Objects that the run gave up on.
     pub unfinished: u64,
     /// The numbers of objects that were still in progress when the measurement ended, by their age in milliseconds.
     pub pending: BTreeMap<u64, u64>,
-    /// If this is set, the host derives `failed` from the run's requests.
+    /// If this is set, the host derives `failed` or `possibly_failed` from the run's requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tracked: Option<TrackedResource>,
 }
@@ -38,14 +77,17 @@ pub struct MissingSamples {
 pub struct TrackedResource {
     pub plural: String,
     pub since_unix_us: u64,
+    /// True if a selector may exclude some of the objects that the run creates.
+    pub is_filtered: bool,
 }
 
 impl MissingSamples {
-    pub fn for_resource(plural: &str, since_unix_us: u64) -> Self {
+    pub fn for_resource(plural: &str, since_unix_us: u64, is_filtered: bool) -> Self {
         Self {
             tracked: Some(TrackedResource {
                 plural: plural.to_owned(),
                 since_unix_us,
+                is_filtered,
             }),
             ..Self::default()
         }

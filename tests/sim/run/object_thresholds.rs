@@ -22,6 +22,18 @@ fn pod(name: &str) -> String {
     format!("apiVersion: v1\nkind: Pod\nmetadata:\n  name: {name}\nspec: {POD_SPEC}\n")
 }
 
+fn deployment(name: &str) -> String {
+    format!(
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: {name}\nspec:\n  replicas: 2\n  \
+         selector: {{matchLabels: {{app: a}}}}\n  template: {{metadata: {{labels: {{app: a}}}}, spec: {POD_SPEC}}}\n"
+    )
+}
+
+fn add_own_threshold(kube_burner: &mut Workload) {
+    kube_burner.file["global"]["measurements"][0]["thresholds"] =
+        json!([{"conditionType": "Ready", "metric": "P99", "threshold": "1h"}]);
+}
+
 fn kube_burner(waits: bool, timeout: &str) -> Workload {
     let job = json!({
         "name": "j", "namespace": "j", "namespacedIterations": false, "jobIterations": 6, "qps": 20, "burst": 1,
@@ -148,12 +160,8 @@ fn failed_creations_count_as_slow() {
 #[test]
 fn failed_creations_of_owners_count_against_the_thresholds_on_their_pods() {
     let mut workload = kube_burner(true, "1m");
-    workload.template = format!(
-        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: d-{{{{.Iteration}}}}\nspec:\n  replicas: 2\n  \
-         selector: {{matchLabels: {{app: a}}}}\n  template: {{metadata: {{labels: {{app: a}}}}, spec: {POD_SPEC}}}\n"
-    );
-    workload.file["global"]["measurements"][0]["thresholds"] =
-        json!([{"conditionType": "Ready", "metric": "P99", "threshold": "1h"}]);
+    workload.template = deployment("d-{{.Iteration}}");
+    add_own_threshold(&mut workload);
     let fault = "--sim-faults=respond=422:create:deployments:2";
     for (flags, expected) in [(&[HEALTHY][..], "PASS"), (&[HEALTHY, fault], "FAIL")] {
         let (statuses, text) = run(&workload, flags, &["p99 < 1h"]);
@@ -163,6 +171,85 @@ fn failed_creations_of_owners_count_against_the_thresholds_on_their_pods() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn kube_burner_counts_only_the_failed_creations_of_the_measured_kind() {
+    let mut workload = kube_burner(true, "1m");
+    workload.template +=
+        "---\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c-{{.Iteration}}\n";
+    add_own_threshold(&mut workload);
+    let reject_config_maps = "--sim-faults=respond=422:create:configmaps:2";
+    for (fault, expected) in [(reject_config_maps, "PASS"), (REJECT_SOME, "FAIL")] {
+        let (statuses, text) = run(&workload, &[HEALTHY, fault], &["p99 < 1h"]);
+        assert_eq!(statuses, [expected], "{text}");
+        assert!(
+            text.contains(&format!("{expected} j: podLatency")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn failed_creations_that_a_selector_may_exclude_are_a_bound() {
+    let mut workload = clusterloader2("1m");
+    let start = &mut workload.file["steps"][0]["measurements"][0];
+    start["params"]["labelSelector"] = "app != a".into();
+    let (statuses, text) = run(&workload, &[HEALTHY, REJECT_SOME], &["p99 < 1h"]);
+    assert_eq!(statuses, ["NOT EVALUATED"], "{text}");
+    assert!(text.contains("RESULT: FAIL"), "{text}");
+}
+
+#[test]
+fn failed_creations_of_another_group_do_not_count() {
+    let mut workload = kube_burner(true, "1m");
+    workload.template += &format!("---\n{}", deployment("d-{{.Iteration}}"));
+    workload.distribution = r#"sent_to_running{kind="Pod"}"#;
+    let fault = "--sim-faults=respond=422:create:deployments:2";
+    let (statuses, text) = run(&workload, &[HEALTHY, fault], &["p99 < 1h"]);
+    assert_eq!(statuses, ["PASS"], "{text}");
+}
+
+#[test]
+fn undescribed_objects_stay_unfinished_in_a_merged_report() {
+    let kperf = kperf!();
+    let workload = kube_burner(true, "1m");
+    kperf.write("f.yaml", &workload.file.to_string());
+    kperf.write("object.yaml", &workload.template);
+    let args = [
+        "run",
+        "f.yaml",
+        HEALTHY,
+        "--server-metrics=off",
+        "--output=json=r.json",
+    ];
+    let _ = kperf.run(&args).assert_exit_code(0);
+    let labels = json!({"job": "j", "condition": "Ready"});
+    let mut report = kperf.json("r.json");
+    let set_missing = |report: &mut Value, missing: u64| {
+        let mut distributions = report["distributions"].as_array_mut().unwrap().iter_mut();
+        distributions
+            .find(|latency| latency["labels"] == labels)
+            .unwrap()["missing"] = missing.into();
+    };
+    // An earlier release does not describe its objects, which are the majority only in this report.
+    set_missing(&mut report, 7);
+    kperf.write("old.json", &report.to_string());
+    set_missing(&mut report, 1);
+    let untimed = json!([{"distribution": "pod_latency", "labels": labels}]);
+    report["documents"] =
+        json!([{"name": "missing-samples", "labels": {}, "text": untimed.to_string()}]);
+    report["run_id"] = "new".into();
+    kperf.write("new.json", &report.to_string());
+    let threshold = format!("--threshold={} p99 < 1h", workload.distribution);
+    let text = kperf
+        .run(&["merge", "old.json", "new.json", &threshold])
+        .text();
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(
+        text.contains("35 % of the objects did not finish"),
+        "{text}"
+    );
 }
 
 #[test]

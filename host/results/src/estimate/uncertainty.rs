@@ -36,6 +36,8 @@ pub enum Uncertainty {
 pub enum MissingCause {
     TimedOut,
     Failed,
+    /// A creation failed, and a selector may or may not have matched its objects.
+    PossiblyFailed,
     Unfinished,
     /// The work was in progress when the measurement ended, and had not exceeded the limit.
     Pending,
@@ -58,7 +60,9 @@ impl Uncertainty {
             Self::GeneratorFailed => "fix the error of the generator plugin",
             Self::MissingSamples { cause, .. } => match cause {
                 MissingCause::TimedOut => "raise --deadline or --drain",
-                MissingCause::Failed => "fix the errors, or limit them with a threshold",
+                MissingCause::Failed | MissingCause::PossiblyFailed => {
+                    "fix the errors, or limit them with a threshold"
+                }
                 MissingCause::Unfinished => "allow more time for the work to finish",
                 MissingCause::Pending => {
                     "make the benchmark wait for its objects, as with kube-burner's waitWhenFinished or perfscale's \
@@ -104,6 +108,9 @@ impl fmt::Display for Uncertainty {
                 match cause {
                     MissingCause::TimedOut => write!(f, "{noun} timed out"),
                     MissingCause::Failed => write!(f, "{noun} failed or were rejected"),
+                    MissingCause::PossiblyFailed => {
+                        write!(f, "{noun} may be missing because creations failed")
+                    }
                     MissingCause::Unfinished => write!(f, "{noun} did not finish"),
                     MissingCause::Pending => write!(f, "{noun} were still in progress at the end"),
                     MissingCause::Untimed => write!(f, "{noun} were not timed"),

@@ -25,7 +25,7 @@ use crate::{
     ordered_map::OrderedMap,
     report_builder::{Totals, rfc3339},
     series_aggregation::HistogramSum,
-    threshold::ThresholdSpec,
+    threshold::{ThresholdSpec, missing_sample_documents},
     workflow_results,
 };
 
@@ -92,6 +92,8 @@ impl Accumulator {
         let group = group_id(&report).to_owned();
         self.groups.insert(group.clone());
         self.outcomes.add(runner, &report);
+        self.missing_samples
+            .extend(missing_sample_documents(&report));
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
         self.environment.add_all(runner, &report.environment);
@@ -139,10 +141,6 @@ impl Accumulator {
                 *worst = Some(threshold);
             }
         }
-        let documents = report.documents.into_iter();
-        self.missing_samples.extend(
-            documents.filter(|document| document.name == kperf_formats::missing_samples::DOCUMENT),
-        );
         for distribution in report.distributions {
             let key = (distribution.name, distribution.labels);
             if let Some((times, missing)) = self.distributions.entry(key, MAX_ENTRIES) {

@@ -147,6 +147,7 @@ impl Evaluation {
                 Uncertainty::MissingSamples {
                     cause:
                         MissingCause::Failed
+                        | MissingCause::PossiblyFailed
                         | MissingCause::Unfinished
                         | MissingCause::Pending
                         | MissingCause::Untimed,

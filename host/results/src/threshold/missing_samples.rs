@@ -3,6 +3,7 @@
 //! Work that the server has failed or left unfinished counts as slower than any limit. So does an object in progress that is
 //! already older than the limit. Other missing samples may have any latency, so they widen the bounds.
 
+mod failure_metrics;
 mod missing_work;
 mod objects;
 
@@ -14,7 +15,10 @@ use run_result::{
     workflow::{self, NAME_LABEL, Workflow},
 };
 
-pub(crate) use self::missing_work::{MissingKind, MissingWork};
+pub(crate) use self::{
+    missing_work::{MissingKind, MissingWork},
+    objects::missing_sample_documents,
+};
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{
     estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
@@ -43,6 +47,8 @@ pub(crate) struct Population<'a> {
     timed_out: u64,
     /// Failures without a sample.
     failed: u64,
+    /// Failures that may belong to other work.
+    possibly_failed: u64,
     unfinished: u64,
     /// The objects that were still in progress at the end: an age in seconds, and the number of objects of that age.
     pending: Vec<(f64, u64)>,
@@ -59,7 +65,7 @@ pub(crate) struct Population<'a> {
 
 /// The fractions of the planned work that have no latency, and that count against a threshold.
 struct Missing {
-    by_cause: [(MissingCause, f64); 6],
+    by_cause: [(MissingCause, f64); 7],
     /// No statistic is representative without most of the work.
     is_majority: bool,
 }
@@ -94,6 +100,7 @@ impl<'a> Population<'a> {
             },
             timed_out: 0,
             failed: 0,
+            possibly_failed: 0,
             unfinished: 0,
             pending: Vec::new(),
             untimed: 0,
@@ -126,6 +133,7 @@ impl<'a> Population<'a> {
         match &MetricName(&distribution.name) {
             metric::WORKFLOW => Self::from_workflow(distribution, report),
             metric::API_CALL_LATENCY => Self::from_api_calls(distribution, report),
+            metric::USER_RESPONSE => Self::from_user(distribution, report),
             _ => Self::from_objects(distribution, report),
         }
     }
@@ -175,6 +183,7 @@ impl<'a> Population<'a> {
         let started = [
             self.latencies.times.count,
             self.failed,
+            self.possibly_failed,
             self.unfinished,
             self.count_pending(|_| true),
             self.untimed,
@@ -222,15 +231,15 @@ impl ThresholdSpec {
                     .iter()
                     .any(|workflow| workflow.failed() > 0 && self.counts_unfinished(workflow))
         } else {
-            let is_relevant = |series: &&Series| {
-                series.failed > 0 && (self.needs_api_calls() || self.includes(series))
-            };
+            let spans_series = self.needs_api_calls() || self.failure_metric().is_some();
+            let is_relevant =
+                |series: &&Series| series.failed > 0 && (spans_series || self.includes(series));
             !limits.is_empty()
                 && measured::series(report)
                     .filter(is_relevant)
                     .all(is_series_limited)
         };
-        if is_limited {
+        if is_limited || specs.iter().any(|spec| self.has_failures_limited_by(spec)) {
             Failures::EvaluatedElsewhere
         } else {
             Failures::CountAsSlow
@@ -303,7 +312,7 @@ impl ThresholdSpec {
             }
             MissingCause::NeverSent => generator
                 .is_none_or(|generator| !generator.explains_unsent(population.never_sent_ratio)),
-            MissingCause::Pending => false,
+            MissingCause::Pending | MissingCause::PossiblyFailed => false,
             MissingCause::Untimed => population.is_cause_unknown && missing.is_majority,
         };
         if let Some(reason) = missing.reason(population.noun, counts_as_slow) {
@@ -339,6 +348,8 @@ impl ThresholdSpec {
         let error_ratio = |series: &Series| series.failed as f64 / series.sent.max(1) as f64;
         let (ratio, tolerated, noun) = if self.is_on_server_latency() {
             (error_ratio(&report.overall), MAJORITY, "requests")
+        } else if let Some((ratio, tolerated)) = self.error_ratio_of_metric(report) {
+            (ratio, tolerated, "requests")
         } else if self.is_on(metric::WATCH_DELIVERY) && self.is_latency() {
             let tolerated = match self.statistic {
                 Statistic::Quantile(q) => (1.0 - q).clamp(NEGLIGIBLE_FAILURES, MAJORITY),
@@ -427,6 +438,7 @@ impl ThresholdSpec {
             population.untimed,
         ]
         .map(|count| population.ratio(count));
+        let mut possibly_failed = population.ratio(population.possibly_failed);
         let never_sent = population.never_sent_ratio;
         let unknown = if population.is_cause_unknown {
             untimed
@@ -439,14 +451,17 @@ impl ThresholdSpec {
             if timed_out > 0.0 {
                 timed_out = (timed_out - population.ratio_above(self.limit)).max(0.0);
             }
-            if failures == Failures::EvaluatedElsewhere || failed <= NEGLIGIBLE_FAILURES {
-                failed = 0.0;
+            if failures == Failures::EvaluatedElsewhere
+                || failed + possibly_failed <= NEGLIGIBLE_FAILURES
+            {
+                (failed, possibly_failed) = (0.0, 0.0);
             }
         }
         Missing {
             by_cause: [
                 (MissingCause::TimedOut, timed_out),
                 (MissingCause::Failed, failed),
+                (MissingCause::PossiblyFailed, possibly_failed),
                 (MissingCause::Unfinished, unfinished),
                 (MissingCause::Pending, pending),
                 (MissingCause::Untimed, untimed),

@@ -183,9 +183,16 @@ impl RecorderState {
     fn add_missing_samples(&mut self, mut missing: MissingSamples, latency: &report::Distribution) {
         if let Some(tracked) = missing.tracked.take() {
             let existing = latency.times.count.saturating_add(latency.missing);
-            missing.failed = failed_creations::count(&self.phases, &tracked, existing);
+            let creations = failed_creations::count(&self.phases, &tracked);
+            let absent = creations.absent_objects(existing);
+            if tracked.is_filtered {
+                // Successful creations of other objects lower the estimate.
+                missing.possibly_failed = absent.max(creations.failed);
+            } else {
+                missing.failed = absent;
+            }
         }
-        if latency.missing > 0 || missing.failed > 0 {
+        if latency.missing > 0 || missing.failed > 0 || missing.possibly_failed > 0 {
             missing.distribution.clone_from(&latency.name);
             missing.labels.clone_from(&latency.labels);
             self.missing_samples.push(missing);
@@ -252,12 +259,16 @@ impl Recorder {
         latest.map_or(0, |metric| metric.value as u64)
     }
 
-    /// Describes the next distribution, unless the plugin has done so.
-    pub(crate) fn describe_missing_samples(&self, missing: MissingSamples) {
-        self.state
-            .lock()
-            .next_missing_samples
-            .get_or_insert(missing);
+    /// Completes the plugin's description of the next distribution with that of a tracker.
+    pub(crate) fn describe_missing_samples(&self, observed: MissingSamples) {
+        let next = &mut self.state.lock().next_missing_samples;
+        match next {
+            None => *next = Some(observed),
+            Some(missing) if missing.unfinished == 0 && missing.pending.is_empty() => {
+                (missing.unfinished, missing.pending) = (observed.unfinished, observed.pending);
+            }
+            Some(_) => {}
+        }
     }
 
     pub(crate) fn add_distribution(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kperf_formats::missing_samples::Creations;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
@@ -270,6 +271,7 @@ impl<'a> CreateJob<'a> {
             return Ok(());
         };
         execution.namespaces.has_templated_namespaces |= entry.kind.kind == "Namespace";
+        entry.iterations = entry.iterations.max(iteration + 1);
         for replica in 1..=entry.object.replicas {
             let position = (iteration, replica);
             let object = entry.manifest(self.plan, execution.run_id, position, namespace)?;
@@ -289,13 +291,24 @@ impl<'a> CreateJob<'a> {
         self.created_ns = run::now_ns();
         execution.created += outcome.succeeded;
         let is_complete = failures.is_none();
-        if let Some(message) = failures {
-            execution.report_failed_creations(&outcome, message);
-        }
+        let total_failed = failures.map_or(0, |message| {
+            execution.report_failed_creations(&outcome, message)
+        });
         for entry in &mut self.entries {
             let pushed = std::mem::take(&mut entry.pushed);
+            let mut failed = total_failed.min(pushed);
+            // The outcome does not say to which entries the failures belong.
+            if failed > 0 && pushed < outcome.actions {
+                failed = failed.min(entry.count_absent(self.plan, execution.run_id));
+            }
+            let succeeded = pushed - failed;
+            let kind = entry.kind.kind.clone();
+            execution
+                .creations
+                .push((kind, Creations { succeeded, failed }));
             if let Some(group) = &mut entry.group {
                 group.created += pushed;
+                group.failed += failed;
                 if !is_complete {
                     group.exclude_missing()?;
                 }
@@ -421,19 +434,12 @@ impl<'a> CreateJob<'a> {
         let retained = self.entries.iter().filter(|entry| !entry.object.group.gc);
         for entry in retained.filter(|_| job.verify_objects) {
             let kind = &entry.kind.kind;
-            let name = format!("{kind}s of {} at its end", job.name);
-            let scope = Scope::everywhere().labels(entry.selector(self.plan, run_id));
-            let options = TrackerOptions::new(name, Kind::from(&entry.kind), scope);
             let expected = entry.object.count(&iterations);
-            let mismatch = match Tracker::start(&options.milestone(Milestone::new("created"))) {
-                Ok(objects) => match objects.counts().present {
-                    present if present == expected => continue,
-                    present => {
-                        format!(
-                            "expected {expected} {kind} objects at the end of the job, found {present}"
-                        )
-                    }
-                },
+            let mismatch = match entry.count_present(self.plan, run_id) {
+                Ok(present) if present == expected => continue,
+                Ok(present) => format!(
+                    "expected {expected} {kind} objects at the end of the job, found {present}"
+                ),
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
                 // Creating the objects has already failed for the same reason.
                 Err(failure) if failure.code == "no-such-kind" => continue,

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, collections::BTreeSet};
 
-use kperf_formats::report_names::FindingCode;
+use kperf_formats::{missing_samples::Creations, report_names::FindingCode};
 use kperf_sdk::{benchmark::prelude::*, random::Random};
 use workload::{Problems, bulk_operations, ms};
 
@@ -40,7 +40,8 @@ pub(crate) struct Execution<'a> {
     pub(crate) problems: Problems,
     pub(crate) namespaces: Namespaces,
     pub(crate) created: u64,
-    pub(crate) failed_creations: u64,
+    /// The kind and the results of each entry in each bulk operation.
+    pub(crate) creations: Vec<(String, Creations)>,
     /// Number of objects that jobs patched, read, deleted or ran a KubeVirt operation on.
     pub(crate) changed: u64,
     /// Rate limiter of the current job.
@@ -109,7 +110,7 @@ pub(crate) fn run(
         problems: Problems::default(),
         namespaces: Namespaces::default(),
         created: 0,
-        failed_creations: 0,
+        creations: Vec::new(),
         changed: 0,
         limiter: RateLimiter::for_job(&default_job),
         namespace_limiter: RateLimiter::for_job(&default_job),
@@ -125,6 +126,10 @@ pub(crate) fn run(
     let plans: Vec<JobPlan<'_>> = jobs
         .map(|(job, templates)| JobPlan { job, templates })
         .collect();
+    // Excluding a set-up costs another scrape of the API servers.
+    if source.file.global.cluster_health || plans.iter().any(|plan| !plan.job.hooks.is_empty()) {
+        workload::bulk_operations::start_unmeasured_work();
+    }
     if source.file.global.cluster_health {
         health_check::check(&mut execution.problems)?;
         if let Some(problem) = execution.problems.0.first() {
@@ -320,16 +325,20 @@ impl<'a> Execution<'a> {
     }
 
     /// Reports failed creations. Objects that already exist cause only a warning; the count at the end of the job
-    /// decides.
-    pub(crate) fn report_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
+    /// decides. Returns the number of the other failures.
+    pub(crate) fn report_failed_creations(
+        &mut self,
+        outcome: &BulkOutcome,
+        message: String,
+    ) -> u64 {
         // Other conflicts, such as quota update conflicts, have the same HTTP status as AlreadyExists.
         let existing = bulk_operations::error_count(outcome, "already-exists");
         if existing < outcome.failed {
-            self.failed_creations += outcome.failed - existing;
             self.problems.add(code::CREATION_FAILED, message);
         } else {
             self.warn_once(code::ALREADY_THERE, message);
         }
+        outcome.failed.saturating_sub(existing)
     }
 
     pub(crate) fn warn_once(&mut self, code: &FindingCode, message: String) {

@@ -53,6 +53,8 @@ pub(crate) struct ObjectEntry<'a> {
     wait_target: Option<WaitTarget>,
     /// Number of creations in the current bulk operation.
     pub(crate) pushed: u64,
+    /// Number of iterations whose objects have been queued.
+    pub(crate) iterations: u64,
 }
 
 impl<'a> ObjectEntry<'a> {
@@ -77,6 +79,7 @@ impl<'a> ObjectEntry<'a> {
                     group: None,
                     wait_target: None,
                     pushed: 0,
+                    iterations: 0,
                 };
                 match entry.start(plan, run_id) {
                     Err(failure) if failure.code == "no-such-kind" => {}
@@ -168,6 +171,21 @@ impl<'a> ObjectEntry<'a> {
     pub(crate) fn selector(&self, plan: JobPlan<'_>, run_id: &str) -> String {
         let (job, index) = (&plan.job.name, self.index);
         format!("{UUID_LABEL}={run_id},{JOB_LABEL}={job},{INDEX_LABEL}={index}")
+    }
+
+    /// Counts the objects of this entry that exist.
+    pub(crate) fn count_present(&self, plan: JobPlan<'_>, run_id: &str) -> Result<u64, Failure> {
+        let name = format!("existing {}s of {}", self.kind.kind, plan.job.name);
+        let scope = Scope::everywhere().labels(self.selector(plan, run_id));
+        let options = TrackerOptions::new(name, Kind::from(&self.kind), scope);
+        let objects = Tracker::start(&options.milestone(Milestone::new("created")))?;
+        Ok(objects.counts().present)
+    }
+
+    /// Counts the queued objects that do not exist, or that cannot be listed.
+    pub(crate) fn count_absent(&self, plan: JobPlan<'_>, run_id: &str) -> u64 {
+        let expected = self.object.count(&Vec::from_iter(0..self.iterations));
+        expected.saturating_sub(self.count_present(plan, run_id).unwrap_or(0))
     }
 
     pub(crate) fn group_id(&self) -> i64 {

@@ -169,24 +169,6 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
     }
 }
 
-/// The totals of a run, or the part of them that a job has added.
-#[derive(Clone, Copy, Default)]
-struct Counts {
-    created: u64,
-    failed_creations: u64,
-    problems: usize,
-}
-
-impl Counts {
-    fn since(execution: &Execution<'_>, start: Self) -> Self {
-        Self {
-            created: execution.created - start.created,
-            failed_creations: execution.failed_creations - start.failed_creations,
-            problems: execution.problems.0.len() - start.problems,
-        }
-    }
-}
-
 /// The running measurements of a job.
 pub(crate) struct JobMeasurements {
     job: String,
@@ -194,9 +176,10 @@ pub(crate) struct JobMeasurements {
     step: Option<u64>,
     /// True if the job waits for its objects to be ready.
     waits_for_ready: bool,
-    start_counts: Counts,
-    /// Known once the job has ended.
-    job_counts: Counts,
+    /// The number of the run's problems when the measurements started.
+    earlier_problems: usize,
+    /// True if the job has waited for its objects, and has failed. Known once the job has ended.
+    has_given_up: bool,
     /// Failure messages for the thresholds of skipped measurements.
     skipped_thresholds: Vec<String>,
     /// The subjects of the announced thresholds.
@@ -274,8 +257,8 @@ impl JobMeasurements {
             job: job.name.clone(),
             step,
             waits_for_ready: job.wait_when_finished || job.pod_wait || job.churn().is_some(),
-            start_counts: Counts::since(execution, Counts::default()),
-            job_counts: Counts::default(),
+            earlier_problems: execution.problems.0.len(),
+            has_given_up: false,
             trackers,
             pvc_resize,
             policies,
@@ -309,11 +292,15 @@ impl JobMeasurements {
         if is_complete {
             intervals?;
         }
-        self.job_counts = Counts::since(execution, self.start_counts);
+        self.has_given_up =
+            self.waits_for_ready && execution.problems.0.len() > self.earlier_problems;
+        for tracked in &mut self.trackers {
+            tracked.count_creations(execution);
+        }
         if self.waits_for_ready && is_complete {
             self.catch_up(creation)?;
         }
-        if is_complete && !self.has_given_up() {
+        if is_complete && !self.has_given_up {
             self.trackers
                 .iter()
                 .try_for_each(MeasurementTracker::wait_until_due)?;
@@ -364,7 +351,7 @@ impl JobMeasurements {
                 for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
                     self.fail_threshold(execution, tracked.definition.name, violation);
                 }
-            } else if self.job_counts.failed_creations > 0 {
+            } else if tracked.creations.failed > 0 {
                 self.report_without_samples(tracked, tracked.definition.ready_condition);
             }
         }
@@ -374,11 +361,6 @@ impl JobMeasurements {
         self.pprof
             .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
-    }
-
-    /// True if the job has waited for its objects, and has failed.
-    fn has_given_up(&self) -> bool {
-        self.waits_for_ready && self.job_counts.problems > 0
     }
 
     /// The subject of the finding names a JUnit test case, so it must not change.

@@ -47,6 +47,8 @@ pub struct Group {
     latency_origin: &'static str,
     /// Number of objects created, excluding those deleted before they ran. The benchmark increments this count.
     pub created: u64,
+    /// Number of failed creations. The benchmark increments this count.
+    pub failed: u64,
     deleted: u64,
     never_ran: u64,
     /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
@@ -71,6 +73,7 @@ impl Group {
                 "sent"
             },
             created: 0,
+            failed: 0,
             deleted: 0,
             never_ran: 0,
             abandoned: 0,

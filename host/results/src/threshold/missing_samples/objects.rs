@@ -1,9 +1,9 @@
 //! Classifies the objects of a benchmark that have no sample in a distribution.
 
 use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
-use kperf_report::{Distribution, EndState, Report};
+use kperf_report::{Distribution, Document, EndState, Labels, Report};
 
-use super::Population;
+use super::{MAJORITY, Population};
 use crate::names::{code, metric};
 
 impl<'a> Population<'a> {
@@ -48,6 +48,9 @@ impl<'a> Population<'a> {
         self.untimed = missing;
         for description in descriptions {
             self.failed = self.failed.saturating_add(description.failed);
+            self.possibly_failed = self
+                .possibly_failed
+                .saturating_add(description.possibly_failed);
             let unfinished = description.unfinished.min(self.untimed);
             self.unfinished += unfinished;
             self.untimed -= unfinished;
@@ -58,6 +61,40 @@ impl<'a> Population<'a> {
             }
         }
     }
+}
+
+/// Returns documents that describe all missing samples of a report, so that merging does not change their causes.
+pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
+    let lacking = report
+        .distributions
+        .iter()
+        .filter(|latency| latency.missing > 0);
+    let inferred: Vec<MissingSamples> = lacking
+        .filter_map(|latency| {
+            let objects = Population::from_distribution(latency, report);
+            let is_majority = objects.ratio(objects.untimed) > MAJORITY;
+            objects.is_cause_unknown.then(|| MissingSamples {
+                distribution: latency.name.clone(),
+                labels: latency.labels.clone(),
+                unfinished: if is_majority {
+                    latency.missing
+                } else {
+                    objects.unfinished
+                },
+                ..MissingSamples::default()
+            })
+        })
+        .collect();
+    let existing = report
+        .documents
+        .iter()
+        .filter(|document| document.name == DOCUMENT);
+    let added = (!inferred.is_empty()).then(|| Document {
+        name: DOCUMENT.to_owned(),
+        labels: Labels::new(),
+        text: serde_json::to_string(&inferred).unwrap_or_default(),
+    });
+    existing.cloned().chain(added).collect()
 }
 
 /// A merged report has one description for each run.

@@ -113,10 +113,17 @@ impl PluginTracker {
                 ));
             }
         };
+        let scope = &self.selection.scope;
+        let filters = [
+            &scope.namespace,
+            &scope.label_selector,
+            &scope.field_selector,
+        ];
         let mut latencies = Latencies {
             description: MissingSamples::for_resource(
                 &self.resource.plural,
                 self.period.start_unix_us,
+                filters.iter().any(|filter| !filter.is_empty()),
             ),
             ..Latencies::default()
         };

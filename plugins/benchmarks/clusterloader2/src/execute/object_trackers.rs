@@ -49,6 +49,7 @@ pub(crate) struct TrackerSet {
     scopes: Vec<Scope>,
     /// If set, a cluster-wide watch is filtered to these namespaces.
     namespace_filter: Option<BTreeSet<String>>,
+    has_selector: bool,
     start_ns: u64,
 }
 
@@ -64,6 +65,8 @@ impl TrackerSet {
                 .labels(&selector.labels)
                 .fields(&selector.fields)
         };
+        let filters = [&selector.namespace, &selector.labels, &selector.fields];
+        let has_selector = filters.iter().any(|filter| !filter.is_empty());
         let (namespaces, includes_others) = namespaces.resolve(selector);
         if includes_others || namespaces.len() > MAX_NAMESPACE_WATCHES {
             match Tracker::start(&options(scope(""))) {
@@ -73,6 +76,7 @@ impl TrackerSet {
                         scopes: vec![scope("")],
                         namespace_filter: (!includes_others)
                             .then(|| namespaces.into_iter().collect()),
+                        has_selector,
                         start_ns: run::now_ns(),
                     });
                 }
@@ -96,6 +100,7 @@ impl TrackerSet {
             trackers,
             scopes,
             namespace_filter: None,
+            has_selector,
             start_ns: run::now_ns(),
         })
     }
@@ -172,7 +177,8 @@ impl TrackerSet {
 
     /// Starts the description of a distribution of these objects. `plural` is their resource.
     pub(crate) fn missing_samples(&self, plural: &str, context: &RunContext) -> MissingSamples {
-        MissingSamples::for_resource(plural, context.start_unix_us + self.start_ns / 1000)
+        let since_unix_us = context.start_unix_us + self.start_ns / 1000;
+        MissingSamples::for_resource(plural, since_unix_us, self.has_selector)
     }
 
     pub(crate) fn report_objects(&self) {

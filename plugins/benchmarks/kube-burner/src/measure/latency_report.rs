@@ -1,11 +1,11 @@
 //! Reports the latency distributions of a job's measurements, and the results of their thresholds.
 
-use kperf_formats::go_duration;
+use kperf_formats::{go_duration, missing_samples::Creations};
 use kperf_sdk::benchmark::prelude::*;
 use workload::{MissingSamples, label};
 
 use super::{
-    Counts, JobMeasurements, MeasurementTracker, SERVICE_LATENCY,
+    JobMeasurements, MeasurementTracker, SERVICE_LATENCY,
     latency_evaluation::{self, evaluate, latencies_ns},
     vm_creation::VmCreationTimes,
 };
@@ -17,47 +17,45 @@ impl JobMeasurements {
     pub(super) fn report_without_samples(&self, tracked: &MeasurementTracker, condition: &str) {
         if !condition.is_empty() && condition == tracked.definition.ready_condition {
             let labels = [self.labels(), vec![label("condition", condition)]].concat();
-            tracked.describe_missing_samples(condition, self.has_given_up());
+            tracked.describe_missing_samples(condition, self.has_given_up);
             let missing = tracked.count() as usize;
             workload::report_latencies(tracked.definition.distribution, &labels, &[], missing);
         }
     }
 
-    /// Returns a message if the threshold has failed, and otherwise reports that it has passed.
+    /// Returns a message if the threshold has failed, and otherwise reports its result.
     pub(super) fn evaluate(
         &self,
-        measurement: &str,
+        tracked: &MeasurementTracker,
         threshold: &Threshold,
         latency: &Latency,
         samples_ns: &[u64],
     ) -> Option<String> {
-        let Counts {
-            created,
-            failed_creations: failed,
-            ..
-        } = self.job_counts;
+        let measurement = tracked.definition.name;
+        let Creations { succeeded, failed } = tracked.creations;
+        let absent = tracked
+            .creations
+            .absent_objects(latency.count + latency.missing);
+        let planned = Latency {
+            missing: latency.missing + absent,
+            ..*latency
+        };
         let violation = evaluate(measurement, threshold, latency, samples_ns).or_else(|| {
-            // A failed creation is assumed to stand for as many objects as a successful creation.
-            let absent = (failed * (latency.count + latency.missing)).div_ceil(created.max(1));
-            let planned = Latency {
-                missing: latency.missing + absent,
-                ..*latency
-            };
             let message = evaluate(measurement, threshold, &planned, samples_ns)?;
             Some(format!(
                 "{message}, because {failed} of {} creations failed",
-                created + failed
+                succeeded + failed
             ))
         });
+        let subject = format!("{}: {measurement}", self.job);
         if violation.is_none() {
-            let subject = format!("{}: {measurement}", self.job);
             let (metric, condition) = (&threshold.metric, &threshold.condition_type);
             let limit = go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0));
             let message =
                 format!("{subject}: {metric} of {condition} is within its threshold of {limit}");
             workload::finding_subjects::report_passed_threshold(&subject, &message);
         }
-        violation
+        latency_evaluation::confirm(&subject, violation?, threshold, &planned, samples_ns)
     }
 
     /// Reports the latencies of each condition. Returns a message for each failed threshold.
@@ -102,12 +100,12 @@ impl JobMeasurements {
                 let missing = total as usize - samples_ns.len();
                 workload::describe_missing_samples(&MissingSamples {
                     unfinished: missing as u64,
-                    ..MissingSamples::for_resource("services", tracked.start_unix_us)
+                    ..MissingSamples::for_resource("services", tracked.start_unix_us, false)
                 });
                 workload::report_latencies(distribution, &labels, &samples_ns, missing);
                 let latency = latency_evaluation::summarise(&samples_ns, total);
                 violations.extend(applicable.iter().filter_map(|threshold| {
-                    self.evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
+                    self.evaluate(tracked, threshold, &latency, &samples_ns)
                 }));
                 continue;
             }
@@ -131,7 +129,7 @@ impl JobMeasurements {
             if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
                 continue;
             }
-            tracked.describe_missing_samples(name, self.has_given_up());
+            tracked.describe_missing_samples(name, self.has_given_up);
             let latency = if uses_tracker_statistics {
                 let (from, clock) = ("created", clock::RECEIVED);
                 tracker.report_latency(distribution, &labels, from, name, clock)?
@@ -141,9 +139,11 @@ impl JobMeasurements {
                 latency_evaluation::summarise(&samples_ns, total)
             };
             let to_evaluate = applicable.into_iter();
-            violations.extend(to_evaluate.filter_map(|threshold| {
-                self.evaluate(definition.name, threshold, &latency, &samples_ns)
-            }));
+            violations.extend(
+                to_evaluate.filter_map(|threshold| {
+                    self.evaluate(tracked, threshold, &latency, &samples_ns)
+                }),
+            );
         }
         Ok(violations)
     }

@@ -1,5 +1,6 @@
 //! Tracks the objects of one measurement during a job.
 
+use kperf_formats::missing_samples::{Creations, leads_to};
 use kperf_sdk::benchmark::prelude::*;
 use workload::{MissingSamples, tracked_objects};
 
@@ -9,6 +10,11 @@ use crate::{
     execute::Execution,
     namespaces,
 };
+
+/// The kinds of all measurements, and of their owners, have a regular plural.
+fn plural(kind: &str) -> String {
+    format!("{}s", kind.to_lowercase())
+}
 
 /// The objects that are tracked for one measurement.
 pub(super) struct MeasurementTracker {
@@ -24,6 +30,10 @@ pub(super) struct MeasurementTracker {
     /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
     pub(super) namespace_filter: Option<Job>,
     pub(super) start_unix_us: u64,
+    /// The length of [`Execution::creations`] when the measurement started.
+    earlier_creations: usize,
+    /// The creations of the measured objects and of their owners. Known once the job has ended.
+    pub(super) creations: Creations,
     /// When the watch was stopped.
     end_ns: u64,
 }
@@ -57,6 +67,8 @@ impl MeasurementTracker {
             thresholds: thresholds.to_vec(),
             namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
             start_unix_us: execution.start_unix_us + run::now_ns() / 1000,
+            earlier_creations: execution.creations.len(),
+            creations: Creations::default(),
             end_ns: 0,
         })
     }
@@ -69,6 +81,16 @@ impl MeasurementTracker {
         let mut count = 0;
         self.for_each(|_, _| count += 1);
         count
+    }
+
+    pub(super) fn count_creations(&mut self, execution: &Execution<'_>) {
+        let measured = plural(self.definition.kind);
+        for (kind, creations) in execution.creations.iter().skip(self.earlier_creations) {
+            if leads_to(&plural(kind), &measured) {
+                self.creations.succeeded += creations.succeeded;
+                self.creations.failed += creations.failed;
+            }
+        }
     }
 
     pub(super) fn stop(&mut self) {
@@ -94,9 +116,8 @@ impl MeasurementTracker {
 
     /// Explains the missing samples of the next distribution.
     pub(super) fn describe_missing_samples(&self, condition: &str, has_given_up: bool) {
-        // The kinds of all measurements have a regular plural.
-        let plural = format!("{}s", self.definition.kind.to_lowercase());
-        let mut description = MissingSamples::for_resource(&plural, self.start_unix_us);
+        let plural = plural(self.definition.kind);
+        let mut description = MissingSamples::for_resource(&plural, self.start_unix_us, false);
         for age_ns in self.pending_ages_ns(condition, self.end_ns) {
             match has_given_up {
                 true => description.unfinished += 1,
@@ -117,6 +138,9 @@ impl MeasurementTracker {
         let Some(limit_ns) = limit_ns.filter(|_| !condition.is_empty()) else {
             return Ok(());
         };
+        // The watch may not have delivered the youngest objects yet.
+        let expected = self.preexisting + self.creations.succeeded;
+        workload::catch_up([(&self.tracker, "created", expected)])?;
         let youngest_ns = self
             .pending_ages_ns(condition, run::now_ns())
             .into_iter()

@@ -75,6 +75,8 @@ impl<'p> ObjectSet<'p> {
         });
         let outcome = bulk_operations::run_all(&phase_name, pace, count, creations)?;
         self.group.created += outcome.succeeded;
+        let existing = bulk_operations::error_count(&outcome, "already-exists");
+        self.group.failed += outcome.failed.saturating_sub(existing);
         run::report_metric(
             metric::CREATION_RATE,
             outcome.succeeded_per_sec(),

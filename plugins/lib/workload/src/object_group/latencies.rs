@@ -4,8 +4,8 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::Group;
 use crate::{
-    catch_up, label, names::metric, readiness::Milestone, report_latencies,
-    tracked_objects::objects,
+    MissingSamples, catch_up, describe_missing_samples, label, names::metric, readiness::Milestone,
+    report_latencies, tracked_objects::objects,
 };
 
 impl Group {
@@ -34,10 +34,21 @@ impl Group {
         Ok(())
     }
 
+    /// Describes the next distribution, because the host cannot tell to which group a failed creation belongs. With 0
+    /// `unfinished` objects, the tracker classifies the objects.
+    fn describe_missing_samples(&self, unfinished: u64) {
+        describe_missing_samples(&MissingSamples {
+            failed: self.failed,
+            unfinished,
+            ..MissingSamples::default()
+        });
+    }
+
     fn report_by_watch(&self, milestone: &str, index: usize) -> Result<(), Failure> {
         let (origin, labels) = (self.latency_origin, &self.labels);
         let name = format!("{origin}_to_{milestone}");
         if self.tracker.counts().seen >= self.created {
+            self.describe_missing_samples(0);
             self.tracker
                 .report_latency(&name, labels, origin, milestone, clock::RECEIVED)?;
             return Ok(());
@@ -53,6 +64,7 @@ impl Group {
             })
             .collect();
         let missing = (self.created as usize).saturating_sub(latencies_ns.len());
+        self.describe_missing_samples(missing as u64);
         report_latencies(&name, labels, &latencies_ns, missing);
         Ok(())
     }
@@ -62,9 +74,11 @@ impl Group {
         let name = format!("created_to_{to}");
         if milestone.api_time.is_some() {
             labels.push(label("clock", "api"));
+            self.describe_missing_samples(0);
             self.tracker
                 .report_latency(&name, &labels, "created", to, clock::API)?;
         } else if milestone.is_timed_by_watch && self.latency_origin == "sent" {
+            self.describe_missing_samples(0);
             self.tracker
                 .report_latency(&name, &labels, "answered", to, clock::RECEIVED)?;
         }
