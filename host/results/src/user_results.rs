@@ -24,7 +24,7 @@ pub(crate) fn distribution(user: &Series) -> Distribution {
         name: metric::USER_RESPONSE.to_string(),
         labels: labels(user),
         times: user.response_time.clone(),
-        missing: 0,
+        missing: (user.succeeded + user.failed).saturating_sub(user.response_time.count),
     }
 }
 

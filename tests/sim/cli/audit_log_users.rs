@@ -364,6 +364,65 @@ fn replay_reports_selects_and_scales_users() {
 }
 
 #[test]
+fn replay_expects_only_the_recorded_error_of_each_request() {
+    let kperf = kperf!();
+    let recorded = |user, verb, uri, code: u16| {
+        with(
+            event(user, verb, uri, code.into(), 1),
+            "responseStatus",
+            json!({"code": code}),
+        )
+    };
+    let events = [
+        recorded("alice", "get", MISSING_NODE, 404),
+        recorded("alice", "get", NODE, 404),
+        recorded("bob", "get", MISSING_NODE, 404),
+        recorded("bob", "get", MISSING_NODE, 200),
+        recorded("bob", "get", MISSING_NODE, 409),
+    ];
+    kperf.write("audit.log", &to_log(events));
+    let (_, report) = replay(&kperf, &[]);
+    assert_eq!(
+        by_user(&report, "user_failed"),
+        [("alice", 0.0), ("bob", 2.0)].into()
+    );
+    assert_eq!(report["series"].as_array().unwrap().len(), 1);
+    assert_eq!(report["overall"]["response_time"]["count"], 3);
+}
+
+#[test]
+fn failed_requests_count_against_the_latency_of_their_user_and_runner() {
+    let kperf = kperf!();
+    let events = [("alice", NODE), ("alice", MISSING_NODE), ("bob", NODE)];
+    kperf.write(
+        "audit.log",
+        &to_log(events.map(|(user, uri)| event(user, "get", uri, 0, 1))),
+    );
+    let (_, mut report) = replay(&kperf, &[]);
+    // A busy machine must not make the result inconclusive.
+    (report["verdict"], report["findings"]) = (json!("certified"), json!([]));
+    kperf.write("r.json", &report.to_string());
+    let alice = r#"--threshold=user_response{user="alice"} p99 < 1h"#;
+    for (thresholds, result) in [
+        (&[alice][..], "FAIL"),
+        (
+            &[alice, r#"--threshold=user_failed{user="alice"} <= 1"#],
+            "PASS",
+        ),
+        (
+            &[r#"--threshold=user_response{user="bob"} p99 < 1h"#],
+            "PASS",
+        ),
+        (&["--threshold=runner_p99 < 1h"], "INCONCLUSIVE"),
+    ] {
+        let summary = kperf
+            .run(&[&["merge", "r.json"], thresholds].concat())
+            .stdout;
+        assert!(summary.contains(&format!("RESULT: {result}")), "{summary}");
+    }
+}
+
+#[test]
 fn markdown_and_html_have_one_table_of_users() {
     let kperf = kperf!();
     let events = [

@@ -104,7 +104,9 @@ fn expect_advice(overall: &report::Series, is_load: bool) -> String {
     let status = top_error.and_then(|(class, _)| class.strip_prefix("http/")?.parse::<u16>().ok());
     match status {
         Some(status @ (200..=299 | 403 | 404 | 409 | 422)) if is_load => {
-            format!("; if HTTP {status} is intended, list it under `expect` in the profile")
+            format!(
+                "; if HTTP {status} is intended, list it under `expect` in a load profile, or else in --expect"
+            )
         }
         _ => String::new(),
     }

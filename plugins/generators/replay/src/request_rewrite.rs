@@ -17,6 +17,8 @@ pub(crate) struct Request {
     pub(crate) body: Vec<u8>,
     /// True for a watch that starts at the current resource version, which must still be added to its query.
     pub(crate) needs_resource_version: bool,
+    /// The recorded status, if it is an error that the request may receive again from a healthy server.
+    pub(crate) expected_error: Option<u16>,
 }
 
 /// The properties that all requests of one series share.
@@ -161,6 +163,7 @@ impl Request {
             uri: rename.path(path),
             body: Vec::new(),
             needs_resource_version: false,
+            expected_error: Some(record.status).filter(|status| is_expected_error(*status)),
         };
         if method == "GET" {
             request.needs_resource_version =
@@ -285,6 +288,11 @@ fn segments(path: &str) -> Vec<&str> {
     let mut segments = Vec::with_capacity(8);
     segments.extend(path.split('/').filter(|segment| !segment.is_empty()));
     segments
+}
+
+/// True for a client error, unless it depends on the credentials or on the server's load.
+fn is_expected_error(status: u16) -> bool {
+    (400..500).contains(&status) && !matches!(status, 401 | 403 | 408 | 429)
 }
 
 fn is_builtin(group: &str) -> bool {

@@ -1,6 +1,8 @@
 //! Declares the request templates of a replay, and finds the template of each request.
 //!
 //! The host reports results by user through the template hint `user`, so each reported user has its own templates.
+//! Expected statuses also belong to a template, so a request with a recorded error uses a copy of its template. The copy
+//! has the same series.
 
 use std::{
     cmp::Reverse,
@@ -20,6 +22,8 @@ const MAX_REPORTED_USERS: usize = 50;
 /// The number of templates that the users of a long log get in total, unless the configuration names them. Each of
 /// these users needs a template for every request type, and each template costs the host several KiB.
 const MAX_USER_TEMPLATES: usize = 2_000;
+/// The number of copies that expect an error. With [`MAX_SHAPES`], it stays below the host's limit on templates.
+const MAX_ERROR_TEMPLATES: usize = 2_000;
 /// The name under which all further users are reported.
 const OTHER_USERS: &str = "(other)";
 
@@ -30,10 +34,35 @@ pub(crate) struct TemplateTable {
     by_user: BTreeMap<String, TemplateIds>,
     /// The templates for requests whose user has none of its own.
     shared: TemplateIds,
+    /// The copies of templates that also expect an error status.
+    by_error: BTreeMap<(TemplateId, u16), TemplateId>,
 }
 
 impl TemplateTable {
     pub(crate) fn declare(log: &Log, templates: &mut Templates) -> Result<Self, Failure> {
+        let mut declared = BTreeMap::new();
+        let mut table = Self::declare_shapes(log, |template| {
+            let id = templates.add(template.clone());
+            declared.insert(id, template);
+            id
+        })?;
+        let errors: BTreeSet<(u16, TemplateId)> = log
+            .pending()
+            .filter_map(|request| Some((request.expected_error?, table.find_shape(request)?)))
+            .collect();
+        for (status, id) in errors.into_iter().take(MAX_ERROR_TEMPLATES) {
+            if let Some(template) = declared.get(&id) {
+                let copy = template.clone().expect((200..300).chain([status]));
+                table.by_error.insert((id, status), templates.add(copy));
+            }
+        }
+        Ok(table)
+    }
+
+    fn declare_shapes(
+        log: &Log,
+        mut add: impl FnMut(Template) -> TemplateId,
+    ) -> Result<Self, Failure> {
         let rules = &log.rules;
         let shapes = log.shapes()?;
         let has_too_many = shapes.len() > MAX_SHAPES;
@@ -63,7 +92,7 @@ impl TemplateTable {
             let user = user.or((!users.is_empty()).then_some(OTHER_USERS));
             table
                 .shared
-                .insert(shape.clone(), templates.add(template(shape, user)));
+                .insert(shape.clone(), add(template(shape, user)));
         }
         if rules.impersonate {
             return Ok(table);
@@ -84,13 +113,21 @@ impl TemplateTable {
             capacity = remaining;
             let ids = own_shapes
                 .into_iter()
-                .map(|shape| (shape.clone(), templates.add(template(shape, Some(user)))));
+                .map(|shape| (shape.clone(), add(template(shape, Some(user)))));
             table.by_user.insert(user.to_owned(), ids.collect());
         }
         Ok(table)
     }
 
     pub(crate) fn find(&self, request: &Request) -> Option<TemplateId> {
+        let id = self.find_shape(request)?;
+        let copy = request
+            .expected_error
+            .and_then(|status| self.by_error.get(&(id, status)));
+        Some(copy.copied().unwrap_or(id))
+    }
+
+    fn find_shape(&self, request: &Request) -> Option<TemplateId> {
         let mut tables = self
             .by_user
             .get(&request.user)

@@ -1,0 +1,76 @@
+//! Latencies whose failed requests are in another metric of the report, not in a series.
+
+use kperf_formats::report_names::MetricName;
+use kperf_report::{Distribution, Report};
+use run_result::user::{self, User};
+
+use super::{MAJORITY, NEGLIGIBLE_FAILURES, Population, never_sent_ratio};
+use crate::{names::metric, threshold::ThresholdSpec};
+
+const NETWORK_LATENCY_PREFIX: &str = "network_latency_";
+
+impl<'a> Population<'a> {
+    pub(super) fn from_user(latency: &'a Distribution, report: &Report) -> Self {
+        let mut population = Self::from_api_calls(latency, report);
+        // The counts are exact, but the report of a single load lacks them.
+        let mut users = User::from_report(report).into_iter();
+        if let Some((_, user)) = users.find(|(name, _)| latency.label(user::LABEL) == Some(name)) {
+            population.failed = user
+                .sent
+                .saturating_sub(latency.times.count)
+                .min(user.failed);
+            population.timed_out = user.failed - population.failed;
+        }
+        population
+    }
+}
+
+impl ThresholdSpec {
+    /// The metric that has the failures of this latency's requests, with the same labels.
+    pub(super) fn failure_metric(&self) -> Option<&'static str> {
+        let name = self.metric_name()?.replace('-', "_");
+        let failures = match &MetricName(&name) {
+            metric::USER_RESPONSE => metric::USER_FAILED,
+            metric::RUNNER_P99 => metric::RUNNER_FAILED,
+            metric::IMPACT_LATENCY => metric::IMPACT_ERROR_RATIO,
+            _ if name.starts_with(NETWORK_LATENCY_PREFIX) => metric::NETWORK_ERROR_RATIO,
+            _ => return None,
+        };
+        Some(failures.as_str())
+    }
+
+    /// True if `limit` is an upper limit on the failure metric, for all of this latency's requests.
+    pub(super) fn has_failures_limited_by(&self, limit: &Self) -> bool {
+        let mut labels = limit.selector().labels.iter();
+        self.failure_metric().is_some_and(|name| limit.is_on(name))
+            && limit.is_upper_bound()
+            && labels.all(|label| self.selector().labels.contains(label))
+    }
+
+    /// For a latency that is a metric without a histogram, returns the highest error ratio of its requests, and the error
+    /// ratio that it tolerates.
+    pub(super) fn error_ratio_of_metric(&self, report: &Report) -> Option<(f64, f64)> {
+        let name = self.failure_metric().filter(|_| !self.has_statistic())?;
+        let mut selector = self.selector().clone();
+        let is_median = self.is_on("network_latency_p50_seconds")
+            || (selector.labels.iter()).any(|(key, value)| key == "quantile" && value == "0.5");
+        selector.labels.retain(|(key, _)| key != "quantile");
+        let ratios = run_result::named(report, name)
+            .filter(|failures| selector.has_labels(&failures.labels))
+            .map(|failures| {
+                if !self.is_on(metric::RUNNER_P99) {
+                    return failures.value;
+                }
+                let sent = run_result::named(report, metric::RUNNER_SENT)
+                    .find(|sent| sent.label("runner") == failures.label("runner"));
+                let failed = failures.value / sent.map_or(0.0, |sent| sent.value).max(1.0);
+                failed.max(never_sent_ratio(report, &[&report.overall]))
+            });
+        let tolerated = if is_median {
+            MAJORITY
+        } else {
+            NEGLIGIBLE_FAILURES
+        };
+        Some((ratios.fold(0.0, f64::max), tolerated))
+    }
+}
