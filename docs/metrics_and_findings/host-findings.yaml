@@ -115,7 +115,7 @@
       meaning: "A metric has no samples, or the [bounds](../guides/thresholds.md#uncertainty) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
     - code: threshold/not-evaluated
       severity: [warning]
-      meaning: "A benchmark ended before it evaluated a threshold of its own file, for example after an abort, a signal or a timeout."
+      meaning: "A benchmark ended before it evaluated a threshold of its own file, for example after an abort, a signal or a timeout. Or the bounds of the value, such as those of a pause of kperf-host, lie on both sides of the limit."
     - code: threshold/bucket
       severity: [warning]
       meaning: "The limit lies inside the histogram bucket of a quantile, so the result depends on the interpolation."

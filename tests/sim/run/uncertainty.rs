@@ -159,6 +159,69 @@ disruptions: [{name: map, count: 1, manifest: {apiVersion: v1, kind: ConfigMap, 
     let _ = run.wait().assert_exit_code(0);
 }
 
+/// Runs a file that creates pods for three seconds, pauses it, and returns its output with the lines joined.
+fn run_with_pause(file: &Value, pod_name: &str) -> String {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--audit-log=audit.log", "--objects=nodes=1,pods=0"]);
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": pod_name, "labels": {"app": "timed"}},
+        "spec": {"containers": [{"name": "c", "image": "pause"}]},
+    });
+    kperf.write("pod.yaml", &pod.to_string());
+    kperf.write("f.yaml", &file.to_string());
+    let mut run = kperf.start(&["run", "f.yaml", "--kubeconfig", sim.kubeconfig()]);
+    eventually("the first pod", || {
+        let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap_or_default();
+        log.contains("timed-1")
+            .then_some(())
+            .ok_or_else(String::new)
+    });
+    send_signal(run.id(), "STOP");
+    thread::sleep(Duration::from_secs(1));
+    send_signal(run.id(), "CONT");
+    let text = run.wait().assert_exit_code(3).text();
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+/// A pod of the simulator starts in 50 ms, and no pause explains a latency below that of the fastest request.
+#[test]
+fn pause_voids_only_the_kube_burner_thresholds_that_it_could_have_failed() {
+    let thresholds = ["1ns", "45ms", "1h"]
+        .map(|limit| json!({"conditionType": "Ready", "metric": "Max", "threshold": limit}));
+    let file = json!({
+        "global": {"measurements": [{"name": "podLatency", "thresholds": thresholds}]},
+        "jobs": [{
+            "name": "j", "namespace": "j", "namespacedIterations": false, "jobIterations": 30, "qps": 10, "burst": 1,
+            "preLoadImages": false, "objects": [{"objectTemplate": "pod.yaml", "replicas": 1}],
+        }],
+    });
+    let text = run_with_pause(&file, "timed-{{.Iteration}}");
+    for status in ["FAIL", "NOT EVALUATED", "PASS"] {
+        assert!(text.contains(&format!("{status} j: podLatency")), "{text}");
+    }
+    assert!(text.contains("RESULT: FAIL"), "{text}");
+}
+
+#[test]
+fn pause_makes_a_clusterloader2_threshold_inconclusive() {
+    let call = |method: &str, params: Value| json!({"measurements": [{"identifier": method, "method": method, "params": params}]});
+    let file = json!({
+        "name": "t", "namespace": {"number": 1}, "tuningSets": [{"name": "q", "qpsLoad": {"qps": 10}}],
+        "steps": [
+            call("PodStartupLatency", json!({"action": "start", "threshold": "45ms"})),
+            {"phases": [{
+                "namespaceRange": {"min": 1, "max": 1}, "replicasPerNamespace": 30, "tuningSet": "q",
+                "objectBundle": [{"basename": "timed", "objectTemplatePath": "pod.yaml"}],
+            }]},
+            call("WaitForRunningPods", json!({"desiredPodCount": 30, "labelSelector": "app=timed", "timeout": "1m"})),
+            call("PodStartupLatency", json!({"action": "gather"})),
+        ],
+    });
+    let text = run_with_pause(&file, "{{.Name}}");
+    assert!(text.contains("kperf-host was paused for"), "{text}");
+    assert!(text.contains("RESULT: INCONCLUSIVE"), "{text}");
+}
+
 #[test]
 fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
     let kperf = kperf!();

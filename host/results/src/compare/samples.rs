@@ -1,9 +1,11 @@
 //! The values of one metric in a set of runs, with their bounds.
 
+use std::time::Duration;
+
 use kperf_report::{LoadGeneratorStatus, Report};
 
 use crate::{
-    estimate::{Estimate, Uncertainty},
+    estimate::{Estimate, GeneratorEffect, Uncertainty},
     statistics::sampling_error::Ratios,
     threshold::{MissingKind, MissingWork},
 };
@@ -97,9 +99,13 @@ pub(crate) fn is_caused_by_generator(estimate: &Estimate) -> bool {
 }
 
 /// True if the self-check found no problem. A rare late request is then a part of the variation between runs, which the
-/// test allows for.
+/// test allows for. The self-check does not cover the pauses that bulk operations record.
 pub(crate) fn has_only_jitter(report: &Report) -> bool {
+    /// Every busy machine has shorter pauses.
+    const MIN_PAUSE: Duration = Duration::from_millis(250);
     report.load_generator_status() == Some(LoadGeneratorStatus::Ok)
+        && GeneratorEffect::on_objects(report)
+            .is_none_or(|effect| !effect.was_paused_for(MIN_PAUSE))
 }
 
 pub(crate) fn is_saturated(report: &Report) -> bool {

@@ -192,6 +192,23 @@ fn lagging_runs(count: usize, seconds: f64, lag: f64, rng: &mut NormalRng) -> Ve
 }
 
 #[test]
+fn long_pause_of_a_benchmark_is_no_jitter() {
+    for (pause, is_jitter) in [(0.05, true), (1.0, false)] {
+        let bulk = Phase {
+            settings: labels([("kind", "bulk")]),
+            metrics: vec![kperf_report::Metric::new("send_lag_max", pause, "seconds")],
+            ..Phase::default()
+        };
+        let report = Report {
+            verdict: "certified".to_owned(),
+            phases: vec![bulk],
+            ..Report::default()
+        };
+        assert_eq!(samples::has_only_jitter(&report), is_jitter);
+    }
+}
+
+#[test]
 fn send_lag_voids_only_what_it_could_have_changed() {
     let mut rng = NormalRng(4);
     let baseline = runs(5, 1, 0.010, 0.015, &mut rng);

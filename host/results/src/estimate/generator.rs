@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::FindingCode;
-use kperf_report::{Histogram, LoadGeneratorStatus, Phase, Report};
+use kperf_report::{Histogram, LoadGeneratorStatus, Metric, Phase, Report};
 use run_result::{GeneratorState, rates::measured};
 
 use super::{Estimate, Uncertainty};
@@ -88,6 +88,26 @@ impl GeneratorEffect {
     pub(crate) fn on_objects(report: &Report) -> Option<Self> {
         let bulks = measured::phases(&report.phases).filter(|phase| phase.is_bulk());
         Self::in_phases(&Report::default(), &Vec::from_iter(bulks))
+    }
+
+    /// Whether a pause of the process may have raised a latency of the objects of these bulk operations above a limit.
+    /// All values are in seconds.
+    pub fn pause_explains(pause: f64, bulks: &[&Phase], latency: f64, limit: f64) -> bool {
+        // A benchmark without bulk operations may time the objects of another program.
+        let paused = Phase {
+            metrics: vec![Metric::new(metric::SEND_LAG_MAX, pause, "seconds")],
+            ..Phase::default()
+        };
+        let latencies = Latencies {
+            times: &Histogram::default(),
+            service_times: None,
+            requests: 1.0,
+        };
+        let effect = Self::in_phases(&Report::default(), &[bulks, &[&paused]].concat());
+        effect.is_some_and(|effect| {
+            let (estimate, statistic) = (Estimate::exact(latency), LatencyStatistic::Mean);
+            effect.bound_latency(estimate, latencies, statistic).lower <= limit
+        })
     }
 
     /// Returns `None` if the load generator has kept its schedule in these phases of the report.

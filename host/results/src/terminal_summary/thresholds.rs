@@ -25,10 +25,14 @@ fn row(threshold: ThresholdRow<'_>) -> Row {
     let format = |value, limit, unit: &str| {
         number_format::amount(&Amount::distinct_from(value, limit, unit))
     };
+    // The finding of a benchmark's own threshold often starts with its title.
+    let detail = threshold
+        .reason
+        .strip_prefix(&format!("{}: ", threshold.title));
     Row {
         status: Some((threshold.status.label(), tone)),
         remark: threshold.value(format),
-        detail: threshold.reason.to_owned(),
+        detail: detail.unwrap_or(threshold.reason).to_owned(),
         name: threshold.title,
         ..Row::default()
     }

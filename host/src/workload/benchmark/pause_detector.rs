@@ -1,7 +1,7 @@
 //! Measures the pauses of this process. A pause delays the timestamps of a benchmark's objects, as send lag delays a load.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant, SystemTime},
 };
 
@@ -11,7 +11,11 @@ use tokio::task::JoinSet;
 const TICK: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Default)]
-pub(super) struct PauseDetector(Mutex<State>);
+pub(super) struct PauseDetector {
+    state: Mutex<State>,
+    /// True if a pause explains the failure of a threshold that the plugin evaluates itself.
+    pub(super) has_voided_threshold: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -27,7 +31,7 @@ impl PauseDetector {
         struct Running(Arc<PauseDetector>);
         impl Drop for Running {
             fn drop(&mut self) {
-                self.0.0.lock().next_tick = None;
+                self.0.state.lock().next_tick = None;
             }
         }
         let running = Running(Arc::clone(self));
@@ -42,7 +46,7 @@ impl PauseDetector {
     }
 
     fn on_tick(&self) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if let Some(due) = state.next_tick.replace(Instant::now() + TICK) {
             let pause = due.elapsed();
             state.pauses.retain(|(_, earlier)| *earlier > pause);
@@ -52,7 +56,7 @@ impl PauseDetector {
 
     /// Includes a pause that has just ended, and that the detector has not recorded yet.
     pub(super) fn max_since(&self, start: SystemTime) -> Duration {
-        let state = self.0.lock();
+        let state = self.state.lock();
         let recorded = state.pauses.iter().find(|(end, _)| *end >= start);
         let overdue = state.next_tick.map(|due| due.elapsed());
         let recorded = recorded.map(|(_, pause)| *pause);

@@ -1,7 +1,7 @@
 //! Runs the benchmark plugin and reports how it ended.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -162,6 +162,7 @@ impl PluginOutcome {
 
     /// Adds a finding for this outcome to the report.
     pub(super) fn report(&self, host: &Host) -> EndReason {
+        const ONLY_INCONCLUSIVE: &str = "no threshold failed, but one was inconclusive";
         let failed = |code: &str, message: String| {
             EndReason::Failed(SourceError {
                 code: code.to_owned(),
@@ -178,6 +179,28 @@ impl PluginOutcome {
         let name = &info.name;
         match self {
             Self::Returned(verdict) => {
+                // A threshold that was not evaluated never passes.
+                if verdict.passed
+                    && host
+                        .recorder
+                        .pauses
+                        .has_voided_threshold
+                        .load(Ordering::Relaxed)
+                {
+                    let message =
+                        "a pause of kperf-host may have raised a latency above its threshold";
+                    add_finding(
+                        Severity::Error,
+                        code::BENCHMARK_FAILED,
+                        format!("{name}: {message}"),
+                    );
+                    add_finding(
+                        Severity::Info,
+                        code::INCONCLUSIVE,
+                        ONLY_INCONCLUSIVE.to_owned(),
+                    );
+                    return EndReason::Completed;
+                }
                 let (severity, code, default_message) = match verdict.passed {
                     true => (
                         Severity::Info,
@@ -197,8 +220,11 @@ impl PluginOutcome {
                 add_finding(severity, code, format!("{name}: {message}"));
                 let inconclusive = host.thresholds.parts.only_inconclusive();
                 if let Some(explanation) = inconclusive.filter(|_| !verdict.passed) {
-                    let message = "no threshold failed, but one was inconclusive".to_owned();
-                    add_finding(Severity::Info, code::INCONCLUSIVE, message);
+                    add_finding(
+                        Severity::Info,
+                        code::INCONCLUSIVE,
+                        ONLY_INCONCLUSIVE.to_owned(),
+                    );
                     let (code, message) = (&explanation.code, &explanation.message);
                     host.recorder
                         .add_finding_once(Severity::Warning, code, message);

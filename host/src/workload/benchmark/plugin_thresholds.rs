@@ -1,10 +1,19 @@
 //! The thresholds that a plugin passes to the host: those of a part of the run, and those of its loads.
 
-use std::sync::Arc;
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::{Duration, UNIX_EPOCH},
+};
 
-use kperf_report::{Metric, Threshold};
-use kperf_results::{report_builder, threshold::ThresholdSpec};
+use kperf_report::{Metric, Severity, Threshold};
+use kperf_results::{
+    estimate::{GeneratorEffect, Uncertainty},
+    names::code,
+    report_builder,
+    threshold::ThresholdSpec,
+};
 use kperf_runtime::{Failure, benchmark::Judged, failure};
+use run_result::rates::measured;
 
 use super::{
     part_results::PartResults, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
@@ -18,6 +27,9 @@ use crate::{
 const MAX_THRESHOLDS: usize = 4096;
 /// The report truncates longer names of phases.
 const MAX_PART_BYTES: usize = 256;
+/// The part with which a plugin asks whether a pause explains a latency above a limit of its own file. The released WIT has
+/// no such function. The expressions are the latency and the limit in seconds, and the result is the pause, if it does.
+const PAUSE_PART: &str = "kperf-host.io/pause";
 
 #[derive(Clone)]
 pub(super) struct PluginThresholds {
@@ -78,6 +90,9 @@ impl PluginThresholds {
         expressions: &[String],
         extra_metrics: Vec<Metric>,
     ) -> Result<Vec<Judged>, Failure> {
+        if part == PAUSE_PART {
+            return Ok(Vec::from_iter(self.explaining_pause(expressions)));
+        }
         let specs = parse(expressions)?;
         let (phases, mut results) = self.recorder.part(part);
         results.metrics.extend(extra_metrics);
@@ -124,6 +139,36 @@ impl PluginThresholds {
             passed: result.passed,
         });
         Ok(judged.collect())
+    }
+
+    /// See [`PAUSE_PART`].
+    fn explaining_pause(&self, expressions: &[String]) -> Option<Judged> {
+        let [latency, limit] = expressions else {
+            return None;
+        };
+        let (latency, limit) = (latency.parse().ok()?, limit.parse().ok()?);
+        let recorder = &self.recorder;
+        let seconds = recorder.with_phases(|phases| {
+            let phases = measured::phases(phases.iter().map(|phase| &phase.report));
+            let bulks = Vec::from_iter(phases.filter(|phase| phase.is_bulk()));
+            let start_us = bulks.iter().map(|bulk| bulk.start_unix_us).min();
+            let start = UNIX_EPOCH + Duration::from_micros(start_us.unwrap_or(0));
+            let pause = recorder.pauses.max_since(start).as_secs_f64();
+            GeneratorEffect::pause_explains(pause, &bulks, latency, limit).then_some(pause)
+        })?;
+        let message = format!(
+            "kperf-host was paused for {} while it timed objects; {}",
+            kperf_text::seconds(seconds),
+            Uncertainty::SendLag { seconds }.remedy()
+        );
+        let pauses = &recorder.pauses;
+        pauses.has_voided_threshold.store(true, Ordering::Relaxed);
+        recorder.add_finding_once(Severity::Warning, code::THRESHOLD_INCONCLUSIVE, &message);
+        Some(Judged {
+            measured: Some(seconds),
+            unit: "seconds".to_owned(),
+            passed: false,
+        })
     }
 }
 

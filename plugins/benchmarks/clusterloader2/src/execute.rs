@@ -326,6 +326,23 @@ impl<'a> Execution<'a> {
             .add_with_subject(&self.location, code, message);
     }
 
+    /// Reports a latency above its threshold as a problem, unless a pause of the host may have caused it.
+    pub(crate) fn report_latency_violation(
+        &mut self,
+        message: &str,
+        latency_ns: Option<u64>,
+        limit_ns: u64,
+    ) {
+        let subject = &self.location;
+        let message = format!("{subject}: {message}");
+        if let Some(message) =
+            workload::finding_subjects::confirm_violation(subject, message, latency_ns, limit_ns)
+        {
+            self.problems
+                .add_with_subject(subject, code::THRESHOLD_EXCEEDED, message);
+        }
+    }
+
     /// Reports a failed threshold: as a problem if the threshold is enforced, otherwise as a warning.
     pub(crate) fn report_violation(
         &mut self,

@@ -8,7 +8,10 @@ use kperf_text::{line, seconds};
 use thresholds::{evaluate, report_latency_thresholds};
 
 use crate::{
-    config::MeasuredLoad, names::metric, recovery::recovery_seconds, timeline::phase_names,
+    config::MeasuredLoad,
+    names::{code, metric},
+    recovery::recovery_seconds,
+    timeline::phase_names,
 };
 
 /// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
@@ -31,8 +34,10 @@ pub(crate) struct LoadResult {
     pub(crate) has_stalled_baseline: bool,
     pub(crate) diagnosis: Diagnosis,
     recovery_seconds: Option<f64>,
-    /// The expression and a message for each threshold that failed during the incident.
+    /// The expression and a message for each threshold that did not pass during the incident.
     pub(crate) failed_thresholds: Vec<(String, String)>,
+    /// True if the bounds of their values prove none of these failures.
+    pub(crate) is_inconclusive: bool,
     /// The expression and the measured value of each threshold that passed.
     pub(crate) passed_thresholds: Vec<(String, String)>,
 }
@@ -66,10 +71,23 @@ impl LoadResult {
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
         let evaluation = evaluate(&during, &load.thresholds, &[])?;
-        let failures = evaluation.failures.iter();
-        let messages = failures.map(|failure| format!("{}: {failure}", line(&during)));
-        let expressions = evaluation.failed_thresholds.into_iter();
-        let failed_thresholds = expressions.zip(messages).collect();
+        // Only the diagnosis tells an inconclusive threshold from a failed threshold.
+        let is_inconclusive = !evaluation.failures.is_empty() && {
+            let mut findings = run::diagnose(&during, Some(&before))?.findings.into_iter();
+            findings.any(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE)
+        };
+        let failures = evaluation
+            .failed_thresholds
+            .into_iter()
+            .zip(evaluation.failures);
+        let failed_thresholds = failures
+            .map(|(expression, mut failure)| {
+                if is_inconclusive {
+                    failure = format!("threshold `{expression}` was not evaluated");
+                }
+                (expression, format!("{}: {failure}", line(&during)))
+            })
+            .collect();
 
         let is_delayed = impact_during.worsened.is_empty()
             && !impact_after.worsened.is_empty()
@@ -106,6 +124,7 @@ impl LoadResult {
             diagnosis,
             recovery_seconds,
             failed_thresholds,
+            is_inconclusive,
             passed_thresholds: evaluation.passed_thresholds,
         })
     }

@@ -7,4 +7,5 @@ kperf_formats::metric_names! { pub(crate) [
 
 kperf_formats::finding_codes! { pub(crate) [
     "": COMMAND_ENDED, DATABASE_FULL, DRY_RUN, INCONCLUSIVE, LATE_END, PREVIEW_INCOMPLETE, THRESHOLD_EXCEEDED;
+    "threshold/": THRESHOLD_INCONCLUSIVE;
 ]}

@@ -130,8 +130,12 @@ fn report_thresholds(result: &LoadResult) {
     for (expression, message) in &result.failed_thresholds {
         let subject = threshold_subject(&result.name, expression);
         finding_subjects::set_evaluated(&subject);
-        finding_subjects::set_next(&subject);
-        findings::error(code::THRESHOLD_EXCEEDED, message);
+        if result.is_inconclusive {
+            finding_subjects::report_unevaluated_threshold(&subject, message);
+        } else {
+            finding_subjects::set_next(&subject);
+            findings::error(code::THRESHOLD_EXCEEDED, message);
+        }
     }
     for (expression, value) in &result.passed_thresholds {
         let subject = threshold_subject(&result.name, expression);

@@ -352,9 +352,7 @@ impl Execution<'_> {
             PodSet::All => String::new(),
             set => format!("{} pods: ", set.prefix()),
         };
-        for violation in thresholds.violations(latencies) {
-            self.report_problem(code::THRESHOLD_EXCEEDED, format!("{set_prefix}{violation}"));
-        }
+        thresholds.evaluate(latencies, &set_prefix, self);
     }
 }
 

@@ -144,8 +144,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         sorted,
         missing_upper_bounds_ns: Vec::new(),
     };
-    for violation in state.thresholds.resolve(5 * MINUTE).violations(&latencies) {
-        execution.report_problem(code::THRESHOLD_EXCEEDED, violation);
-    }
+    let thresholds = state.thresholds.resolve(5 * MINUTE);
+    thresholds.evaluate(&latencies, "", execution);
     Ok(())
 }

@@ -2,9 +2,10 @@
 
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
+use kperf_text::Amount;
 
 use super::pod_startup::transition_latencies::Latencies;
-use crate::test_config::decode::Fields;
+use crate::{execute::Execution, test_config::decode::Fields};
 
 /// Thresholds as written in the test config, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,38 +55,66 @@ impl ResolvedThresholds {
         ]
     }
 
-    /// Returns a message for each failed percentile threshold. If some objects have no measured latency, a threshold
-    /// passes only if it would pass however long those objects took.
-    pub(super) fn violations(&self, latencies: &Latencies) -> Vec<String> {
-        let violation = |(percent, threshold_ns): (usize, u64)| {
-            let (ns, threshold) = (
-                latencies.percentile_ns(percent),
-                go_duration::format(threshold_ns),
+    /// Reports each percentile threshold that has not passed. The messages start with `prefix`.
+    pub(super) fn evaluate(
+        &self,
+        latencies: &Latencies,
+        prefix: &str,
+        execution: &mut Execution<'_>,
+    ) {
+        for (percent, threshold_ns) in self.by_percentile() {
+            let Some(message) = violation(latencies, percent, threshold_ns) else {
+                continue;
+            };
+            let samples = latencies.sorted.iter().map(|(ns, _)| ns);
+            let mut bounds_ns =
+                Vec::from_iter(samples.chain(&latencies.missing_upper_bounds_ns).copied());
+            bounds_ns.sort_unstable();
+            // Objects without an upper bound count as the slowest.
+            let rank = ((latencies.sorted.len() + latencies.missing) * percent).div_ceil(100);
+            let latency_ns = bounds_ns.get(rank.saturating_sub(1)).copied();
+            execution.report_latency_violation(
+                &format!("{prefix}{message}"),
+                latency_ns,
+                threshold_ns,
             );
-            let transition = latencies.transition;
-            if ns > threshold_ns {
-                let ns = go_duration::format(ns);
-                return Some(format!(
-                    "p{percent} of {transition} is {ns}, which exceeds the threshold of {threshold}"
-                ));
-            }
-            let upper_bounds = latencies.missing_upper_bounds_ns.iter();
-            let within = latencies
-                .sorted
-                .partition_point(|(ns, _)| *ns <= threshold_ns)
-                + upper_bounds.filter(|ns| **ns <= threshold_ns).count();
-            let total = latencies.sorted.len() + latencies.missing;
-            (within < (total * percent).div_ceil(100)).then(|| {
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn violations(&self, latencies: &Latencies) -> Vec<String> {
+        let thresholds = self.by_percentile().into_iter();
+        thresholds
+            .filter_map(|(percent, ns)| violation(latencies, percent, ns))
+            .collect()
+    }
+}
+
+/// Returns a message if a percentile threshold has failed. If some objects have no measured latency, a threshold passes
+/// only if it would pass however long those objects took.
+fn violation(latencies: &Latencies, percent: usize, threshold_ns: u64) -> Option<String> {
+    let (ns, threshold) = (
+        latencies.percentile_ns(percent),
+        go_duration::format(threshold_ns),
+    );
+    let transition = latencies.transition;
+    if ns > threshold_ns {
+        let ns = Amount::distinct_from(ns as f64 / 1e9, threshold_ns as f64 / 1e9, "seconds");
+        return Some(format!(
+            "p{percent} of {transition} is {ns}, which exceeds the threshold of {threshold}"
+        ));
+    }
+    let upper_bounds = latencies.missing_upper_bounds_ns.iter();
+    let within = latencies
+        .sorted
+        .partition_point(|(ns, _)| *ns <= threshold_ns)
+        + upper_bounds.filter(|ns| **ns <= threshold_ns).count();
+    let total = latencies.sorted.len() + latencies.missing;
+    (within < (total * percent).div_ceil(100)).then(|| {
                 format!(
                     "cannot confirm that p{percent} of {transition} meets the threshold of {threshold}: the latency is unknown \
-                     for {} of {total} objects",
+             for {} of {total} objects",
                     latencies.missing
                 )
             })
-        };
-        self.by_percentile()
-            .into_iter()
-            .filter_map(violation)
-            .collect()
-    }
 }

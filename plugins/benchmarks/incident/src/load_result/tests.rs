@@ -37,6 +37,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
         },
         recovery_seconds,
         failed_thresholds: Vec::new(),
+        is_inconclusive: false,
     };
     result.describe()
 }

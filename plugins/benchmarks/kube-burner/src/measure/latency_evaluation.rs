@@ -2,6 +2,7 @@
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
+use kperf_text::Amount;
 
 use super::{MeasurementTracker, vm_creation::VmCreationTimes};
 use crate::config_file::Threshold;
@@ -67,6 +68,44 @@ pub(super) fn summarise(samples_ns: &[u64], total: u64) -> Latency {
     }
 }
 
+/// Returns the value of the threshold's metric, and the percentage of the objects that it depends on.
+fn statistic(threshold: &Threshold, latency: &Latency) -> (u64, u64) {
+    match threshold.metric.as_str() {
+        "P99" => (latency.p99_ns, 99),
+        "P95" => (latency.p95_ns, 95),
+        "P50" => (latency.p50_ns, 50),
+        "Min" => (latency.min_ns, 0),
+        "Max" => (latency.max_ns, 100),
+        _ => (latency.mean_ns as u64, 100),
+    }
+}
+
+/// Returns a `violation` from [`evaluate`], unless a pause of the host may have caused it.
+pub(super) fn confirm(
+    subject: &str,
+    violation: String,
+    threshold: &Threshold,
+    latency: &Latency,
+    samples_ns: &[u64],
+) -> Option<String> {
+    let (value_ns, percent) = statistic(threshold, latency);
+    let mut sorted = samples_ns.to_vec();
+    sorted.sort_unstable();
+    // Objects without a sample count as the slowest.
+    let rank = ((latency.count + latency.missing) * percent)
+        .div_ceil(100)
+        .max(1);
+    let limit_ns = u64::try_from(threshold.threshold.ns).unwrap_or(0);
+    let latency_ns =
+        sorted
+            .get(rank as usize - 1)
+            .map(|ranked_ns| match threshold.metric.as_str() {
+                "Avg" if value_ns > limit_ns => value_ns,
+                _ => *ranked_ns,
+            });
+    workload::finding_subjects::confirm_violation(subject, violation, latency_ns, limit_ns)
+}
+
 /// Returns a message if the threshold failed. `samples_ns` may include objects that `latency` lacks.
 pub(super) fn evaluate(
     name: &str,
@@ -75,14 +114,7 @@ pub(super) fn evaluate(
     samples_ns: &[u64],
 ) -> Option<String> {
     let limit_ns = u64::try_from(threshold.threshold.ns).unwrap_or(0);
-    let (value_ns, percent) = match threshold.metric.as_str() {
-        "P99" => (latency.p99_ns, 99),
-        "P95" => (latency.p95_ns, 95),
-        "P50" => (latency.p50_ns, 50),
-        "Min" => (latency.min_ns, 0),
-        "Max" => (latency.max_ns, 100),
-        _ => (latency.mean_ns as u64, 100),
-    };
+    let (value_ns, percent) = statistic(threshold, latency);
     let (metric, condition) = (&threshold.metric, &threshold.condition_type);
     let limit = go_duration::format(limit_ns);
     // An object without a sample may have had any latency. The threshold passes if enough other objects are within it.
@@ -92,7 +124,7 @@ pub(super) fn evaluate(
         return None;
     }
     if value_ns > limit_ns {
-        let value = go_duration::format(value_ns);
+        let value = Amount::distinct_from(value_ns as f64 / 1e9, limit_ns as f64 / 1e9, "seconds");
         return Some(format!(
             "{name}: {metric} of {condition} is {value}, above its threshold of {limit}"
         ));

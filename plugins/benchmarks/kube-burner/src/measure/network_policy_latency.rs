@@ -145,6 +145,7 @@ impl NetworkPolicyLatency {
             // The colon is part of the released test case name.
             workload::finding_subjects::warn_not_measured(&format!("{NAME}:"), &message);
         }
+        let subject = format!("{}: {NAME}", measurements.job);
         let mut violations = Vec::new();
         for (condition, samples_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {
             let mut labels = measurements.labels();
@@ -161,7 +162,9 @@ impl NetworkPolicyLatency {
                 .iter()
                 .filter(|threshold| threshold.condition_type == condition);
             violations.extend(applicable.filter_map(|threshold| {
-                latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)
+                let violation =
+                    latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)?;
+                latency_evaluation::confirm(&subject, violation, threshold, &latency, &samples_ns)
             }));
         }
         Ok(violations)

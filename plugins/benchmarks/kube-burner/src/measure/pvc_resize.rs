@@ -100,8 +100,10 @@ impl PvcResize {
             workload::report_latencies(metric::PVC_LATENCY, &labels, &samples_ns, missing);
         }
         let latency = latency_evaluation::summarise(&samples_ns, total);
+        let subject = format!("{job}: {DISPLAY_NAME}");
         let violations = self.thresholds.iter().filter_map(|threshold| {
-            latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)
+            let violation = latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)?;
+            latency_evaluation::confirm(&subject, violation, threshold, &latency, &samples_ns)
         });
         (total > 0).then(|| violations.collect())
     }

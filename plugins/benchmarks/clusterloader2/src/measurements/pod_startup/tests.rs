@@ -22,7 +22,7 @@ fn evaluates_each_percentile_against_its_threshold() {
     );
     assert_eq!(
         thresholds(5 * SEC, 9 * SEC, 8 * SEC).violations(&latencies),
-        ["p99 of pod_startup is 10s, which exceeds the threshold of 8s"]
+        ["p99 of pod_startup is 10.0s, which exceeds the threshold of 8s"]
     );
     assert_eq!(thresholds(1, 1, 1).violations(&latencies).len(), 3);
 }

@@ -87,6 +87,6 @@ fn threshold_passes_only_if_missing_samples_cannot_exceed_it() {
     assert!(violation("P99", "1s", &latency(0, 0)).is_some());
     assert_eq!(
         violation("Avg", "999ms", &latency(1, 0)).unwrap(),
-        "podLatency: Avg of Ready is 1s, above its threshold of 999ms"
+        "podLatency: Avg of Ready is 1.00s, above its threshold of 999ms"
     );
 }
