@@ -84,7 +84,12 @@ fn dry_run_reviews_the_requests_of_waits_and_measurements() {
     let global = json!({"deletionStrategy": "gvr", "measurements": [{"name": "podLatency"}]});
     let containers = json!([{"name": "c", "image": "registry.k8s.io/pause:3.10"}]);
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": containers}});
-    let rows: [(&str, Value, &[&str]); 4] = [
+    let rows: [(&str, Value, &[&str]); 5] = [
+        (
+            "search --grow=watchers --from=2 --to=2 --step=1s",
+            Value::Null,
+            &["pods"],
+        ),
         (
             "run f.yaml --set=definition=api-2024",
             json!({"name": "a", "namespace": {"number": 1}, "steps": [measurements("start"), measurements("gather")]}),
@@ -363,12 +368,17 @@ fn check_objects(
 
 /// The dry run has reviewed the permissions for every write and every watch of the run.
 fn check_permissions(proxy: &ReviewProxy, requests: &[Request], violations: &mut Violations) {
+    let is_listed = |resource: &str| {
+        let mut lists = requests.iter().filter(|request| request.verb == "list");
+        lists.any(|request| request.resource == resource)
+    };
     let unreviewed: BTreeSet<String> = requests
         .iter()
         .filter(|request| request.is_from_run)
         .flat_map(|request| {
             let verbs = match &*request.verb {
-                "watch" => vec!["list", "watch"],
+                "watch" if is_listed(&request.resource) => vec!["list", "watch"],
+                "watch" => vec!["watch"],
                 verb if request.is_write() => vec![verb],
                 _ => Vec::new(),
             };

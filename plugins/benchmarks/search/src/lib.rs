@@ -188,11 +188,13 @@ fn search_growth(
     warn_before_start(workload.short_step_warning());
     if context.dry_run {
         findings::info(code::DRY_RUN, &workload.describe_plan());
-        if let scale_step::Grow::Objects { manifest, .. } = grow {
-            declare_objects(context, manifest, "delete");
-        } else if let scale_step::Grow::Nodes {} = grow {
+        match grow {
+            scale_step::Grow::Objects { manifest, .. } => {
+                declare_objects(context, manifest, "delete")
+            }
             // The host denies the call, but checks the permissions for it.
-            scale_step::add_pool("search", 1).ok();
+            scale_step::Grow::Nodes {} => drop(scale_step::add_pool("search", 1)),
+            scale_step::Grow::Watchers(config) => scale_step::validate_watcher(config)?,
         }
         return Ok(Verdict::passed("nothing was created"));
     }

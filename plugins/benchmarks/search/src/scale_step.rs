@@ -150,7 +150,7 @@ impl<'c> GrowthWorkload<'c> {
     /// kind is namespaced.
     pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
         if let Grow::Watchers(config) = self.grow {
-            return load::validate("watchers", &watch_profile(config, 1, MAX_WATCH_SECONDS), 1);
+            return validate_watcher(config);
         }
         let Grow::Objects { manifest, .. } = self.grow else {
             return Ok(());
@@ -427,6 +427,15 @@ fn run_bulk(
 fn kind(manifest: &Value) -> Kind {
     let text = |key: &str| manifest.get(key).and_then(Value::as_str).unwrap_or("");
     Kind::new(text("apiVersion"), text("kind"))
+}
+
+/// In a dry run, this also declares the requests of the watchers.
+pub(crate) fn validate_watcher(config: &Value) -> Result<(), Failure> {
+    load::validate(
+        "each watcher",
+        &watch_profile(config, 1, MAX_WATCH_SECONDS),
+        1,
+    )
 }
 
 /// Starts a load that keeps `size` watches open.
