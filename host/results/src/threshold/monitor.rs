@@ -72,11 +72,14 @@ impl MonitoredThreshold {
         for target in Target::all(&self.spec, interval, &kinds) {
             self.trackers
                 .entry(target)
-                .or_insert_with_key(|target| Tracker::new(&self.spec, target, specs));
+                .or_insert_with_key(|target| Tracker::new(&self.spec, target));
         }
         let mut failure = None;
         for (target, tracker) in &mut self.trackers {
             let measured = target.measure(interval, &kinds);
+            if measured.failed > 0 {
+                tracker.classify_failures(interval, specs);
+            }
             let waiting = target.waiting(&self.spec, step, kind_of);
             failure = failure.or(tracker.observe(interval, measured, waiting, step));
         }

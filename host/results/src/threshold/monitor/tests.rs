@@ -121,6 +121,8 @@ fn failures_count_as_slow_in_a_window_unless_an_error_threshold_limits_them() {
         (0, &[latency][..], false),
         (30, &[latency], true),
         (30, &[latency, "errors ratio < 5%"], false),
+        (30, &[latency, "\"get\" errors ratio < 5%"], false),
+        (30, &[latency, "\"list\" errors ratio < 5%"], true),
         (30, &["response p99 < 1s abort"], false),
     ] {
         let specs = Vec::from_iter(

@@ -6,7 +6,7 @@ use kperf_engine::{
     histogram::TimeHistogram,
     phase_result::{Interval, Series, counter},
 };
-use kperf_report::{Finding, Threshold};
+use kperf_report::{Finding, Report, Threshold};
 use kperf_text::Amount;
 
 use super::{
@@ -18,8 +18,10 @@ use super::{
 use crate::{
     estimate::{Decision, MissingCause, Uncertainty},
     names::code,
+    report_builder,
     terminal_summary::number_format,
-    threshold::{Evaluation, ThresholdSpec},
+    threshold::{Evaluation, ThresholdSpec, missing_samples::Failures},
+    workflow_results,
 };
 
 /// The result of a threshold in one window.
@@ -117,8 +119,7 @@ impl WindowResult {
 #[derive(Clone, Debug)]
 pub(super) struct Tracker {
     spec: ThresholdSpec,
-    /// All thresholds of the run.
-    specs: Vec<ThresholdSpec>,
+    failures: Failures,
     target: Target,
     window: Window,
     waiting: Vec<Waiting>,
@@ -129,7 +130,7 @@ pub(super) struct Tracker {
 }
 
 impl Tracker {
-    pub(super) fn new(spec: &ThresholdSpec, target: &Target, specs: &[ThresholdSpec]) -> Self {
+    pub(super) fn new(spec: &ThresholdSpec, target: &Target) -> Self {
         // The rounding of a window must not fail a count.
         let rounding = if spec.is_count() && spec.is_upper_bound() {
             Rounding::Down
@@ -141,7 +142,7 @@ impl Tracker {
                 Target::ApiCall(call) => spec.for_call(&call.labels()),
                 _ => spec.clone(),
             },
-            specs: specs.to_vec(),
+            failures: Failures::EvaluatedElsewhere,
             target: target.clone(),
             window: Window::new(spec.options.window, rounding),
             waiting: Vec::new(),
@@ -149,6 +150,21 @@ impl Tracker {
             deferred: None,
             worst: None,
         }
+    }
+
+    /// Counts failures as slow from the first interval with a failure that none of the run's `specs` limits. Without a
+    /// window, the failures so far may still become negligible.
+    pub(super) fn classify_failures(&mut self, interval: &Interval, specs: &[ThresholdSpec]) {
+        if self.spec.options.window.is_none() || self.failures == Failures::CountAsSlow {
+            return;
+        }
+        let failing = interval.series.iter().filter(|series| series.failed > 0);
+        let report = Report {
+            series: failing.map(report_builder::series).collect(),
+            metrics: workflow_results::metrics(&interval.workflows),
+            ..Report::default()
+        };
+        self.failures = self.spec.failures_among(specs, &report);
     }
 
     /// Adds the target's measurements in the next interval. Returns the failure if it should abort the load.
@@ -284,13 +300,7 @@ impl Tracker {
             };
         }
         let report = self.target.report(&sum);
-        // Without a window, the failures so far may still become negligible.
-        let evaluation = match self.spec.options.window {
-            Some(_) => {
-                (self.spec).evaluate_with(&report, self.spec.failures_among(&self.specs, &report))
-            }
-            None => self.spec.evaluate(&report),
-        };
+        let evaluation = self.spec.evaluate_with(&report, self.failures);
         let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
         if evaluation.value().is_none() && !has_only_failures {
             return None;
