@@ -9,7 +9,7 @@
 mod request_batch;
 mod template_validation;
 
-use std::{cell::RefCell, fmt, rc::Rc, sync::Arc, time::Instant};
+use std::{cell::RefCell, collections::HashSet, fmt, rc::Rc, sync::Arc, time::Instant};
 
 use http::HeaderValue;
 use kperf_request::{
@@ -153,10 +153,21 @@ impl Generator {
         }
     }
 
-    /// Sets the expected statuses of all templates that have none of their own.
+    /// Sets the expected statuses of all templates that have none of their own. The other templates of their series, such
+    /// as those for the recorded errors of a replay, expect the statuses in addition to their own.
     pub fn expect(&mut self, statuses: &ExpectedStatuses) {
-        for template in self.templates_mut() {
-            template.expect.get_or_insert_with(|| statuses.clone());
+        let templates = self.templates_mut();
+        let without_own = templates
+            .iter()
+            .filter(|template| template.expect.is_none());
+        let series: HashSet<String> = without_own
+            .map(|template| template.series.clone())
+            .collect();
+        for template in templates {
+            if series.contains(&template.series) {
+                let own = template.expect.iter().flat_map(ExpectedStatuses::iter);
+                template.expect = ExpectedStatuses::new(statuses.iter().chain(own)).ok();
+            }
         }
     }
 

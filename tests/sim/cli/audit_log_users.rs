@@ -388,6 +388,9 @@ fn replay_expects_only_the_recorded_error_of_each_request() {
     );
     assert_eq!(report["series"].as_array().unwrap().len(), 1);
     assert_eq!(report["overall"]["response_time"]["count"], 3);
+
+    let (_, report) = replay(&kperf, &["--expect=2xx,404"]);
+    assert_eq!(report["overall"]["succeeded"], 5);
 }
 
 #[test]
