@@ -63,7 +63,10 @@ impl Observation {
         let is_first = self.period.lock().is_none();
         self.can_abort.store(false, Relaxed);
         let period = match scheduled {
-            Some(at) => self.observer.start_period(at),
+            Some(at) => {
+                self.profiles.start();
+                self.observer.start_period(at)
+            }
             None => self.observer.open().await,
         };
         *self.period.lock() = Some(period.clone());
