@@ -170,6 +170,24 @@ fn cheap_failures_are_no_improvement() {
 }
 
 #[test]
+fn memory_of_identical_processes_is_no_regression() {
+    let run = |megabytes: f64| {
+        let labels = json!({"when": "max"});
+        with_metric(
+            failing(0),
+            "server_memory",
+            megabytes * 1e6,
+            "bytes",
+            &labels,
+        )
+    };
+    for (megabytes, exit_code) in [(105.0, 0), (150.0, 3)] {
+        let after = [run(megabytes), run(megabytes + 0.001)];
+        let _ = compare([run(100.0), run(100.001)], after).assert_exit_code(exit_code);
+    }
+}
+
+#[test]
 fn lower_bound_above_an_exact_baseline_is_a_regression() {
     let run = |(megabytes, bound): (f64, Option<&str>)| {
         let mut labels = json!({"component": "c", "statistic": "max"});

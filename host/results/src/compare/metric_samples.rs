@@ -13,6 +13,10 @@ use super::{
     tolerance, tolerates_failures,
 };
 
+/// The resident memory of identical processes differs by up to this fraction. The runs of one side usually read the same
+/// process, so their variance does not show that.
+const MEMORY_VARIATION: f64 = 0.1;
+
 /// The observations of one metric in all runs.
 pub(super) struct MetricSamples {
     pub(super) name: String,
@@ -82,6 +86,10 @@ impl MetricSamples {
         let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
             .tolerating_failures(tolerates_failures(tolerances));
         let result = significance::test(&self.before, &self.after, sampling, criteria);
+        let change = measure.relative_change(self.after.mean() - before);
+        let is_process_variation = (measure, self.bound) == (Measure::Memory, Some(Bound::AtLeast))
+            && tolerance(tolerances, measure).is_none()
+            && change.abs() < MEMORY_VARIATION;
         Row {
             name: self.name.clone(),
             measure,
@@ -89,10 +97,15 @@ impl MetricSamples {
             is_primary: self.is_primary,
             before: measure.unscaled(before),
             after: measure.unscaled(self.after.mean()),
-            change: measure.relative_change(self.after.mean() - before),
+            change,
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
             verdict: match self.allow_for_bounds(result.verdict) {
+                Verdict::Regression | Verdict::Unconfirmed(_) | Verdict::Improvement
+                    if is_process_variation && !self.is_mixed =>
+                {
+                    Verdict::Equivalent
+                }
                 Verdict::Regression if is_informational => Verdict::Increase,
                 verdict => verdict,
             },
