@@ -1,6 +1,9 @@
 //! Adds the n-th interval of a phase to the n-th interval of the other runners, as they arrive.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kperf_engine::phase_result::{Interval, Series};
 
@@ -20,17 +23,35 @@ struct PhaseSums {
     /// The latest event of each runner.
     received: BTreeMap<u32, Position>,
     completed: Option<Position>,
+    /// The latest pause of each runner, and the part of its length that has not passed again since.
+    pauses: BTreeMap<u32, (Duration, Duration)>,
+}
+
+impl PhaseSums {
+    /// After a pause, a runner catches up with short intervals, which the sums do not show. Its late responses would
+    /// otherwise arrive in a sum without send lag.
+    fn carry_pause(&mut self, runner: u32, interval: &mut Interval) {
+        let (pause, remaining) = self.pauses.entry(runner).or_default();
+        *remaining = remaining.saturating_sub(interval.length);
+        if remaining.is_zero() || interval.max_send_lag > *pause {
+            (*pause, *remaining) = (interval.max_send_lag, interval.max_send_lag);
+        }
+        interval.max_send_lag = *pause;
+    }
 }
 
 #[derive(Default)]
 pub(super) struct IntervalSums(BTreeMap<String, PhaseSums>);
 
 impl IntervalSums {
-    pub(super) fn add(&mut self, runner: u32, timed: TimedEvent) {
+    pub(super) fn add(&mut self, runner: u32, mut timed: TimedEvent) {
         let phase = self.0.entry(timed.phase.clone()).or_default();
-        let position = match &timed.event {
+        let position = match &mut timed.event {
             PhaseEvent::Start => Position::Start,
-            PhaseEvent::Interval(interval) => Position::Interval(interval.index),
+            PhaseEvent::Interval(interval) => {
+                phase.carry_pause(runner, interval);
+                Position::Interval(interval.index)
+            }
             PhaseEvent::End => Position::End,
         };
         phase.received.insert(runner, position);

@@ -57,6 +57,31 @@ fn sum_waits_for_awaited_runners_and_keeps_late_requests() {
     assert_eq!(pop_sent(&mut sums, &[0, 1]), Some(1110));
 }
 
+#[test]
+fn pause_of_one_runner_lasts_until_it_has_caught_up() {
+    let mut sums = IntervalSums::default();
+    // The length and the send lag of the paused runner's interval, and the send lag of the sum, in milliseconds.
+    let rows = [
+        (2400, 1500, 1500),
+        (0, 0, 1500),
+        (600, 0, 1500),
+        (1000, 0, 0),
+    ];
+    for (index, (length, lag, expected)) in (0..).zip(rows) {
+        let mut paused = interval(index, 1);
+        if let PhaseEvent::Interval(interval) = &mut paused.event {
+            interval.length = Duration::from_millis(length);
+            interval.max_send_lag = Duration::from_millis(lag);
+        }
+        sums.add(0, paused);
+        sums.add(1, interval(index, 1));
+        let PhaseEvent::Interval(sum) = sums.pop(&BTreeSet::from([0, 1])).unwrap().event else {
+            panic!("expected an interval");
+        };
+        assert_eq!(sum.max_send_lag, Duration::from_millis(expected), "{index}");
+    }
+}
+
 #[tokio::test]
 async fn half_of_the_sample_stops_a_large_group() {
     let directory = tempfile::tempdir().unwrap();
