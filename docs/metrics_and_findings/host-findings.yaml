@@ -10,7 +10,7 @@
       fix: "Raise `--shards` if cores are free, lower the rate, or [distribute the load](../guides/distributed-load.md)."
     - code: self-check/send-lag
       severity: [warning, error]
-      meaning: "The p99 send lag is at least 1 ms, and may account for 5% of a latency (error: 20 ms and 50%)."
+      meaning: "The p99 send lag is at least 1 ms, and may account for 5% of a latency (error: 20 ms and 50%). Or kperf-host was paused for 0.5 s or more."
       fix: "Free one core per thread, or lower the rate."
     - code: self-check/stream-wait
       severity: [info, warning, error]

@@ -291,6 +291,9 @@ fn pause_does_not_fail_the_latency_of_objects() {
     let mut statuses = statuses(&report);
     assert_eq!(statuses.pop(), Some(Failed));
     assert!(!statuses.contains(&Failed), "{:#}", report["thresholds"]);
+    let warning = finding(&report, "self-check/send-lag").unwrap();
+    assert!(warning.contains("was paused for"), "{warning}");
+    assert_ne!(report["verdict"], "certified");
 }
 
 #[test]

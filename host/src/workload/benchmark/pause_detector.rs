@@ -5,10 +5,19 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use kperf_report::{Finding, LoadGeneratorStatus};
+use kperf_results::{
+    estimate::Uncertainty,
+    names::{code, metric},
+    report_builder::MeasuredPhase,
+};
 use parking_lot::Mutex;
+use run_result::rates::measured;
 use tokio::task::JoinSet;
 
 const TICK: Duration = Duration::from_millis(50);
+/// As for a load, a shorter pause causes no warning.
+const NOTICEABLE_SECONDS: f64 = 0.5;
 
 #[derive(Debug, Default)]
 pub(super) struct PauseDetector {
@@ -61,5 +70,25 @@ impl PauseDetector {
         let overdue = state.next_tick.map(|due| due.elapsed());
         let recorded = recorded.map(|(_, pause)| *pause);
         recorded.max(overdue).unwrap_or_default()
+    }
+}
+
+/// Marks the load generator as degraded in the first bulk operation whose objects a long pause may have delayed.
+pub(super) fn warn_about_pause(phases: &mut [MeasuredPhase]) {
+    let paused = phases
+        .iter_mut()
+        .filter(|phase| !phase.is_load() && !measured::is_setup(&phase.report))
+        .filter_map(|phase| Some((phase.report.metric(metric::SEND_LAG_MAX)?, phase)))
+        .find(|(seconds, _)| *seconds >= NOTICEABLE_SECONDS);
+    if let Some((seconds, phase)) = paused {
+        let message = format!(
+            "kperf-host was paused for {}, which latencies may include; {}",
+            kperf_text::seconds(seconds),
+            Uncertainty::SendLag { seconds }.remedy()
+        );
+        phase
+            .findings
+            .push(Finding::warning(code::SELF_CHECK_SEND_LAG, message));
+        phase.generator_status = phase.generator_status.max(LoadGeneratorStatus::Degraded);
     }
 }

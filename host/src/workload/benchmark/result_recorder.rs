@@ -24,7 +24,7 @@ use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::pause_detector::PauseDetector;
+use super::pause_detector::{self, PauseDetector};
 
 /// Applies separately to metrics, distributions, findings and phases.
 const MAX_ENTRIES: usize = 10_000;
@@ -548,6 +548,8 @@ impl Recorder {
                 ),
             ));
         }
+        self.add_pauses(&mut state.phases);
+        pause_detector::warn_about_pause(&mut state.phases);
         if let Some(part) = &state.deciding_part {
             let others = state
                 .phases
@@ -558,7 +560,6 @@ impl Recorder {
         let document = state.missing_samples_document();
         state.results.documents.extend(document);
         state.results.add_subjects(state.subjects);
-        self.add_pauses(&mut state.phases);
         state.results.length = Some(length);
         state.results.ended = Some(ended);
         state.phases.sort_by_key(|phase| phase.report.start_unix_us);
