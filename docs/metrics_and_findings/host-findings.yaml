@@ -481,7 +481,7 @@
       fix: "Use a runner group to start the runs together."
     - code: merge/threshold
       severity: [warning]
-      meaning: "A threshold cannot be evaluated on merged data, so its worst result is used."
+      meaning: "A threshold cannot be evaluated on merged data, so its worst result is used. Or it passes on the merged data, but not in every run."
     - code: merge/intervals
       severity: [info]
       meaning: "Intervals were omitted from the merged report."

@@ -379,3 +379,17 @@ fn summary_has_the_server_and_component_usage_of_each_run() {
         );
     }
 }
+
+#[test]
+fn merge_warns_if_a_threshold_passes_only_on_the_merged_data() {
+    let kperf = kperf!();
+    for output in ["--output=json=a.json", "--output=json=b.json"] {
+        let run = "run --plugin=stale_get --set=name=node-0 --sim=nodes=1,pods=0 --total=2 --threshold=sent>=3";
+        let _ = kperf
+            .run(&Vec::from_iter(run.split(' ').chain([output])))
+            .assert_exit_code(3);
+    }
+    let merged = kperf.run(&["merge", "a.json", "b.json"]);
+    let text = merged.assert_exit_code(0).text();
+    assert!(text.contains("but not in every run"), "{text}");
+}

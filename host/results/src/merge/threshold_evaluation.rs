@@ -35,6 +35,8 @@ impl Merged {
         }
         let mut specs: Vec<ThresholdSpec> = Vec::new();
         let mut stored = Vec::new();
+        let mut not_passed = report.thresholds.clone();
+        not_passed.retain(|threshold| !threshold.passed && count > 1);
         for threshold in std::mem::take(&mut report.thresholds) {
             match ThresholdSpec::parse(&threshold.expression) {
                 // The merged metrics do not show that one of the runs lacks a value.
@@ -73,6 +75,7 @@ impl Merged {
             stored,
         };
         evaluated.evaluate();
+        evaluated.warn_about_pooled_passes(&not_passed);
         evaluated
     }
 }
@@ -83,6 +86,22 @@ impl EvaluatedReport {
         self.report.thresholds.clone_from(&self.stored);
         threshold::remove_findings(&mut self.report);
         threshold::add_results(&mut self.report, &self.specs);
+    }
+
+    /// The healthy runs can outweigh a run that did not pass one of these thresholds.
+    fn warn_about_pooled_passes(&mut self, not_passed: &[Threshold]) {
+        let report = &mut self.report;
+        for Threshold { expression, .. } in not_passed {
+            let mut pooled = report.thresholds.iter();
+            if pooled.any(|pooled| pooled.passed && pooled.expression == *expression) {
+                let message = format!(
+                    "threshold `{expression}` passes on the merged data, but not in every run; check each report with `kperf-host report`"
+                );
+                report
+                    .findings
+                    .push(Finding::warning(code::MERGE_THRESHOLD, message));
+            }
+        }
     }
 
     /// Returns the report with only the stored results, and the thresholds that remain to be evaluated on it.
