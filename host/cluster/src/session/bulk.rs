@@ -425,7 +425,10 @@ async fn run_action(
                 started = Some(series.to_owned());
             }
         };
-        match shared.session.perform(operation, on_send).await {
+        let on_retry = |series: &str, failure: &ApiFailure| {
+            shared.recorder.lock().record_retry(series, failure.status);
+        };
+        match shared.session.perform(operation, on_send, on_retry).await {
             Ok(outcome) => {
                 let scheduled = next_scheduled.unwrap_or(outcome.sent_at);
                 let mut recorder = shared.recorder.lock();

@@ -115,7 +115,6 @@ pub(crate) struct OperationOutcome {
     pub(crate) sent_at: Instant,
     /// When the last response was read.
     pub(crate) completed_at: Instant,
-    pub(crate) retries: u32,
     pub(crate) result: Result<Bytes, ApiFailure>,
 }
 
@@ -181,11 +180,13 @@ impl Session {
     /// Performs an operation. Fails only if no request could be sent, for example because of a malformed manifest, an
     /// unknown kind or a missing grant. Such a failure does not appear in any report.
     ///
-    /// Calls `on_send` with the name of the series before the first attempt.
+    /// Calls `on_send` with the name of the series before the first attempt, and `on_retry` with that name and the
+    /// failure before each retry.
     pub(crate) async fn perform(
         &self,
         operation: &Operation,
         mut on_send: impl FnMut(&str),
+        on_retry: impl Fn(&str, &ApiFailure),
     ) -> Result<OperationOutcome, ApiFailure> {
         let stop = self.stop();
         let mut conflict_retries = 0;
@@ -202,24 +203,33 @@ impl Session {
             if conflict_retries == 0 {
                 on_send(prepared.request.series());
             }
-            let mut outcome = self.execute(&prepared).await;
+            let count_retry = |failure: &ApiFailure| {
+                self.retries.add(&failure.class, 1);
+                on_retry(prepared.request.series(), failure);
+            };
+            let outcome = self.execute(&prepared, count_retry).await;
             let max_retries = match (is_volume_change, prepared.is_pinned) {
                 (true, _) => MAX_VOLUME_CONFLICT_RETRIES,
                 (_, true) => MAX_CONFLICT_RETRIES,
                 _ => 0,
             };
-            let is_conflict =
-                matches!(&outcome.result, Err(failure) if failure.code == Code::Conflict);
-            if !is_conflict || conflict_retries >= max_retries {
-                outcome.retries += conflict_retries;
-                return Ok(outcome);
+            match &outcome.result {
+                Err(failure)
+                    if failure.code == Code::Conflict && conflict_retries < max_retries =>
+                {
+                    count_retry(failure);
+                }
+                _ => return Ok(outcome),
             }
             conflict_retries += 1;
-            self.retries.add("http/409", 1);
         }
     }
 
-    async fn execute(&self, prepared: &PreparedOperation) -> OperationOutcome {
+    async fn execute(
+        &self,
+        prepared: &PreparedOperation,
+        on_retry: impl Fn(&ApiFailure),
+    ) -> OperationOutcome {
         let stop = self.stop();
         let is_recorded = prepared.may_create && !self.is_unmanaged;
         if is_recorded {
@@ -236,12 +246,12 @@ impl Session {
         });
         let RetryOutcome {
             result,
-            retries,
             may_have_executed,
+            ..
         } = tokio::select! {
             biased;
             () = stop.aborted() => RetryOutcome::interrupted(),
-            outcome = self.send(prepared, stop) => outcome,
+            outcome = self.send(prepared, stop, on_retry) => outcome,
         };
         let completed_at = Instant::now();
         drop(pending);
@@ -286,12 +296,16 @@ impl Session {
             series: prepared.request.series().to_owned(),
             sent_at,
             completed_at,
-            retries,
             result,
         }
     }
 
-    async fn send(&self, prepared: &PreparedOperation, stop: &StopSignal) -> RetryOutcome<Bytes> {
+    async fn send(
+        &self,
+        prepared: &PreparedOperation,
+        stop: &StopSignal,
+        on_retry: impl Fn(&ApiFailure),
+    ) -> RetryOutcome<Bytes> {
         let series = prepared.request.series();
         let policy = if prepared.may_create && self.owns_namespace(&prepared.namespace) {
             self.retry_policy.in_new_namespace()
@@ -299,8 +313,7 @@ impl Session {
             self.retry_policy
         };
         let policy = self.retries.policy_for(series, policy);
-        let count_retry = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
-        let mut outcome = with_retries(&policy, prepared.idempotent, stop, count_retry, || {
+        let mut outcome = with_retries(&policy, prepared.idempotent, stop, on_retry, || {
             self.cluster().send(&prepared.request)
         })
         .await;

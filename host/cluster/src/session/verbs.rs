@@ -19,7 +19,8 @@ use crate::{
 impl Session {
     /// Performs the operation and returns the stored object, or null for a deletion.
     async fn perform_and_parse(&self, operation: &Operation) -> Result<Value, ApiFailure> {
-        let OperationOutcome { series, result, .. } = self.perform(operation, |_| {}).await?;
+        let OperationOutcome { series, result, .. } =
+            self.perform(operation, |_| {}, |_, _| {}).await?;
         let body = result?;
         if operation.op_type == OperationType::Delete {
             return Ok(Value::Null);

@@ -165,6 +165,22 @@ fn retries_creates_after_transient_errors() {
 }
 
 #[test]
+fn thresholds_count_retried_responses_of_bulks() {
+    let case = Case::new(("POST", "/pods"), 2, 503, "{}");
+    let thresholds = [
+        "--threshold=status_503 == 0",
+        "--threshold=retries == 0",
+        "--threshold=errors count == 0",
+    ];
+    case.kperf
+        .run(&[&RUN[..], &thresholds].concat())
+        .assert_exit_code(3);
+    let report = case.kperf.json("r.json");
+    let measured = [0, 1, 2].map(|index| report["thresholds"][index]["measured"].as_f64());
+    assert_eq!(measured, [2.0, 2.0, 0.0].map(Some));
+}
+
+#[test]
 fn retries_create_with_generate_name_only_if_nothing_was_created() {
     for (status, body, exit_code, retries) in [
         (403, MISSING_SERVICE_ACCOUNT, 0, Some(1.0)),

@@ -91,6 +91,18 @@ impl Recorder {
         self.record_response(outcome, scheduled, is_late);
     }
 
+    /// `status` is that of the failed attempt, or 0 if it had no response.
+    pub(super) fn record_retry(&mut self, series: &str, status: u16) {
+        if let Some(recent) = &self.recent {
+            recent.0.lock().record_retry(series, status);
+        }
+        let counters = &mut self.series_mut(series).counters;
+        *counters.entry(counter::RETRIES).or_default() += 1;
+        if status != 0 {
+            *counters.entry(counter::retried(status)).or_default() += 1;
+        }
+    }
+
     fn series_mut(&mut self, name: &str) -> &mut Series {
         self.series
             .entry(name.to_owned())
@@ -103,13 +115,8 @@ impl Recorder {
             u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
         };
         let series = self.series_mut(&outcome.series);
-        for (name, count) in [
-            (counter::RETRIES, u64::from(outcome.retries)),
-            (counter::LATE, u64::from(is_late)),
-        ] {
-            if count > 0 {
-                *series.counters.entry(name).or_default() += count;
-            }
+        if is_late {
+            *series.counters.entry(counter::LATE).or_default() += 1;
         }
         match &outcome.result {
             Ok(body) => {

@@ -55,6 +55,11 @@ impl BulkIntervals {
         let length = std::mem::replace(&mut *self.interval_start.lock(), Instant::now()).elapsed();
         let series = self.requests.take();
         let sent: u64 = series.iter().map(|series| series.sent).sum();
+        let sum = |name: &str| -> u64 {
+            let counts = series.iter().filter_map(|series| series.counters.get(name));
+            counts.sum()
+        };
+        let (retries, late) = (sum(counter::RETRIES), sum(counter::LATE));
         // An operation can stall before it is sent. The bulk must not look idle, because idle windows are skipped.
         let is_busy = self
             .unfinished
@@ -70,6 +75,8 @@ impl BulkIntervals {
             counters: [
                 (counter::SENT, sent),
                 (counter::SCHEDULED, sent.max(is_busy.into())),
+                (counter::RETRIES, retries),
+                (counter::LATE, late),
             ]
             .into(),
             in_flight: 0,

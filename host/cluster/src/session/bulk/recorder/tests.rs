@@ -9,7 +9,6 @@ fn operation_outcome(
         series: "POST /x".into(),
         sent_at: sent,
         completed_at: sent + Duration::from_millis(ms),
-        retries: 1,
         result: result.map(Into::into),
     }
 }
@@ -24,6 +23,8 @@ fn records_response_time_and_service_time_separately() {
         ..Recorder::default()
     };
     let sent = start + Duration::from_millis(30);
+    recorder.record_retry("POST /x", 429);
+    recorder.record_retry("POST /x", 0);
     recorder.record_sent(&operation_outcome(sent, 10, Ok("abc")), start, true);
     let failure = ApiFailure {
         class: "http/409".into(),
@@ -40,6 +41,7 @@ fn records_response_time_and_service_time_separately() {
     assert_eq!(series.errors["http/409"], 1);
     assert_eq!(series.counters[counter::LATE], 1);
     assert_eq!(outcome.retries, 2);
+    assert_eq!(series.counters[counter::retried(429)], 1);
     assert_eq!(outcome.messages["http/409"], ["no"]);
 }
 
