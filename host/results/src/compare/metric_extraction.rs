@@ -24,7 +24,7 @@ use crate::{
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
     names::{code, metric},
     terminal_summary::number_format::labels as format_labels,
-    threshold::{MissingWork, Population},
+    threshold::{MissingWork, Population, count_incomplete},
     user_results::is_user_result,
 };
 
@@ -99,7 +99,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
             // An iteration that timed out has a latency, but it failed.
             Some(workflow) => (workflow.failed(), workflow.finished()),
             None => (
-                distribution.missing,
+                count_incomplete(distribution, report),
                 distribution.times.count + distribution.missing,
             ),
         };

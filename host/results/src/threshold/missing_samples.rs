@@ -17,7 +17,7 @@ use run_result::{
 
 pub(crate) use self::{
     missing_work::{MissingKind, MissingWork},
-    objects::missing_sample_documents,
+    objects::{count_incomplete, missing_sample_documents},
 };
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{

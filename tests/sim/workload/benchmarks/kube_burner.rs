@@ -440,7 +440,7 @@ fn delete_job_deletes_one_resource_kind_at_a_time() {
             .unwrap()
     };
     assert!(phase_index("delete Pod of remove") < phase_index("delete ConfigMap of remove"));
-    // The job that deletes the pods measures them again.
+    // The job that deletes the pods does not measure them again.
     let ready = report["distributions"]
         .as_array()
         .unwrap()
@@ -451,7 +451,7 @@ fn delete_job_deletes_one_resource_kind_at_a_time() {
     let jobs: Vec<&Value> = ready
         .map(|distribution| &distribution["labels"]["job"])
         .collect();
-    assert_eq!(jobs, ["make", "remove"]);
+    assert_eq!(jobs, ["make"]);
     // The last list is scheduled 0.5 s after the burst.
     assert!(elapsed(&report, "watch") >= 0.7);
     let lists = (1..=3).map(|part| succeeded(&report, &format!("list beside watch-{part}")));

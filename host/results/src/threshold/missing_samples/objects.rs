@@ -1,10 +1,13 @@
 //! Classifies the objects of a benchmark that have no sample in a distribution.
 
 use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
-use kperf_report::{Distribution, Document, EndState, Labels, Report};
+use kperf_report::{Distribution, Document, EndState, Report, labels};
 
 use super::{MAJORITY, Population};
 use crate::names::{code, metric};
+
+/// Marks a document whose descriptions do not come from the benchmark.
+const INFERRED_LABEL: &str = "inferred";
 
 impl<'a> Population<'a> {
     pub(super) fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
@@ -63,6 +66,18 @@ impl<'a> Population<'a> {
     }
 }
 
+/// Counts the missing samples of a distribution, except for objects that are known to have finished without a timestamp.
+pub(crate) fn count_incomplete(latency: &Distribution, report: &Report) -> u64 {
+    let population = Population::from_distribution(latency, report);
+    let is_inferred = |document: &Document| {
+        document.name == DOCUMENT && document.labels.contains_key(INFERRED_LABEL)
+    };
+    match population.is_cause_unknown || report.documents.iter().any(is_inferred) {
+        true => latency.missing,
+        false => latency.missing.saturating_sub(population.untimed),
+    }
+}
+
 /// Returns documents that describe all missing samples of a report, so that merging does not change their causes.
 pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
     let lacking = report
@@ -91,7 +106,7 @@ pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
         .filter(|document| document.name == DOCUMENT);
     let added = (!inferred.is_empty()).then(|| Document {
         name: DOCUMENT.to_owned(),
-        labels: Labels::new(),
+        labels: labels([(INFERRED_LABEL, "true")]),
         text: serde_json::to_string(&inferred).unwrap_or_default(),
     });
     existing.cloned().chain(added).collect()

@@ -207,6 +207,22 @@ fn untimed_objects_may_be_fast() {
 }
 
 #[test]
+fn untimed_objects_are_not_errors() {
+    use run_result::ThresholdStatus::{Failed, Passed};
+    let untimed = object_report(4, 6, serde_json::json!({}));
+    assert_statuses(&untimed, &[("d missing == 0", Passed)]);
+    let stuck = serde_json::json!({"unfinished": 1, "pending": {"100": 2}});
+    assert_statuses(&object_report(4, 6, stuck), &[("d missing == 3", Passed)]);
+
+    // Without a description, the objects may be unfinished, also after a merge.
+    let mut unknown = object_report(9, 1, serde_json::json!({}));
+    unknown.documents.clear();
+    assert_statuses(&unknown, &[("d missing == 0", Failed)]);
+    unknown.documents = crate::threshold::missing_sample_documents(&unknown);
+    assert_statuses(&unknown, &[("d missing == 0", Failed)]);
+}
+
+#[test]
 fn distribution_without_samples_counts_among_the_others() {
     use run_result::ThresholdStatus::Failed;
     let mut report = object_report(0, 0, serde_json::json!({"failed": 3}));

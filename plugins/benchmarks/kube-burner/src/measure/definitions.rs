@@ -455,11 +455,10 @@ impl MeasurementDefinition {
         }
     }
 
-    /// True if objects of earlier jobs are also measured once they have changed. kube-burner's configuration for
-    /// deletion tests relies on this.
+    /// True if objects from before the job may be measured once they have changed. kube-burner also does this for pods,
+    /// so a job that deletes pods would report their startup again, depending on which events arrive before its end.
     pub(super) fn includes_changed_objects(&self) -> bool {
-        let kinds = ["Job", "DataVolume", "Node", "VirtualMachineInstance"];
-        self.name == "podLatency" || kinds.contains(&self.kind)
+        ["Job", "DataVolume", "Node", "VirtualMachineInstance"].contains(&self.kind)
     }
 
     /// True if the objects of other jobs must be filtered out by namespace.

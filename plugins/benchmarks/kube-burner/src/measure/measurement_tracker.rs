@@ -154,7 +154,7 @@ impl MeasurementTracker {
     /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
     /// started, and true for older objects that have changed since.
     pub(super) fn for_each(&self, mut visit: impl FnMut(&Tracked, bool)) {
-        // kube-burner omits pods that never became ready.
+        // kube-burner omits objects that never became ready.
         let required = self.definition.document.map(|names| names.required);
         let milestones = self.tracker.counts().milestones;
         let required = milestones
@@ -169,10 +169,10 @@ impl MeasurementTracker {
             let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
             let was_ready = || {
                 let stamp = required.and_then(|index| object.stamps.get(index));
-                // A VMI that was running before the job also changes when it is stopped, which must not count as a
-                // start.
-                let is_vmi = self.definition.kind == "VirtualMachineInstance";
-                stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || !is_vmi))
+                // An object that was ready before the job also changes when it is patched or stopped, which must not
+                // count as a start. `nodeLatency` covers the nodes that the cluster already has.
+                let is_node = self.definition.kind == "Node";
+                stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || is_node))
             };
             if is_in_job && (is_new || has_changed && was_ready()) {
                 visit(&object, !is_new);
