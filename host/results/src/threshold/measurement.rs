@@ -4,7 +4,7 @@ use kperf_report::{Histogram, Metric, Report, Series};
 
 use super::{
     Statistic, Subject, ThresholdSpec,
-    missing_samples::{Failures, Population, count_incomplete, never_sent_ratio},
+    missing_samples::{Failures, Population, never_sent_ratio},
     server_errors::may_have_caused_failures,
     workflows,
 };
@@ -223,9 +223,7 @@ impl ThresholdSpec {
             Subject::Named(selector) if self.has_statistic() => selector
                 .distributions(report)
                 .filter_map(|distribution| match self.statistic {
-                    Statistic::Missing => {
-                        Some(Measurement::count(count_incomplete(distribution, report)))
-                    }
+                    Statistic::Missing => Some(Measurement::count(distribution.missing)),
                     Statistic::Count => Some(Measurement::count(distribution.times.count)),
                     _ => None,
                 })

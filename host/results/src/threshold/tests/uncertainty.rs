@@ -208,18 +208,17 @@ fn untimed_objects_may_be_fast() {
 
 #[test]
 fn untimed_objects_are_not_errors() {
-    use run_result::ThresholdStatus::{Failed, Passed};
-    let untimed = object_report(4, 6, serde_json::json!({}));
-    assert_statuses(&untimed, &[("d missing == 0", Passed)]);
+    let errors = |report: &Report| count_incomplete(&report.distributions[0], report);
+    assert_eq!(errors(&object_report(4, 6, serde_json::json!({}))), 0);
     let stuck = serde_json::json!({"unfinished": 1, "pending": {"100": 2}});
-    assert_statuses(&object_report(4, 6, stuck), &[("d missing == 3", Passed)]);
+    assert_eq!(errors(&object_report(4, 6, stuck)), 3);
 
     // Without a description, the objects may be unfinished, also after a merge.
     let mut unknown = object_report(9, 1, serde_json::json!({}));
     unknown.documents.clear();
-    assert_statuses(&unknown, &[("d missing == 0", Failed)]);
-    unknown.documents = crate::threshold::missing_sample_documents(&unknown);
-    assert_statuses(&unknown, &[("d missing == 0", Failed)]);
+    assert_eq!(errors(&unknown), 1);
+    unknown.documents = missing_sample_documents(&unknown);
+    assert_eq!(errors(&unknown), 1);
 }
 
 #[test]
