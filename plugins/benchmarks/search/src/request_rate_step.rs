@@ -240,10 +240,12 @@ impl RequestWorkload {
         checkpoint()?;
         let start_ns = run::now_ns();
         let load = load::Phase::start(name, &profile, self.runners)?;
-        if run::now_ns() - start_ns > MAX_START_NS {
+        let was_slow_to_start = run::now_ns() - start_ns > MAX_START_NS;
+        // The load is already running, so the components must not wait for a scrape of the API servers.
+        let period = Period::start(name, &self.thresholds)?;
+        if was_slow_to_start {
             checkpoint()?;
         }
-        let period = Period::start(name, &self.thresholds)?;
         let outcome = load.wait()?;
         period.stop();
         checkpoint()?;
