@@ -1,8 +1,9 @@
 //! Experiments of earlier releases: their results directories are still tabulated, their tables keep their names, and
 //! `before` and `after` commands keep their environment.
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, time::Duration};
 
+use kperf_sim::{Lifecycle, Sim, SimConfig};
 use kperf_tests::{Kperf, kperf};
 use serde_json::Value;
 
@@ -117,10 +118,22 @@ fn interrupted_experiments_of_earlier_releases_are_reported_and_resumed() {
 
 #[test]
 fn released_experiment_files_still_apply_to_plugins() {
+    // A pod has no sample if its events arrive together, so the pods must take longer than a stall of the machine.
+    let sim = Sim::start(SimConfig {
+        lifecycle: Lifecycle {
+            start: Duration::from_secs(2),
+            ..Lifecycle::default()
+        },
+        ..SimConfig::default()
+    })
+    .unwrap();
     for file in release_paths("overrides/experiment.yaml") {
         let kperf = kperf!();
+        kperf.write("kubeconfig", &sim.kubeconfig());
         let mut args = vec!["run", "--experiment", file.to_str().unwrap()];
-        args.extend("--plugin pod_startup_latency --sim -o table.json".split(' '));
+        args.extend(
+            "--plugin pod_startup_latency --kubeconfig kubeconfig -o table.json".split(' '),
+        );
         kperf.run(&args).assert_exit_code(0);
         let counts: Vec<_> = rows(&kperf.json("table.json"))
             .iter()

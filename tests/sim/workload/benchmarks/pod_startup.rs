@@ -68,7 +68,11 @@ fn pod_startup_latency_writes_clusterloader2_reports() {
         ]
     );
     let report = kperf.json("r.json");
-    assert_eq!(distribution(&report, "pod_startup")["times"]["count"], 10);
+    // A pod has no sample if its events arrive together.
+    let startup = distribution(&report, "pod_startup");
+    let [timed, untimed] =
+        [&startup["times"]["count"], &startup["missing"]].map(|count| count.as_u64().unwrap());
+    assert!(timed > 0 && timed + untimed == 10, "{startup}");
     let junit = std::fs::read_to_string(kperf.path("junit.xml")).unwrap();
     assert!(junit.contains("ClusterLoaderV2"), "{junit}");
     assert!(
