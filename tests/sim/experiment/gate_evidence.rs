@@ -173,3 +173,89 @@ fn comparison_warns_about_failed_thresholds() {
         "{text}"
     );
 }
+
+/// An operator run with 20 objects. A stuck object costs nothing.
+fn operator_run(stuck: u32, cpu_per_object: f64) -> Value {
+    let mut report = load(20.0);
+    let times = report["overall"]["response_time"].clone();
+    report["distributions"] =
+        json!([{"name": "create_to_ready", "times": times, "missing": stuck}]);
+    report["distributions"][0]["times"]["count"] = json!(20 - stuck);
+    if stuck > 0 {
+        report["findings"] = json!([Finding::error("benchmark/failed", "planted")]);
+    }
+    let cpu = cpu_per_object * f64::from(20 - stuck) / 20.0;
+    with_metric(
+        report,
+        "controller_cpu_per_object",
+        cpu,
+        "seconds",
+        &json!({}),
+    )
+}
+
+/// Checks `compare` and `--history` on ten consecutive runs, and returns their outputs.
+fn assert_comparisons(build: impl Fn(usize) -> Value, exit_code: i32) -> [String; 2] {
+    let kperf = write_runs(&["a", "b"], |_, _| load(20.0));
+    for index in 0..10 {
+        edit_run(&kperf, ["a", "b"][index / 5], index % 5, |report| {
+            *report = build(index);
+            report["run_id"] = json!(index.to_string());
+            report["start_unix_us"] = json!(index + 1);
+        });
+    }
+    [
+        compare(&kperf, &[]),
+        kperf.run(&["compare", "--history", "runs"]),
+    ]
+    .map(|output| output.assert_exit_code(exit_code).text())
+}
+
+#[test]
+fn repeated_failures_with_stuck_objects_do_not_pass() {
+    for (first_stuck, exit_code) in [(5, 3), (9, 0), (0, 0)] {
+        let build = |index| operator_run(u32::from(index >= first_stuck), 0.015);
+        for text in assert_comparisons(build, exit_code) {
+            let is_reported = text.contains("5 runs after the change failed with unfinished");
+            assert_eq!(is_reported, exit_code == 3, "{text}");
+            assert!(!text.contains("improvement since"), "{text}");
+            assert!(!text.contains("improvement controller"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn fix_of_stuck_objects_is_no_cost_regression() {
+    for (cpu, exit_code) in [(0.015, 0), (0.03, 3)] {
+        let build = |index| match index {
+            0..5 => operator_run(1, 0.015),
+            _ => operator_run(0, cpu),
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+#[test]
+fn controller_memory_of_only_the_baseline_does_not_pass() {
+    let build = |index| {
+        let mut labels = json!({"component": "controller"});
+        let report = with_metric(
+            operator_run(0, 0.015),
+            "component_instances",
+            1.0,
+            "count",
+            &labels,
+        );
+        labels["statistic"] = json!("mean");
+        let report = with_metric(report, "component_cpu", 0.1, "cores", &labels);
+        match index {
+            0..5 => with_metric(report, "controller_peak_memory", 1e8, "bytes", &json!({})),
+            _ => report,
+        }
+    };
+    for text in assert_comparisons(build, 3) {
+        assert!(text.contains("peak memory is missing"), "{text}");
+        assert!(!text.contains("measured components"), "{text}");
+        assert!(!text.contains("without a baseline"), "{text}");
+    }
+}

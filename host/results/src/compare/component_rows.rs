@@ -12,7 +12,12 @@ const PARTIAL: [&str; 3] = ["part", "runner", "of_runners"];
 
 pub(super) fn from_report(report: &Report) -> impl Iterator<Item = (String, Measure, &Metric)> {
     // An operator's controller has rows of its own.
-    let has_controller_rows = named(report, metric::CONTROLLER_PEAK_MEMORY).count() > 0;
+    let has_controller_rows = [
+        metric::CONTROLLER_PEAK_MEMORY,
+        metric::CONTROLLER_CPU_PER_OBJECT,
+    ]
+    .into_iter()
+    .any(|name| named(report, name).count() > 0);
     report
         .metrics
         .iter()

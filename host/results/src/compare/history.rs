@@ -13,8 +13,11 @@ use kperf_report::{Finding, Outcome, Report};
 
 use self::series::{MetricSeries, collect_series, trends};
 use super::{
-    Measure, Row, Tolerance, abbreviate_list, change_points::MIN_SEGMENT_LEN, comparability,
-    inconclusive, run_selection, unused_tolerance_findings,
+    Measure, Row, Tolerance, abbreviate_list,
+    change_points::MIN_SEGMENT_LEN,
+    comparability,
+    inconclusive::{self, MissingResults},
+    run_selection, unused_tolerance_findings,
 };
 use crate::{names::code, run_warnings::RunWarnings};
 
@@ -33,6 +36,8 @@ pub struct History {
     /// Regressions come first, and informational rows last. Each group starts with the overall latency, followed by the
     /// most recent change. Reports have this released order.
     pub trends: Vec<Trend>,
+    /// Set if the history would pass, but the most recent runs lack results.
+    missing_results: Option<MissingResults>,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
 }
@@ -105,6 +110,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         is_current: newest.any(|new| included.iter().any(|run| std::ptr::eq(*run, new))),
         runs: included.iter().map(|run| Run::from_report(run)).collect(),
         trends,
+        missing_results: None,
         findings,
     };
     if !history.has_enough_runs() {
@@ -112,7 +118,11 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     }
     if history.outcome() == Outcome::Passed {
         let rows = history.trends.iter().map(|trend| &trend.last);
-        let finding = inconclusive::unconfirmed_finding(rows);
+        history.missing_results = MissingResults::in_history(&included);
+        let finding = history
+            .missing_results
+            .map(MissingResults::finding)
+            .or_else(|| inconclusive::unconfirmed_finding(rows));
         history.findings.extend(finding);
     }
     history

@@ -5,11 +5,17 @@ use std::fmt;
 use kperf_report::{Finding, Report};
 
 use super::{
-    Cause, Measure, Row, Verdict, abbreviate_list, component_rows,
+    Cause, Measure, Row, Verdict, abbreviate_list,
+    change_points::MIN_SEGMENT_LEN,
+    component_rows,
     effect::MATERIAL_ERROR_INCREASE,
-    run_selection::{has_ended_early, without_success},
+    metric_extraction::incomplete_share,
+    run_selection::{has_ended_early, valid, without_success},
 };
-use crate::{component_metrics::components, names::code};
+use crate::{
+    component_metrics::components,
+    names::{code, metric},
+};
 
 impl Row {
     pub(super) fn prevents_pass(&self) -> bool {
@@ -98,7 +104,19 @@ pub(super) enum MissingResults {
     Outage(usize),
     /// This many runs ended early, which is a larger share than before the change.
     EarlyEnd(usize),
+    /// This many runs failed with incomplete objects, which is over one run more than the baseline's share explains.
+    IncompleteObjects(usize),
+    ControllerMemory,
     ComponentMetrics,
+}
+
+fn has_failed_with_incomplete_objects(report: &Report) -> bool {
+    let mut findings = report.findings.iter();
+    findings.any(|finding| finding.code == code::BENCHMARK_FAILED) && incomplete_share(report) > 0.0
+}
+
+fn lacks_controller_memory(report: &Report) -> bool {
+    run_result::named(report, metric::CONTROLLER_PEAK_MEMORY).count() == 0
 }
 
 impl MissingResults {
@@ -114,6 +132,9 @@ impl MissingResults {
         if let Some(runs) = excess(|runs| runs.iter().filter(|run| has_ended_early(run)).count()) {
             return Some(Self::EarlyEnd(runs));
         }
+        if let Some(missing) = Self::in_benchmarks(&valid(before), &valid(after)) {
+            return Some(missing);
+        }
         let has_metrics = |runs: &[Report], name: &str| {
             let mut rows = runs.iter().flat_map(component_rows::from_report);
             rows.any(|(.., metric)| metric.label("component") == Some(name))
@@ -121,6 +142,28 @@ impl MissingResults {
         components(&after.first()?.metrics)
             .any(|name| has_metrics(before, name) && !has_metrics(after, name))
             .then_some(Self::ComponentMetrics)
+    }
+
+    /// Compares the most recent runs that all lack a result with the earlier runs.
+    pub(super) fn in_history(runs: &[&Report]) -> Option<Self> {
+        let since = |is_affected: fn(&Report) -> bool| {
+            let last_unaffected = runs.iter().rposition(|run| !is_affected(run))?;
+            let (before, after) = runs.split_at(last_unaffected + 1);
+            Self::in_benchmarks(before, after).filter(|_| after.len() >= MIN_SEGMENT_LEN)
+        };
+        since(has_failed_with_incomplete_objects).or_else(|| since(lacks_controller_memory))
+    }
+
+    fn in_benchmarks(before: &[&Report], after: &[&Report]) -> Option<Self> {
+        let count = |is_affected: fn(&Report) -> bool| {
+            [before, after].map(|runs| runs.iter().filter(|run| is_affected(run)).count())
+        };
+        let [old, new] = count(has_failed_with_incomplete_objects);
+        if new.saturating_sub(1) * before.len() > old * after.len() {
+            return Some(Self::IncompleteObjects(new));
+        }
+        let [old, new] = count(lacks_controller_memory);
+        (old < before.len() && new == after.len()).then_some(Self::ControllerMemory)
     }
 
     pub(super) fn finding(self) -> Finding {
@@ -143,6 +186,13 @@ impl fmt::Display for MissingResults {
                     f,
                     "an abort, a timeout or an unreachable server ended {runs} after the change"
                 )
+            }
+            Self::IncompleteObjects(runs) => {
+                let runs = kperf_text::count(*runs, "run");
+                write!(f, "{runs} after the change failed with unfinished objects")
+            }
+            Self::ControllerMemory => {
+                f.write_str("the controller's peak memory is missing after the change")
             }
             Self::ComponentMetrics => {
                 f.write_str("an observed component has no metrics after the change")

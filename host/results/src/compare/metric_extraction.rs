@@ -42,6 +42,8 @@ pub(super) struct Observation {
     /// The denominator of an error ratio.
     trials: Option<f64>,
     missing: Option<MissingWork>,
+    /// See [`Sample::incomplete_share`].
+    incomplete_share: f64,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(super) is_primary: bool,
     pub(super) bound: Option<Bound>,
@@ -59,6 +61,7 @@ impl Observation {
             is_blocking: sample.is_blocking && self.is_primary,
             trials: self.trials,
             missing: self.missing,
+            incomplete_share: self.incomplete_share,
             ..sample
         }
     }
@@ -146,6 +149,18 @@ pub(super) fn has_success(report: &Report) -> bool {
         || loads(report).any(|(_, load)| load.overall.succeeded > 0)
 }
 
+/// The largest share of failed or unfinished objects in any distribution.
+pub(super) fn incomplete_share(report: &Report) -> f64 {
+    let shares = report.distributions.iter().map(|distribution| {
+        let total = distribution
+            .times
+            .count
+            .saturating_add(distribution.missing);
+        count_incomplete(distribution, report) as f64 / total.max(1) as f64
+    });
+    shares.fold(0.0, f64::max)
+}
+
 /// The load phases with their names, excluding bulk operations. A repeated name gets a number as its suffix.
 pub(crate) fn loads(report: &Report) -> impl Iterator<Item = (String, &Phase)> {
     let mut occurrences: BTreeMap<&str, u32> = BTreeMap::new();
@@ -184,6 +199,7 @@ impl Collector {
             estimate: Estimate::exact(value),
             trials: None,
             missing: None,
+            incomplete_share: 0.0,
             is_primary,
             bound: None,
         });

@@ -86,6 +86,7 @@ impl MetricSamples {
         let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
             .tolerating_failures(tolerates_failures(tolerances));
         let result = significance::test(&self.before, &self.after, sampling, criteria);
+        let verdict = self.allow_for_incomplete_objects(result.verdict, sampling, criteria);
         let change = measure.relative_change(self.after.mean() - before);
         let is_process_variation = (measure, self.bound) == (Measure::Memory, Some(Bound::AtLeast))
             && tolerance(tolerances, measure).is_none()
@@ -100,7 +101,7 @@ impl MetricSamples {
             change,
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
-            verdict: match self.allow_for_bounds(result.verdict) {
+            verdict: match self.allow_for_bounds(verdict) {
                 Verdict::Regression | Verdict::Unconfirmed(_) | Verdict::Improvement
                     if is_process_variation && !self.is_mixed =>
                 {
@@ -112,6 +113,29 @@ impl MetricSamples {
             is_informational,
             may_hide_regression: self.is_primary && result.may_hide_regression,
             bound: self.bound,
+        }
+    }
+
+    /// If the cheaper side finished fewer objects, a change must also hold for the costs per finished object.
+    fn allow_for_incomplete_objects(
+        &self,
+        verdict: Verdict,
+        sampling: Sampling,
+        criteria: Criteria,
+    ) -> Verdict {
+        let (cheaper, costlier) = match verdict {
+            Verdict::Regression | Verdict::Unconfirmed(_) => (&self.before, &self.after),
+            Verdict::Improvement => (&self.after, &self.before),
+            _ => return verdict,
+        };
+        if cheaper.incomplete_share() <= costlier.incomplete_share() {
+            return verdict;
+        }
+        let [before, after] = [&self.before, &self.after].map(Samples::per_finished_object);
+        if significance::test(&before, &after, sampling, criteria).verdict == verdict {
+            verdict
+        } else {
+            Verdict::Widened(Cause::MissingSamples)
         }
     }
 

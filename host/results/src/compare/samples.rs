@@ -34,6 +34,8 @@ pub(crate) struct Sample {
     pub(crate) trials: Option<f64>,
     /// The work that a latency lacks. It is not a part of `error_bounds`.
     pub(crate) missing: Option<MissingWork>,
+    /// For a cost per object, the share of the objects that did not finish. They may not have incurred their cost.
+    pub(crate) incomplete_share: f64,
     pub(crate) repetition: Option<usize>,
 }
 
@@ -75,6 +77,7 @@ impl Sample {
             is_blocking: samples.iter().any(|sample| sample.is_blocking),
             is_lagged: samples.iter().any(|sample| sample.is_lagged),
             trials: None,
+            incomplete_share: 0.0,
             missing: samples
                 .iter()
                 .filter_map(|sample| sample.missing)
@@ -181,6 +184,19 @@ impl Samples {
     /// How far missing work may raise the mean of a latency, on the logarithmic scale.
     pub(super) fn max_increase_from_missing(&self) -> f64 {
         self.mean_of(|sample| sample.missing.unwrap_or_default().increase.ln_1p())
+    }
+
+    pub(super) fn incomplete_share(&self) -> f64 {
+        self.mean_of(|sample| sample.incomplete_share)
+    }
+
+    /// Converts costs per object to their upper bounds: the costs per finished object.
+    pub(super) fn per_finished_object(&self) -> Self {
+        let convert = |sample: &Sample| Sample {
+            value: sample.value - (1.0 - sample.incomplete_share).max(f64::EPSILON).ln(),
+            ..*sample
+        };
+        Self(self.0.iter().map(convert).collect())
     }
 
     pub(super) fn missing_kinds(&self) -> impl Iterator<Item = MissingKind> {

@@ -48,6 +48,9 @@ impl History {
         } else {
             format!("{valid} of {}", kperf_text::count(total, "run"))
         };
+        if let Some(missing) = self.missing_results {
+            return format!("inconclusive: {missing} ({runs})");
+        }
         if has_unresolved_metrics(&self.findings) {
             let rows = self.trends.iter().map(|trend| &trend.last);
             return format!("{} ({runs})", inconclusive::summary(rows));

@@ -1,15 +1,33 @@
 //! Extracts the metrics that a run scraped from the API server, a controller and the observed components.
 
 use kperf_formats::report_names::MetricName;
-use kperf_report::Report;
-use run_result::comparison::{RowKind, apf_queue_row};
+use kperf_report::{Metric, Report};
+use run_result::{
+    comparison::{RowKind, apf_queue_row},
+    names::metric::{COMPONENT_CPU_PER_OBJECT, COMPONENT_MEMORY_PER_OBJECT},
+};
 
-use super::Collector;
+use super::{Collector, Observation, incomplete_share};
 use crate::{
     compare::{Measure, component_rows, own_traffic::OwnTraffic},
     lower_bound::bound_of,
     names::{OTHERS, metric},
 };
+
+impl Observation {
+    fn set_bounds(&mut self, metric: &Metric, report: &Report) {
+        self.bound = bound_of(metric, report);
+        if matches!(
+            &MetricName(&metric.name),
+            metric::CONTROLLER_CPU_PER_OBJECT
+                | metric::CONTROLLER_REQUESTS_PER_OBJECT
+                | COMPONENT_CPU_PER_OBJECT
+                | COMPONENT_MEMORY_PER_OBJECT
+        ) {
+            self.incomplete_share = incomplete_share(report);
+        }
+    }
+}
 
 impl Collector {
     /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,
@@ -44,7 +62,7 @@ impl Collector {
             };
             let name = format!("controller: {name}");
             if let Some(observation) = self.add(&name, measure, metric.value, false) {
-                observation.bound = bound_of(metric, report);
+                observation.set_bounds(metric, report);
             }
         }
         let count = |name| {
@@ -126,7 +144,7 @@ impl Collector {
             if let Some(observation) = self.add(&name, measure, metric.value, false) {
                 // Tables print the unit without escaping it.
                 observation.unit = metric.unit.replace(|c: char| !c.is_alphanumeric(), "-");
-                observation.bound = bound_of(metric, report);
+                observation.set_bounds(metric, report);
             }
         }
     }
