@@ -44,7 +44,7 @@
     - {name: create_to_ready, in: [distributions], meaning: "Time from the create request of an object until a watch observes that it is ready."}
     - {name: update_to_reconciled, in: [distributions], meaning: "Time from the update request of an object until a watch observes it ready with the new `observedGeneration`."}
     - {name: delete_to_gone, in: [distributions], meaning: "Time from the delete request of an object until a watch observes its removal."}
-    - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. Absent if objects timed out."}
+    - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. If objects timed out, an upper bound, or 0 if no object was reconciled."}
     - {name: controller_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process."}
     - {name: controller_cpu_per_object, unit: seconds, labels: [bound], meaning: "`controller_cpu` per created object."}
     - {name: controller_peak_memory, unit: bytes, labels: [bound], meaning: "Highest resident memory in any scrape."}

@@ -97,6 +97,22 @@ impl OperatorSteps {
         let mut failures = measurement.problems;
         failures.extend(slow_creates);
         failures.extend(evaluation.failures);
+        // The check of the pending objects below needs a baseline from a lower rate, which the first step lacks.
+        let update_delay = measurement
+            .update
+            .and_then(|update| update.added_delay_seconds);
+        let delays = [
+            ("creates", create.added_delay_seconds),
+            ("updates", update_delay),
+        ];
+        if failures.is_empty() {
+            failures.extend(delays.into_iter().filter_map(|(writes, seconds)| {
+                Some(format!(
+                    "the controller's backlog of {writes} is growing ({:.2} s of added delay)",
+                    seconds?
+                ))
+            }));
+        }
         if let Some(mean_seconds) = create.mean_seconds.filter(|_| failures.is_empty()) {
             // A controller that falls behind has a longer mean time, which would hide its own backlog.
             let ready_seconds = mean_seconds.min(2.0 * self.passing_ready_seconds.get());
@@ -110,7 +126,7 @@ impl OperatorSteps {
                 None => self.passing_ready_seconds.set(mean_seconds),
             }
         }
-        let is_slow_to_ready = evaluation.failed_thresholds.is_empty()
+        let is_slow_to_ready = (evaluation.failed_thresholds.is_empty() && update_delay.is_none())
             || evaluation
                 .failed_thresholds
                 .iter()

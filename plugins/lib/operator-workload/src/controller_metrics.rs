@@ -83,6 +83,8 @@ impl Controller {
         let lacks_samples =
             (MAX_UNSAMPLED_NS..self.interval_ns).contains(&(run::now_ns() - start_ns));
         let mut observed = self.observer.finish(Some(objects.unwrap_or(0)));
+        // The host omits the last scrape if the run is being stopped.
+        let is_stale = run::sleep(0).is_err();
         let measures = &mut observed.measures;
         let leader = highest(measures, "component_leader", None);
         if leader.is_some_and(|leader| leader.value == 0.0 || is_bound(leader)) {
@@ -91,7 +93,11 @@ impl Controller {
             measures.retain(|measure| measure.name == "component_instances");
         }
         // The number of restarts is a bound only if the first or the last scrape failed.
-        if highest(measures, "component_restarts", None).is_some_and(is_bound) {
+        let has_failed_scrape = highest(measures, "component_restarts", None).is_some_and(is_bound);
+        if is_stale {
+            measures.iter_mut().for_each(mark_stale);
+        }
+        if has_failed_scrape {
             observed.warnings.push(
                 "the first or the last scrape failed, so the `controller_*` metrics are omitted"
                     .to_owned(),
@@ -182,6 +188,20 @@ fn highest<'a>(
         .iter()
         .filter(|measure| measure.name == name && label_value(measure, "statistic") == statistic)
         .max_by(|a, b| a.value.total_cmp(&b.value))
+}
+
+/// Labels a value that lacks the time since the last periodic scrape.
+fn mark_stale(measure: &mut Measure) {
+    let bound = match (measure.name.as_str(), label_value(measure, "statistic")) {
+        ("component_cpu_time" | "component_restarts" | "component_oom_kills", _)
+        | (_, Some("count" | "max")) => "at-least",
+        (name, None) if !name.contains("_per_") => return,
+        _ => "partial",
+    };
+    let is_compatible = label_value(measure, "bound").is_none_or(|other| other == bound);
+    let bound = if is_compatible { bound } else { "partial" };
+    measure.labels.retain(|label| label.key != "bound");
+    measure.labels.push(label("bound", bound));
 }
 
 fn is_bound(measure: &Measure) -> bool {

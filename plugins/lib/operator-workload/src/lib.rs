@@ -13,6 +13,7 @@
 //! | `reconcile_throughput` | objects per second, from the first request of a stage to its last event; label `operation` |
 //! | `controller_…` | the controller's own metrics; see [`controller_metrics`] |
 
+mod backlog;
 mod controller_metrics;
 mod file;
 mod lifecycle;

@@ -26,6 +26,8 @@ const MAX_LISTED_CONDITIONS: usize = 8;
 #[derive(Clone, Debug)]
 pub struct Measurement {
     pub create: StageResult,
+    /// `None` if no updates were sent.
+    pub update: Option<StageResult>,
     /// One sentence for each reason why objects are missing. Empty if the controller reconciled every change.
     pub problems: Vec<String>,
     /// True if a threshold ended the step of a search early.
@@ -58,26 +60,31 @@ pub(crate) fn run(
         controller.start(part)?;
     }
     let start_ns = run::now_ns();
-    let create = run_stages(workload, &mut stages, indices, &batch);
+    let results = run_stages(workload, &mut stages, indices, &batch);
     let labels = stages.labels();
     if let Some(controller) = &workload.controller {
-        let objects = create.as_ref().ok().map(|create| create.requests.succeeded);
+        let objects = results
+            .as_ref()
+            .ok()
+            .map(|(create, _)| create.requests.succeeded);
         controller.finish(start_ns, objects, &labels)?;
     }
+    let (create, update) = results?;
     Ok(Measurement {
-        create: create?,
+        create,
+        update,
         problems: stages.problems,
         is_aborted: stages.is_aborted,
     })
 }
 
-/// Returns the result of the creates.
+/// Returns the results of the creates and the updates.
 fn run_stages(
     workload: &OperatorWorkload,
     stages: &mut Stages<'_>,
     indices: Range<u64>,
     batch: &str,
-) -> Result<StageResult, Failure> {
+) -> Result<(StageResult, Option<StageResult>), Failure> {
     let generation_paths = observed_generation_paths(workload);
     let stage = create_stage(&workload.ready, &generation_paths);
     let mut index_by_name = Indices::new();
@@ -90,7 +97,7 @@ fn run_stages(
     let created = stages.observe(&stage, creates)?;
     let create = stages.report(&stage, &created)?;
 
-    if let Some(patch) = &workload.update
+    let updates = if let Some(patch) = &workload.update
         && !stages.is_aborted
     {
         let ready = created
@@ -104,10 +111,12 @@ fn run_stages(
             &ready.collect::<Vec<_>>(),
             &index_by_name,
             &generation_paths,
-        )?;
-    }
+        )?
+    } else {
+        None
+    };
     delete(stages, &created.objects)?;
-    Ok(create)
+    Ok((create, updates))
 }
 
 /// Returns the fields in which the controller may record the generation.
@@ -225,7 +234,7 @@ fn update(
     ready: &[&WrittenObject],
     indices: &Indices,
     generation_paths: &[String],
-) -> Result<(), Failure> {
+) -> Result<Option<StageResult>, Failure> {
     let Some(stage) = update_stage(workload, ready, generation_paths).filter(|_| !ready.is_empty())
     else {
         if !ready.is_empty() {
@@ -235,7 +244,7 @@ fn update(
             ));
         }
         stages.report_latencies(Write::Update, &[]);
-        return Ok(());
+        return Ok(None);
     };
     let kind = stages.kind.clone();
     let patches = ready.iter().map(|object| {
@@ -261,7 +270,7 @@ fn update(
                 stages.count
             ));
         }
-        return stages.report(&stage, &updated).map(drop);
+        return stages.report(&stage, &updated).map(Some);
     }
 
     // An update that leaves the generation unchanged reaches the milestone at once, without the controller.
@@ -286,8 +295,7 @@ fn update(
             stages.count
         ));
     }
-    stages.report(&stage, &updated)?;
-    Ok(())
+    stages.report(&stage, &updated).map(Some)
 }
 
 fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Failure> {

@@ -6,6 +6,7 @@ use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
 use workload::{MissingSamples, bulk_operations, label, ms};
 
 use crate::{
+    backlog,
     file::Child,
     names::{code, metric},
     watch::Watch,
@@ -139,6 +140,8 @@ pub struct StageResult {
     pub pending: u64,
     /// `None` if no object has a latency.
     pub mean_seconds: Option<f64>,
+    /// How much the latency rose during the stage. `None` unless it rose steadily, which shows a growing backlog.
+    pub added_delay_seconds: Option<f64>,
 }
 
 impl Stages<'_> {
@@ -301,7 +304,8 @@ impl Stages<'_> {
             .objects
             .iter()
             .partition(|object| object.stamp().is_some());
-        if !late.is_empty() && (!self.is_aborted || stage.write == Write::Delete) {
+        let is_finished = !self.is_aborted || stage.write == Write::Delete;
+        if is_finished && !late.is_empty() {
             self.problems.push(format!(
                 "{} of {} objects were not {goal} {} after the last {verb}: {}",
                 late.len(),
@@ -342,36 +346,48 @@ impl Stages<'_> {
         }
         let requests = observed.requests.clone()?;
 
-        let first_ns = observed.objects.iter().map(|object| object.sent_ns).min();
-        let last_ns = reached
-            .iter()
-            .filter_map(|object| Some(object.stamp()?.received_ns))
-            .max();
-        // With objects that timed out, the last event does not mark the end of the controller's work.
-        if let Some((first_ns, last_ns)) = first_ns
-            .zip(last_ns)
-            .filter(|(first, last)| first < last && late.is_empty())
-        {
-            let mut throughput = reached.len() as f64 * 1e9 / (last_ns - first_ns) as f64;
-            // N paced requests span only N - 1 intervals, so a fast controller would seem to exceed the rate.
-            if self.rate > 0.0 {
-                throughput = throughput.min(self.rate);
-            }
-            let labels = [self.labels(), vec![label("operation", verb)]].concat();
-            run::report_metric(
-                metric::RECONCILE_THROUGHPUT,
-                throughput,
-                "objects-per-second",
-                &labels,
-            );
+        if is_finished || late.is_empty() {
+            self.report_throughput(verb, &observed.objects, !late.is_empty());
         }
+        let times_ns = reached
+            .iter()
+            .filter_map(|object| Some((object.sent_ns, object.stamp()?.received_ns)));
         let total_seconds: f64 = latencies_ns.iter().map(|ns| *ns as f64 / 1e9).sum();
         Ok(StageResult {
             requests,
             pending: observed.pending,
             mean_seconds: (!latencies_ns.is_empty())
                 .then(|| total_seconds / latencies_ns.len() as f64),
+            added_delay_seconds: backlog::added_delay_seconds(times_ns.collect(), self.rate),
         })
+    }
+
+    /// A stage with unfinished objects has a value too, so that a threshold cannot pass on the other stages alone.
+    fn report_throughput(&self, verb: &str, objects: &[WrittenObject], has_timed_out: bool) {
+        let first_ns = objects.iter().map(|object| object.sent_ns).min();
+        let stamps = objects.iter().filter_map(WrittenObject::stamp);
+        let mut last_ns = stamps.map(|stamp| stamp.received_ns).max();
+        let mut labels = [self.labels(), vec![label("operation", verb)]].concat();
+        if has_timed_out {
+            // At best, the remaining objects finish now.
+            last_ns = last_ns.map(|_| run::now_ns());
+            labels.push(label("bound", "at-most"));
+        }
+        let mut throughput = match first_ns.zip(last_ns) {
+            Some((first, last)) if first >= last => return,
+            Some((first, last)) => objects.len() as f64 * 1e9 / (last - first) as f64,
+            None => 0.0,
+        };
+        // N paced requests span only N - 1 intervals, so a fast controller would seem to exceed the rate.
+        if self.rate > 0.0 {
+            throughput = throughput.min(self.rate);
+        }
+        run::report_metric(
+            metric::RECONCILE_THROUGHPUT,
+            throughput,
+            "objects-per-second",
+            &labels,
+        );
     }
 
     pub(crate) fn report_latencies(&self, write: Write, latencies_ns: &[u64]) {

@@ -270,7 +270,7 @@ fn fails_without_a_controller() {
     );
     assert_eq!(
         metric(&report, "reconcile_throughput", &[("operation", "create")]),
-        None
+        Some(0.0)
     );
 }
 
@@ -489,6 +489,8 @@ fn update_that_leaves_objects_not_ready_fails() {
     let _controller = testbed.start_controller(Behaviour::FailsUpdates);
     let (_, report) = testbed.run("run", &["--set", "timeout=4s"], 3);
     assert_all_missing(&report, "update_to_reconciled", &["UpgradeFailed"]);
+    let labels = [("operation", "update")];
+    assert_eq!(metric(&report, "reconcile_throughput", &labels), Some(0.0));
 }
 
 #[test]
@@ -540,7 +542,12 @@ fn interrupted_run_keeps_its_samples_requests_and_metrics() {
     let report = kperf.json("r.json");
     assert!(distribution(&report, "create_to_ready")["times"]["count"].as_u64() > Some(0));
     assert!(report["overall"]["succeeded"].as_u64() >= Some(20));
-    assert!(metric(&report, "controller_peak_memory", &[]).is_some());
+    for name in ["controller_peak_memory", "controller_reconciles"] {
+        assert!(
+            metric(&report, name, &[("bound", "at-least")]).is_some(),
+            "{name}"
+        );
+    }
 }
 
 #[test]
