@@ -26,7 +26,7 @@ pub(crate) fn without_success(reports: &[Report]) -> Vec<&Report> {
     reports.iter().filter(is_unsuccessful).collect()
 }
 
-/// True if the server may have kept the run from completing. The remaining runs would then be the better ones.
+/// True if the server may have prevented the run from completing. The remaining runs would then be the better ones.
 pub(super) fn has_ended_early(report: &Report) -> bool {
     let is_cause = |finding: &Finding| {
         matches!(

@@ -68,7 +68,7 @@ pub struct GroupResult {
     pub runners: Vec<RunnerStatus>,
     /// A warning about clock skew between the runners. The report contains it too.
     pub clock_skew_warning: Option<String>,
-    /// The classes of the series whose names do not tell their verb and resource.
+    /// The classes of the series whose names do not include their verb and resource.
     pub classes: SeriesClasses,
 }
 

@@ -71,7 +71,7 @@ impl LoadResult {
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
         let evaluation = evaluate(&during, &load.thresholds, &[])?;
-        // Only the diagnosis tells an inconclusive threshold from a failed threshold.
+        // Only the diagnosis distinguishes an inconclusive threshold from a failed threshold.
         let is_inconclusive = !evaluation.failures.is_empty() && {
             let mut findings = run::diagnose(&during, Some(&before))?.findings.into_iter();
             findings.any(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE)

@@ -297,7 +297,7 @@ impl<'a> CreateJob<'a> {
         for entry in &mut self.entries {
             let pushed = std::mem::take(&mut entry.pushed);
             let mut failed = total_failed.min(pushed);
-            // The outcome does not say to which entries the failures belong.
+            // The outcome does not record to which entries the failures belong.
             if failed > 0 && pushed < outcome.actions {
                 failed = failed.min(entry.count_absent(self.plan, execution.run_id));
             }

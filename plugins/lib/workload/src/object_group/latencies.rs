@@ -34,7 +34,7 @@ impl Group {
         Ok(())
     }
 
-    /// Describes the next distribution, because the host cannot tell to which group a failed creation belongs. With 0
+    /// Describes the next distribution, because the host cannot determine to which group a failed creation belongs. With 0
     /// `unfinished` objects, the tracker classifies the objects.
     fn describe_missing_samples(&self, unfinished: u64) {
         describe_missing_samples(&MissingSamples {
