@@ -1,0 +1,130 @@
+//! Records the phases of a benchmark: its loads and bulk operations.
+
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use kperf_report as report;
+use kperf_results::{
+    names::metric,
+    report_builder::{ExtraResults, MeasuredPhase},
+};
+use kperf_runtime::benchmark::Second;
+
+use super::{MAX_ENTRIES, MAX_NAME_BYTES, Recorder, truncate};
+
+/// Maximum number of per-second records, across all loads.
+const MAX_SECONDS: usize = 1_000_000;
+
+impl Recorder {
+    pub(crate) fn add_phase(&self, mut phase: MeasuredPhase) {
+        phase.report.name = truncate(phase.report.name, MAX_NAME_BYTES);
+        let mut state = self.state.lock();
+        let fits = state.phases.len() < MAX_ENTRIES;
+        if state.admit(fits) {
+            state.phases.push(phase);
+        }
+    }
+
+    pub(crate) fn set_unmeasured_bulk(&self, name: String) {
+        self.state.lock().unmeasured_bulk = Some(name);
+    }
+
+    /// Returns whether the plugin has marked the bulk that is starting as set-up or cleanup.
+    pub(crate) fn take_unmeasured_bulk(&self, name: &str) -> bool {
+        self.state.lock().unmeasured_bulk.take().as_deref() == Some(name)
+    }
+
+    /// Reads the phases in the order in which they ended.
+    pub(crate) fn with_phases<T>(&self, read: impl FnOnce(&[MeasuredPhase]) -> T) -> T {
+        read(&self.state.lock().phases)
+    }
+
+    pub(crate) fn expect_phase(&self, name: &str) {
+        self.state.lock().expected_phases.insert(name.to_owned());
+    }
+
+    pub(crate) fn expects_phase(&self, name: &str) -> bool {
+        self.state.lock().expected_phases.contains(name)
+    }
+
+    pub(crate) fn add_second(&self, phase: &Arc<str>, second: Second) {
+        let mut state = self.state.lock();
+        if state.seconds.len() < MAX_SECONDS {
+            state.seconds.push((Arc::clone(phase), second));
+        }
+    }
+
+    pub(crate) fn seconds(&self, part: &str) -> Vec<Second> {
+        let state = self.state.lock();
+        let matching = state.seconds.iter().filter(|(phase, _)| **phase == *part);
+        matching.map(|(_, second)| *second).collect()
+    }
+
+    /// Returns the phases of bulks and runner groups.
+    pub(crate) fn phases_without_intervals(&self) -> Vec<report::Phase> {
+        let state = self.state.lock();
+        let with_intervals: BTreeSet<&str> =
+            state.seconds.iter().map(|(phase, _)| &**phase).collect();
+        let phases = state.phases.iter().map(|phase| &phase.report);
+        phases
+            .filter(|phase| !with_intervals.contains(&*phase.name))
+            .cloned()
+            .collect()
+    }
+
+    /// Marks the measurements of a part as usable, whatever the load generator's self-check found.
+    pub(crate) fn accept_measurements(&self, part: &str) {
+        let mut state = self.state.lock();
+        let phases = state
+            .phases
+            .iter_mut()
+            .filter(|phase| phase.report.name == part);
+        phases.for_each(MeasuredPhase::downgrade_self_check);
+    }
+
+    pub(crate) fn set_deciding_part(&self, part: String) {
+        self.state.lock().deciding_part = Some(part);
+    }
+
+    /// Returns one part of the run: the phases with that name, and the results whose `part` label has that value.
+    pub(crate) fn part(&self, part: &str) -> (Vec<MeasuredPhase>, ExtraResults) {
+        let state = self.state.lock();
+        let phases = state
+            .phases
+            .iter()
+            .filter(|phase| phase.report.name == part);
+        let belongs_to_part =
+            |labels: &report::Labels| labels.get("part").is_some_and(|label| label == part);
+        let metrics = state.results.metrics.iter();
+        let distributions = state.results.distributions.iter();
+        let results = ExtraResults {
+            metrics: metrics
+                .filter(|metric| belongs_to_part(&metric.labels))
+                .cloned()
+                .collect(),
+            distributions: distributions
+                .filter(|distribution| belongs_to_part(&distribution.labels))
+                .cloned()
+                .collect(),
+            documents: Vec::from_iter(state.missing_samples_document()),
+            ..ExtraResults::default()
+        };
+        let mut phases: Vec<MeasuredPhase> = phases.cloned().collect();
+        self.add_pauses(&mut phases);
+        (phases, results)
+    }
+
+    /// Records the pauses of this process as the send lag of the bulk operations. The objects of a bulk are timed until
+    /// long after its end.
+    pub(super) fn add_pauses(&self, phases: &mut [MeasuredPhase]) {
+        for phase in phases.iter_mut().filter(|phase| !phase.is_load()) {
+            let start = UNIX_EPOCH + Duration::from_micros(phase.report.start_unix_us);
+            let pause = self.pauses.max_since(start).as_secs_f64();
+            let lag = report::Metric::new(metric::SEND_LAG_MAX, pause, "seconds");
+            phase.report.metrics.push(lag);
+        }
+    }
+}
