@@ -164,20 +164,24 @@ fn retries_creates_after_transient_errors() {
     }
 }
 
+/// The creation of a namespace is outside every total, so only `api_retries` counts its retries.
 #[test]
 fn thresholds_count_retried_responses_of_bulks() {
-    let case = Case::new(("POST", "/pods"), 2, 503, "{}");
-    let thresholds = [
-        "--threshold=status_503 == 0",
-        "--threshold=retries == 0",
-        "--threshold=errors count == 0",
-    ];
-    case.kperf
-        .run(&[&RUN[..], &thresholds].concat())
-        .assert_exit_code(3);
-    let report = case.kperf.json("r.json");
-    let measured = [0, 1, 2].map(|index| report["thresholds"][index]["measured"].as_f64());
-    assert_eq!(measured, [2.0, 2.0, 0.0].map(Some));
+    for (path, in_totals) in [("/pods", 2.0), ("/namespaces", 0.0)] {
+        let case = Case::new(("POST", path), 2, 503, "{}");
+        let thresholds = [
+            "--threshold=status_503 == 0",
+            "--threshold=retries == 0",
+            "--threshold=errors count == 0",
+            "--threshold=api_retries == 0",
+        ];
+        case.kperf
+            .run(&[&RUN[..], &thresholds].concat())
+            .assert_exit_code(3);
+        let report = case.kperf.json("r.json");
+        let measured = [0, 1, 2, 3].map(|index| report["thresholds"][index]["measured"].as_f64());
+        assert_eq!(measured, [in_totals, in_totals, 0.0, 2.0].map(Some));
+    }
 }
 
 #[test]
