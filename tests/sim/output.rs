@@ -5,7 +5,7 @@ mod component_outputs;
 mod exporters;
 pub(crate) mod golden_output;
 mod markdown_output;
-mod merge_command;
+pub(crate) mod merge_command;
 mod output_url_redaction;
 mod report_command;
 mod terminal_sanitising;

@@ -18,6 +18,7 @@ mod profile_check;
 mod raw_samples;
 mod runner_summaries;
 mod threshold_evaluation;
+mod worst_thresholds;
 
 use std::{collections::HashMap, iter::once};
 

@@ -17,9 +17,9 @@ use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
 pub(crate) use run_result::rates::per_second;
 use run_result::rates::total_length_ns;
 
-pub use self::measured_phase::MeasuredPhase;
+pub use self::{failure_findings::is_derived_finding, measured_phase::MeasuredPhase};
 pub(crate) use self::{
-    failure_findings::{HIGH_ERROR_RATIO, error_ratio_finding},
+    failure_findings::{HIGH_ERROR_RATIO, derived_findings, error_ratio_finding},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},
     totals::Totals,
 };
@@ -116,7 +116,7 @@ pub fn build(
     let mut findings = results.findings;
     let is_load = phases.iter().all(MeasuredPhase::is_load);
     findings.extend(failure_findings::findings(&overall, is_load));
-    findings.extend(workflow_results::findings(&phase_reports));
+    findings.extend(derived_findings(&overall, &phase_reports));
     for phase in phases {
         findings.extend(phase.findings.iter().cloned().map(|mut finding| {
             if phases.len() > 1 && !finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {

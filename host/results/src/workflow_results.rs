@@ -5,7 +5,6 @@
 use std::cmp::Reverse;
 
 use kperf_engine::phase_result::{Series, counter};
-use kperf_formats::report_names::FindingCode;
 use kperf_report::{self as report, Distribution, Finding, Metric, Phase};
 use run_result::rates;
 use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
@@ -164,14 +163,6 @@ pub(crate) fn in_completed_phases<'a>(
 ) -> Vec<Workflow> {
     let completed = phases.into_iter().filter(|phase| phase.is_completed());
     Workflow::from_metrics(completed.flat_map(|phase| &phase.metrics))
-}
-
-/// Returns true for the findings that [`findings`] derives from the phases.
-pub fn is_workflow_finding(finding: &Finding) -> bool {
-    matches!(
-        &FindingCode(&finding.code),
-        code::WORKFLOW_FAILURES | code::WORKFLOW_UNFINISHED
-    )
 }
 
 /// Returns the warnings about failed and unfinished iterations.

@@ -1,4 +1,4 @@
-//! The codes of thresholds that were not evaluated although they have a value. A threshold has no field for a code, so a
+//! The codes of thresholds whose status does not follow from their value. A threshold has no field for a code, so a
 //! document holds it.
 
 use kperf_report::{Document, Report, Threshold, labels};
@@ -12,15 +12,18 @@ pub enum InvalidMeasurement {
     GeneratorFailed,
     /// Work without a sample could change the result.
     MissingSamples,
+    /// No work succeeded, so a latency threshold fails although it has no value.
+    NoSuccess,
 }
 
 impl InvalidMeasurement {
     /// The text of this document is the code. Its label `index` is the position of the threshold in the report.
     pub const DOCUMENT: &str = "threshold-code";
-    const ALL: [Self; 3] = [
+    const ALL: [Self; 4] = [
         Self::GeneratorSaturated,
         Self::GeneratorFailed,
         Self::MissingSamples,
+        Self::NoSuccess,
     ];
 
     pub fn of(threshold: &Threshold, report: &Report) -> Option<Self> {
@@ -70,6 +73,7 @@ impl InvalidMeasurement {
             Self::GeneratorSaturated => GENERATOR_SATURATED,
             Self::GeneratorFailed => "a generator plugin failed",
             Self::MissingSamples => "missing samples could change the result",
+            Self::NoSuccess => "all of the work failed or did not finish, so there are no samples",
         }
     }
 
@@ -78,6 +82,7 @@ impl InvalidMeasurement {
             Self::GeneratorSaturated => "generator-saturated",
             Self::GeneratorFailed => "generator-failed",
             Self::MissingSamples => "missing-samples",
+            Self::NoSuccess => "no-success",
         }
     }
 }

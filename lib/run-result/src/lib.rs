@@ -34,8 +34,6 @@ pub use self::{
 
 /// The `reason` of a threshold whose value describes the load generator rather than the server.
 pub const GENERATOR_SATURATED: &str = "the load generator was saturated or late";
-/// The end of the `reason` of a latency threshold that has failed without a measured value.
-pub const FAILED_WITHOUT_SAMPLES: &str = "so there are no samples";
 
 /// Returns the run-level metrics with this name.
 pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {
@@ -172,12 +170,13 @@ impl ThresholdStatus {
     pub const ALL: [Self; 3] = [Self::Failed, Self::NotEvaluated, Self::Passed];
 
     pub fn of(threshold: &Threshold, report: &Report) -> Self {
-        let is_invalid = InvalidMeasurement::of(threshold, report).is_some();
-        let is_unknown =
-            threshold.measured.is_none() && !threshold.reason.ends_with(FAILED_WITHOUT_SAMPLES);
+        let is_unknown = match InvalidMeasurement::of(threshold, report) {
+            Some(cause) => cause != InvalidMeasurement::NoSuccess,
+            None => threshold.measured.is_none(),
+        };
         if threshold.passed && !is_inconclusive_comparison(report) {
             Self::Passed
-        } else if threshold.passed || is_unknown || is_invalid {
+        } else if threshold.passed || is_unknown {
             Self::NotEvaluated
         } else {
             Self::Failed

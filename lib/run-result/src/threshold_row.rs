@@ -8,7 +8,7 @@ use kperf_report::{Finding, Report, Severity, Threshold};
 
 use crate::{RunResult, ThresholdStatus, comparison::threshold_title, missing_value, names::code};
 
-/// Earlier releases and merged reports do not name the threshold of a finding.
+/// Earlier releases do not name the threshold of a finding.
 const UNNAMED: &str = "benchmark threshold";
 
 #[derive(Clone, Debug)]
@@ -20,6 +20,8 @@ pub struct ThresholdRow<'a> {
     pub reason: &'a str,
     /// `None` if a benchmark evaluated the threshold.
     pub threshold: Option<&'a Threshold>,
+    /// `None` if the host evaluated the threshold.
+    pub finding: Option<&'a Finding>,
 }
 
 impl<'a> ThresholdRow<'a> {
@@ -30,6 +32,7 @@ impl<'a> ThresholdRow<'a> {
             status: ThresholdStatus::of(threshold, report),
             reason: &threshold.reason,
             threshold: Some(threshold),
+            finding: None,
         });
         let subjects = finding_subjects(report);
         // A benchmark learns only that a threshold has not passed.
@@ -54,6 +57,7 @@ impl<'a> ThresholdRow<'a> {
                     },
                     reason: &finding.message,
                     threshold: None,
+                    finding: Some(finding),
                 }
             })
             .collect();
@@ -71,7 +75,6 @@ impl<'a> ThresholdRow<'a> {
 
     /// Returns true if a row shows the finding, which then need not be listed as a warning.
     pub fn covers(finding: &Finding, report: &Report) -> bool {
-        // A merged report has no subjects, and a threshold that one of its runs has passed may have failed in another.
         if finding.code == code::THRESHOLD_PASSED && finding.severity() == Some(Severity::Info) {
             return finding_subjects(report).contains_key(&finding.message);
         }

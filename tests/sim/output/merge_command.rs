@@ -3,6 +3,10 @@
 use std::io::Write as _;
 
 use kperf_tests::{Kperf, kperf, report_assertions::assert_matches_schema};
+use run_result::{
+    ThresholdRow,
+    ThresholdStatus::{self, Failed, NotEvaluated, Passed},
+};
 use serde_json::{Value, json};
 
 /// Runs a small mixed load and writes its report, with raw data, to `NAME.json`.
@@ -392,4 +396,80 @@ fn merge_warns_if_a_threshold_passes_only_on_the_merged_data() {
     let merged = kperf.run(&["merge", "a.json", "b.json"]);
     let text = merged.assert_exit_code(0).text();
     assert!(text.contains("but not in every run"), "{text}");
+}
+
+/// The name and the status of each threshold, including a benchmark's own.
+pub(crate) fn threshold_rows(report: &Value) -> Vec<(String, ThresholdStatus)> {
+    let report: kperf_report::Report = serde_json::from_value(report.clone()).unwrap();
+    let rows = ThresholdRow::from_report(&report).into_iter();
+    rows.map(|row| (row.name, row.status)).collect()
+}
+
+/// Merges two copies of a stored benchmark report, each changed by `edit`, in both orders.
+fn assert_merged_rows(edit: impl Fn(usize, &mut Value), expected: &[(&str, ThresholdStatus)]) {
+    let kperf = kperf!();
+    let path = kperf_tests::repo_root().join("tests/data/summary/benchmark.json");
+    let mut report: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+    report["answer"] = json!({"outcome": "missed", "message": ""});
+    for (index, name) in ["a.json", "b.json"].into_iter().enumerate() {
+        report["run_id"] = json!(name);
+        report["thresholds"] = json!([]);
+        edit(index, &mut report);
+        kperf.write(name, &report.to_string());
+    }
+    for [first, second] in [["a.json", "b.json"], ["b.json", "a.json"]] {
+        let _ = kperf
+            .run(&["merge", first, second, "--output=json=m.json"])
+            .assert_exit_code(3);
+        let mut rows = threshold_rows(&kperf.json("m.json"));
+        rows.sort();
+        let rows = Vec::from_iter(rows.iter().map(|(name, status)| (&**name, *status)));
+        assert_eq!(rows, expected);
+    }
+}
+
+#[test]
+fn merge_keeps_the_worst_result_of_each_threshold_of_a_benchmark() {
+    let own_thresholds = [
+        ("a", [Failed, Failed]),
+        ("a", [Failed, Passed]),
+        ("b", [Passed, Failed]),
+        ("c", [NotEvaluated, Failed]),
+        ("d", [Passed, NotEvaluated]),
+        ("e", [Passed, Passed]),
+    ];
+    let edit = |run: usize, report: &mut Value| {
+        let mut findings =
+            vec![json!({"severity": "error", "code": "benchmark/failed", "message": "failed"})];
+        let mut subjects = json!({});
+        for (index, (subject, statuses)) in own_thresholds.iter().enumerate() {
+            let (severity, code) = match statuses[run] {
+                Failed => ("error", "threshold-exceeded"),
+                NotEvaluated => ("warning", "threshold/not-evaluated"),
+                Passed => ("info", "threshold-passed"),
+            };
+            let message = format!("result {index}");
+            subjects[&message] = json!(subject);
+            findings.push(json!({"severity": severity, "code": code, "message": message}));
+        }
+        report["findings"] = json!(findings);
+        report["documents"] =
+            json!([{"name": "finding-subjects", "labels": {}, "text": subjects.to_string()}]);
+    };
+    let expected = own_thresholds.map(|(subject, [a, b])| (subject, a.min(b)));
+    assert_merged_rows(edit, &expected);
+}
+
+/// Neither result has a value, so only the code shows that one of them is a failure.
+#[test]
+fn failed_window_outweighs_an_inconclusive_window() {
+    const WINDOW: &str = "response p99 <= 1ms over 5s";
+    let edit = |run: usize, report: &mut Value| {
+        report["thresholds"] = json!([{"expression": WINDOW, "measured": null, "limit": 0.001,
+            "unit": "seconds", "passed": false, "reason": "a later wording"}]);
+        let code = ["generator-saturated", "no-success"][run];
+        report["documents"] =
+            json!([{"name": "threshold-code", "labels": {"index": "0"}, "text": code}]);
+    };
+    assert_merged_rows(edit, &[(WINDOW, Failed)]);
 }

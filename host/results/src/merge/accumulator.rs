@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Outcome, Phase, Plugin,
-    Report, SCHEMA, Threshold,
+    Report, SCHEMA,
 };
-use run_result::{InvalidMeasurement, rates::total_length_ns};
+use run_result::{InvalidMeasurement, ThresholdRow, rates::total_length_ns};
 
 use super::{
     Merged,
@@ -18,31 +18,21 @@ use super::{
     per_run_results::Outcomes,
     phase::PhaseAccumulator,
     runner_summaries::{RunnerSummary, group_id},
+    worst_thresholds::WorstThresholds,
 };
 use crate::{
     histogram::DecodeCache,
     names::{code, metric},
     ordered_map::OrderedMap,
-    report_builder::{Totals, rfc3339},
+    report_builder::{Totals, derived_findings, is_derived_finding, rfc3339},
     series_aggregation::HistogramSum,
-    threshold::{ThresholdSpec, missing_sample_documents},
+    threshold::missing_sample_documents,
     workflow_results,
 };
 
 /// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are
 /// dropped.
-const MAX_ENTRIES: usize = 10_000;
-
-/// True if `result` is worse than `other`, which is a result of the same threshold.
-fn is_worse(result: &Threshold, other: &Threshold) -> bool {
-    match (result.measured, other.measured) {
-        (Some(value), Some(other_value)) if result.passed == other.passed => {
-            let spec = ThresholdSpec::parse(&result.expression);
-            spec.is_ok_and(|spec| spec.is_worse(value, other_value))
-        }
-        _ => other.passed && !result.passed,
-    }
-}
+pub(super) const MAX_ENTRIES: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Accumulator {
@@ -58,8 +48,7 @@ pub(super) struct Accumulator {
     servers: DistinctValues<4>,
     versions: DistinctValues<4>,
     plugins: Vec<Plugin>,
-    /// The thresholds of the reports, each with its worst result.
-    thresholds: OrderedMap<String, Option<Threshold>>,
+    thresholds: WorstThresholds,
     outcomes: Outcomes,
     periods: ActivePeriods,
     /// True if the length of a run differs from the total length of its phases.
@@ -109,14 +98,17 @@ impl Accumulator {
         let ended = report.end_state().filter(|_| !is_interrupted);
         self.ended.add(runner, ended);
         InvalidMeasurement::restore_reasons(&mut report);
+        self.thresholds.add(runner, &report);
         self.breakdown.take_from(&mut report);
+        for finding in &report.findings {
+            if !is_derived_finding(finding) && !ThresholdRow::covers(finding, &report) {
+                self.findings.add(runner, finding.clone());
+            }
+        }
         // The results of workflows are recomputed from the merged phases.
         report
             .metrics
             .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
-        report
-            .findings
-            .retain(|finding| !workflow_results::is_workflow_finding(finding));
         self.metrics.add(runner, report.metrics);
         self.intervals
             .add(&report.intervals, self.runners.is_empty());
@@ -124,22 +116,8 @@ impl Accumulator {
         for table in &report.objects {
             self.objects += table.names.len();
         }
-        for finding in report.findings {
-            self.findings.add(runner, finding);
-        }
         for plugin in report.plugins {
             push_unique(&mut self.plugins, plugin);
-        }
-        for threshold in report.thresholds {
-            if let Some(worst) = self
-                .thresholds
-                .entry(threshold.expression.clone(), MAX_ENTRIES)
-                && worst
-                    .as_ref()
-                    .is_none_or(|worst| is_worse(&threshold, worst))
-            {
-                *worst = Some(threshold);
-            }
         }
         for distribution in report.distributions {
             let key = (distribution.name, distribution.labels);
@@ -205,7 +183,9 @@ impl Accumulator {
         metrics.extend(self.metrics.finish(reports));
         metrics.extend(self.breakdown.finish());
         metrics.extend(workflow_results::run_metrics(&merged_phases));
-        findings.extend(workflow_results::findings(&merged_phases));
+        findings.extend(derived_findings(&overall, &merged_phases));
+        let (thresholds, own_thresholds) = self.thresholds.finish();
+        findings.extend(own_thresholds.findings);
 
         let distributions =
             self.distributions
@@ -217,7 +197,6 @@ impl Accumulator {
                     times: times.finish_exact(),
                     missing,
                 });
-        let thresholds = self.thresholds.entries.into_iter();
         let start_unix_us = self.periods.start_unix_us();
         let report = Report {
             schema: SCHEMA.to_owned(),
@@ -240,12 +219,12 @@ impl Accumulator {
             plugins: self.plugins,
             metrics,
             distributions: distributions.collect(),
-            thresholds: thresholds.filter_map(|(_, worst)| worst).collect(),
+            thresholds,
             overall,
             series,
             intervals: self.intervals.finish(&names),
             phases,
-            documents: self.missing_samples,
+            documents: [self.missing_samples, own_thresholds.documents].concat(),
             // Results, object tables and other tools' documents belong to a single run, so they are not merged.
             ..Report::default()
         };

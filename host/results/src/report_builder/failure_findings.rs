@@ -1,21 +1,42 @@
 //! Builds the findings about failed requests.
 
 use kperf_engine::{non_api_response, phase_result::ServerMessages};
+use kperf_formats::report_names::FindingCode;
 use kperf_report as report;
 
-use crate::names::code;
+use crate::{names::code, workflow_results};
 
 /// A longer message from the server is truncated.
 const MAX_MESSAGE_BYTES: usize = 400;
 
 /// `is_load` is false if the requests include a benchmark's bulk operations, which have no expected statuses.
-pub(super) fn findings(overall: &report::Series, is_load: bool) -> Vec<report::Finding> {
-    let findings = [
-        auth_failure_finding(overall, is_load),
-        content_type_finding(overall),
-        error_ratio_finding(overall, is_load, true),
-    ];
-    findings.into_iter().flatten().collect()
+pub(super) fn findings(
+    overall: &report::Series,
+    is_load: bool,
+) -> impl Iterator<Item = report::Finding> {
+    let auth_failure = auth_failure_finding(overall, is_load);
+    auth_failure
+        .into_iter()
+        .chain(content_type_finding(overall))
+}
+
+/// Returns the findings that describe the totals of a run, and not one of its runners.
+pub(crate) fn derived_findings(
+    overall: &report::Series,
+    phases: &[&report::Phase],
+) -> Vec<report::Finding> {
+    let is_load = !phases.iter().any(|phase| phase.is_bulk());
+    let mut findings = Vec::from_iter(error_ratio_finding(overall, is_load, true));
+    findings.extend(workflow_results::findings(phases));
+    findings
+}
+
+/// True if the finding must not be copied from a runner's report, because it is recomputed from the totals.
+pub fn is_derived_finding(finding: &report::Finding) -> bool {
+    matches!(
+        &FindingCode(&finding.code),
+        code::TARGET_FAILURES | code::WORKFLOW_FAILURES | code::WORKFLOW_UNFINISHED
+    )
 }
 
 /// Returns a note for each message that the server sent with an unexpected status.

@@ -25,19 +25,14 @@ pub(crate) fn remove_redundant(report: &mut Report) {
         let finding = error_ratio_finding(&report.overall, is_load, false);
         replace(&mut report.findings, finding);
     }
-    let phases = Vec::from_iter(&report.phases);
-    // Findings that were copied from runners, or from a benchmark's runner group, describe only a part of the run.
-    let runners = report
-        .metrics
-        .iter()
-        .find(|metric| metric.name == metric::RUNNERS);
-    if limits_failed_iterations && runners.is_none_or(|runners| runners.label("load").is_none()) {
+    if limits_failed_iterations {
+        let phases = Vec::from_iter(&report.phases);
         let findings = workflow_results::failure_findings(&phases, false);
         replace(&mut report.findings, findings);
     }
 }
 
-/// Replaces the first findings of the same code. The findings of the whole run precede those of its phases.
+/// Replaces the first findings of the same code.
 fn replace(findings: &mut [Finding], replacements: impl IntoIterator<Item = Finding>) {
     let mut findings = findings.iter_mut();
     for replacement in replacements {

@@ -1,7 +1,7 @@
 //! Evaluates the values of a threshold, and converts the result to the report's format.
 
 use kperf_report::{Finding, Report, Threshold};
-use run_result::{FAILED_WITHOUT_SAMPLES, InvalidMeasurement};
+use run_result::InvalidMeasurement;
 
 use super::{Failures, Measurement, Operator, ThresholdSpec, Unit, api_slos};
 use crate::{
@@ -182,8 +182,8 @@ impl Evaluation {
                 describe_bounds(measurement)
             }
             None => String::new(),
-            Some(missing) if self.decision == Decision::Fail && self.value.is_none() => {
-                format!("{missing}, {FAILED_WITHOUT_SAMPLES}")
+            Some(_) if self.decision == Decision::Fail && self.value.is_none() => {
+                InvalidMeasurement::NoSuccess.reason().to_owned()
             }
             Some(missing) if self.decision == Decision::Fail => describe_missing(spec, missing),
             Some(reason) => match invalid_measurement(reason) {

@@ -196,6 +196,9 @@ fn merged_report_does_not_advise_an_existing_threshold() {
     ];
     let _ = run(&kperf, &profile("total: 200, maxRetries: 0"), &flags);
     let report = kperf.json("r.json");
-    let message = finding(&report, "target/failures").unwrap();
+    let findings = report["findings"].as_array().unwrap().iter();
+    let warnings = Vec::from_iter(findings.filter(|finding| finding["code"] == "target/failures"));
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    let message = warnings[0]["message"].as_str().unwrap();
     assert!(!message.contains("set a threshold"), "{message}");
 }

@@ -8,7 +8,7 @@ use kperf_formats::report_names::MetricName;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
     names::{code, metric},
-    report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
+    report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX, is_derived_finding},
     threshold::load_distributions,
     workflow_results,
 };
@@ -185,17 +185,14 @@ impl GroupLoad {
             self.recorder
                 .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
         }
-        // The report derives the results of workflows from the phases of the whole run.
+        // The report derives the results of workflows and the warnings about errors from the phases of the whole run.
         merged
             .metrics
             .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
-        merged
-            .findings
-            .retain(|finding| !workflow_results::is_workflow_finding(finding));
         // The run evaluates the user's thresholds. Those of the runners only request distributions.
-        merged
-            .findings
-            .retain(|finding| finding.code != code::THRESHOLD_INCONCLUSIVE);
+        merged.findings.retain(|finding| {
+            !is_derived_finding(finding) && finding.code != code::THRESHOLD_INCONCLUSIVE
+        });
         // The server's warnings belong to the run, so that several loads do not repeat them.
         for warning in merged
             .findings

@@ -1,0 +1,60 @@
+//! Keeps the worst result of each threshold of the merged runs.
+
+use std::collections::HashMap;
+
+use kperf_report::{Finding, Report, Threshold};
+use run_result::{ThresholdRow, ThresholdStatus};
+
+use super::accumulator::MAX_ENTRIES;
+use crate::{ordered_map::OrderedMap, report_builder::ExtraResults, threshold::ThresholdSpec};
+
+#[derive(Debug, Default)]
+pub(super) struct WorstThresholds {
+    by_expression: OrderedMap<String, Option<(ThresholdStatus, Threshold)>>,
+    /// A benchmark's own thresholds, keyed by name, and by occurrence for thresholds with the same name.
+    by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, Finding)>>,
+}
+
+impl WorstThresholds {
+    pub(super) fn add(&mut self, runner: &str, report: &Report) {
+        let mut occurrences: HashMap<String, usize> = HashMap::new();
+        for row in ThresholdRow::from_report(report) {
+            if let Some(finding) = row.finding {
+                let occurrence = occurrences.entry(row.name.clone()).or_default();
+                *occurrence += 1;
+                if let Some(worst) = self.by_subject.entry((row.name, *occurrence), MAX_ENTRIES)
+                    && worst.as_ref().is_none_or(|(other, _)| row.status < *other)
+                {
+                    let mut finding = finding.clone();
+                    finding.message = format!("{} (in {runner})", finding.message);
+                    *worst = Some((row.status, finding));
+                }
+            } else if let Some(threshold) = row.threshold
+                && let Some(worst) = self.by_expression.entry(row.name, MAX_ENTRIES)
+                && worst.as_ref().is_none_or(|(status, other)| {
+                    row.status < *status
+                        || row.status == *status && has_worse_value(threshold, other)
+                })
+            {
+                *worst = Some((row.status, threshold.clone()));
+            }
+        }
+    }
+
+    /// Returns the host's thresholds, and the findings and documents that describe those of the benchmark.
+    pub(super) fn finish(self) -> (Vec<Threshold>, ExtraResults) {
+        let thresholds = self.by_expression.entries.into_iter();
+        let findings = self.by_subject.entries.into_iter();
+        let findings = findings.filter_map(|((subject, _), worst)| Some((subject, worst?.1)));
+        (
+            thresholds.filter_map(|(_, worst)| Some(worst?.1)).collect(),
+            ExtraResults::default().with_subject_findings(findings),
+        )
+    }
+}
+
+fn has_worse_value(result: &Threshold, other: &Threshold) -> bool {
+    let values = result.measured.zip(other.measured);
+    let spec = ThresholdSpec::parse(&result.expression);
+    spec.is_ok_and(|spec| values.is_some_and(|(value, other)| spec.is_worse(value, other)))
+}
