@@ -16,19 +16,20 @@ enum PartResult {
     Inconclusive(Finding),
 }
 
-/// The parts in which a threshold with a measured value did not pass.
+/// The parts in which a threshold failed, or was inconclusive although it has a value.
 #[derive(Default)]
 pub(super) struct PartResults(Mutex<BTreeMap<String, PartResult>>);
 
 impl PartResults {
     /// `report` has the results of the part's thresholds.
     pub(super) fn record(&self, part: &str, report: &Report) {
-        let measured = report
+        let worst = report
             .thresholds
             .iter()
-            .filter(|threshold| threshold.measured.is_some());
-        let worst = measured
             .map(|threshold| (ThresholdStatus::of(threshold, report), threshold))
+            .filter(|(status, threshold)| {
+                *status == ThresholdStatus::Failed || threshold.measured.is_some()
+            })
             .min_by_key(|(status, _)| *status);
         let mut parts = self.0.lock();
         match worst {

@@ -13,7 +13,7 @@ use kperf_results::{
     threshold::ThresholdSpec,
 };
 use kperf_runtime::{Failure, benchmark::Judged, failure};
-use run_result::rates::measured;
+use run_result::{ThresholdStatus, rates::measured};
 
 use super::{
     part_results::PartResults, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
@@ -30,6 +30,8 @@ const MAX_PART_BYTES: usize = 256;
 /// The part with which a plugin asks whether a pause explains a latency above a limit of its own file. The released WIT has
 /// no such function. The expressions are the latency and the limit in seconds, and the result is the pause, if it does.
 const PAUSE_PART: &str = "kperf-host.io/pause";
+/// With this prefix on a part, only failed thresholds do not pass, and the host reports why the others are inconclusive.
+const LENIENT_PREFIX: &str = "kperf-host.io/lenient/";
 
 #[derive(Clone)]
 pub(super) struct PluginThresholds {
@@ -93,6 +95,8 @@ impl PluginThresholds {
         if part == PAUSE_PART {
             return Ok(Vec::from_iter(self.explaining_pause(expressions)));
         }
+        let is_lenient = part.starts_with(LENIENT_PREFIX);
+        let part = part.trim_start_matches(LENIENT_PREFIX);
         let specs = parse(expressions)?;
         let (phases, mut results) = self.recorder.part(part);
         results.metrics.extend(extra_metrics);
@@ -117,6 +121,14 @@ impl PluginThresholds {
         if !part.is_empty() {
             self.parts.record(part, &report);
         }
+        for finding in &report.findings {
+            if is_lenient && finding.code == code::THRESHOLD_INCONCLUSIVE {
+                let message = format!("{part}: {}", finding.message);
+                self.recorder
+                    .add_finding(Severity::Warning, &finding.code, message);
+            }
+        }
+        let status = |result: &Threshold| ThresholdStatus::of(result, &report);
         // A preset has several results.
         let worst_results = specs.iter().filter_map(|spec| {
             let expanded = spec.expand(&report);
@@ -128,15 +140,15 @@ impl PluginThresholds {
                         .any(|spec| spec.expression() == result.expression)
                 })
                 .max_by(|a, b| {
-                    b.passed
-                        .cmp(&a.passed)
+                    status(b)
+                        .cmp(&status(a))
                         .then(limit_ratio(a).total_cmp(&limit_ratio(b)))
                 })
         });
         let judged = worst_results.map(|result| Judged {
             measured: result.measured,
             unit: result.unit.clone(),
-            passed: result.passed,
+            passed: result.passed || is_lenient && status(result) != ThresholdStatus::Failed,
         });
         Ok(judged.collect())
     }

@@ -8,10 +8,7 @@ use kperf_text::{line, seconds};
 use thresholds::{evaluate, report_latency_thresholds};
 
 use crate::{
-    config::MeasuredLoad,
-    names::{code, metric},
-    recovery::recovery_seconds,
-    timeline::phase_names,
+    config::MeasuredLoad, names::metric, recovery::recovery_seconds, timeline::phase_names,
 };
 
 /// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
@@ -20,6 +17,8 @@ const MAX_RECOVERY_SECONDS: f64 = 3.0;
 const MIN_STALL_SECONDS: f64 = 2.0;
 /// Shorter recovery times are within the resolution of the measurement.
 const IMMEDIATE_RECOVERY_SECONDS: f64 = 1.5;
+/// With this prefix on a part, the host lets inconclusive thresholds pass, and reports their reasons.
+const LENIENT_PREFIX: &str = "kperf-host.io/lenient/";
 const WORKFLOW_EXPLANATION: &str = "the latency of the requests does not explain the slower iterations; check what the workflow polls for or retries";
 
 pub(crate) struct LoadResult {
@@ -34,10 +33,8 @@ pub(crate) struct LoadResult {
     pub(crate) has_stalled_baseline: bool,
     pub(crate) diagnosis: Diagnosis,
     recovery_seconds: Option<f64>,
-    /// The expression and a message for each threshold that did not pass during the incident.
-    pub(crate) failed_thresholds: Vec<(String, String)>,
-    /// True if the bounds of their values prove none of these failures.
-    pub(crate) is_inconclusive: bool,
+    /// The expression, a message and whether it failed, for each threshold that did not pass during the incident.
+    pub(crate) unmet_thresholds: Vec<(String, String, bool)>,
     /// The expression and the measured value of each threshold that passed.
     pub(crate) passed_thresholds: Vec<(String, String)>,
 }
@@ -71,21 +68,19 @@ impl LoadResult {
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
         let evaluation = evaluate(&during, &load.thresholds, &[])?;
-        // Only the diagnosis distinguishes an inconclusive threshold from a failed threshold.
-        let is_inconclusive = !evaluation.failures.is_empty() && {
-            let mut findings = run::diagnose(&during, Some(&before))?.findings.into_iter();
-            findings.any(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE)
-        };
+        let lenient = evaluate(&format!("{LENIENT_PREFIX}{during}"), &load.thresholds, &[])?;
         let failures = evaluation
             .failed_thresholds
             .into_iter()
             .zip(evaluation.failures);
-        let failed_thresholds = failures
-            .map(|(expression, mut failure)| {
-                if is_inconclusive {
-                    failure = format!("threshold `{expression}` was not evaluated");
+        let unmet_thresholds = failures
+            .map(|(expression, mut message)| {
+                let has_failed = lenient.failed_thresholds.contains(&expression);
+                if !has_failed {
+                    message = format!("threshold `{expression}` was not evaluated");
                 }
-                (expression, format!("{}: {failure}", line(&during)))
+                let message = format!("{}: {message}", line(&during));
+                (expression, message, has_failed)
             })
             .collect();
 
@@ -123,8 +118,7 @@ impl LoadResult {
             impact,
             diagnosis,
             recovery_seconds,
-            failed_thresholds,
-            is_inconclusive,
+            unmet_thresholds,
             passed_thresholds: evaluation.passed_thresholds,
         })
     }

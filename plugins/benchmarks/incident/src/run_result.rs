@@ -75,12 +75,8 @@ pub(crate) fn conclude(
     sentences.extend(
         incomplete.map(|reason| format!("The incident did not run as configured: {reason}")),
     );
-    sentences.extend(
-        results
-            .iter()
-            .flat_map(|result| &result.failed_thresholds)
-            .map(|(_, message)| message.clone()),
-    );
+    let mut unmet = results.iter().flat_map(|result| &result.unmet_thresholds);
+    sentences.extend(unmet.clone().map(|(_, message, _)| message.clone()));
     let sentences = sentences.join(". ");
     // Send lag that is small next to the largest effect does not change the conclusion.
     let mut deciding = results
@@ -107,9 +103,10 @@ pub(crate) fn conclude(
         Some(uncertainty) => return Ok(inconclusive(&format!("{uncertainty}. {sentences}"))),
     };
     results.iter().for_each(report_thresholds);
-    let passed = results
-        .iter()
-        .all(|result| result.failed_thresholds.is_empty());
+    let passed = unmet.clone().next().is_none();
+    if !passed && !unmet.any(|(_, _, has_failed)| *has_failed) {
+        findings::info(code::INCONCLUSIVE, "a threshold was not evaluated");
+    }
     Ok(Verdict::passed_if(passed, sentences))
 }
 
@@ -127,14 +124,14 @@ pub(crate) fn announce_thresholds(incident: &Incident) {
 }
 
 fn report_thresholds(result: &LoadResult) {
-    for (expression, message) in &result.failed_thresholds {
+    for (expression, message, has_failed) in &result.unmet_thresholds {
         let subject = threshold_subject(&result.name, expression);
         finding_subjects::set_evaluated(&subject);
-        if result.is_inconclusive {
-            finding_subjects::report_unevaluated_threshold(&subject, message);
-        } else {
+        if *has_failed {
             finding_subjects::set_next(&subject);
             findings::error(code::THRESHOLD_EXCEEDED, message);
+        } else {
+            finding_subjects::report_unevaluated_threshold(&subject, message);
         }
     }
     for (expression, value) in &result.passed_thresholds {
@@ -151,9 +148,12 @@ fn report_diagnoses(results: &[LoadResult]) {
     for (index, result) in results.iter().enumerate() {
         let mut diagnosis = result.diagnosis.clone();
         let is_relevant = index == 0 || result.is_degraded();
-        diagnosis
-            .findings
-            .retain(|finding| is_relevant && messages.insert(finding.message.clone()));
+        diagnosis.findings.retain(|finding| {
+            // The host has already explained the inconclusive thresholds.
+            finding.code != code::THRESHOLD_INCONCLUSIVE
+                && is_relevant
+                && messages.insert(finding.message.clone())
+        });
         run::report_diagnosis(&result.name, &diagnosis);
     }
 }

@@ -1,8 +1,9 @@
 //! The aliases of an incident's keys, and the `stages` of a disruption.
 
 use kperf_tests::kperf;
+use run_result::ThresholdStatus::{Failed, NotEvaluated};
 
-use crate::workload::load::concurrent_loads::run;
+use crate::{output::merge_command::threshold_rows, workload::load::concurrent_loads::run};
 
 const INCIDENT: &str = "\
 incident: ramps
@@ -55,10 +56,19 @@ fn aliases_work_in_files_overrides_and_errors() {
 #[test]
 fn disruption_ends_with_its_last_stage_or_with_the_incident() {
     let kperf = kperf!();
-    kperf.write("i.yaml", &INCIDENT.replace("periods", "times"));
-    // On a busy machine, the result may be inconclusive.
-    run(&kperf, "run i.yaml --sim --output json=r.json");
+    // Without `expect`, the number of responses with status 200 is unknown.
+    let file = INCIDENT.replace("'errors ratio < 50%'", "'status_200 > 0', 'sent < 1'");
+    kperf.write("i.yaml", &file.replace("periods", "times"));
+    run(&kperf, "run i.yaml --sim --output json=r.json").assert_exit_code(3);
     let report = kperf.json("r.json");
+    // An incident takes long, so this run also shows that each threshold has its own status.
+    assert_eq!(
+        threshold_rows(&report),
+        [
+            ("reads: sent < 1".to_owned(), Failed),
+            ("reads: status_200 > 0".to_owned(), NotEvaluated)
+        ]
+    );
     let phases = report["phases"].as_array().unwrap();
     for (name, stages, max_sent) in [("short", "2s:10", 10), ("long", "8s:10", 40)] {
         let phase = phases.iter().find(|phase| phase["name"] == name).unwrap();

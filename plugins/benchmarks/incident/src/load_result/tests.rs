@@ -36,8 +36,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
             findings: Vec::new(),
         },
         recovery_seconds,
-        failed_thresholds: Vec::new(),
-        is_inconclusive: false,
+        unmet_thresholds: Vec::new(),
     };
     result.describe()
 }
