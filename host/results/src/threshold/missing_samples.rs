@@ -3,6 +3,7 @@
 //! Work that the server has failed or left unfinished counts as slower than any limit. So does an object in progress that is
 //! already older than the limit. Other missing samples may have any latency, so they widen the bounds.
 
+mod failure_limits;
 mod failure_metrics;
 mod missing_work;
 mod objects;
@@ -12,7 +13,7 @@ use kperf_formats::report_names::MetricName;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series};
 use run_result::{
     rates::measured,
-    workflow::{self, NAME_LABEL, Workflow},
+    workflow::{NAME_LABEL, Workflow},
 };
 
 pub(crate) use self::{
@@ -205,63 +206,6 @@ impl<'a> Population<'a> {
 }
 
 impl ThresholdSpec {
-    /// Decides whether one of the run's thresholds limits the failures of this threshold's requests or iterations.
-    pub(super) fn failures_among(&self, specs: &[Self], report: &Report) -> Failures {
-        let limits: Vec<&Self> = specs
-            .iter()
-            .filter(|spec| {
-                spec.limits_failures() && (spec.load.is_none() || spec.load == self.load)
-            })
-            .collect();
-        let (limited, unlimited): (Vec<Workflow>, Vec<Workflow>) =
-            Workflow::from_metrics(&report.metrics)
-                .into_iter()
-                .partition(|workflow| limits.iter().any(|limit| limit.counts_unfinished(workflow)));
-        let is_series_limited = |series: &Series| {
-            let is_step_of =
-                |workflow: &Workflow| series.name.starts_with(&format!("{}/", workflow.name));
-            limited.iter().any(is_step_of)
-                || limits
-                    .iter()
-                    .any(|limit| limit.is_on_errors() && limit.includes(series))
-        };
-        let is_limited = if self.is_on_workflows() {
-            limits.iter().any(|limit| limit.is_on_workflow_failures())
-                && !unlimited
-                    .iter()
-                    .any(|workflow| workflow.failed() > 0 && self.counts_unfinished(workflow))
-        } else {
-            let spans_series = self.needs_api_calls() || self.failure_metric().is_some();
-            let is_relevant =
-                |series: &&Series| series.failed > 0 && (spans_series || self.includes(series));
-            !limits.is_empty()
-                && measured::series(report)
-                    .filter(is_relevant)
-                    .all(is_series_limited)
-        };
-        if is_limited || specs.iter().any(|spec| self.has_failures_limited_by(spec)) {
-            Failures::EvaluatedElsewhere
-        } else {
-            Failures::CountAsSlow
-        }
-    }
-
-    /// True for an upper limit on the failures of every cause.
-    fn limits_failures(&self) -> bool {
-        (self.is_on_errors() || self.is_on_workflow_failures())
-            && self.is_upper_bound()
-            && self.limit.is_finite()
-            && self
-                .required_labels()
-                .all(|key| key != workflow::REASON_LABEL)
-    }
-
-    fn includes(&self, series: &Series) -> bool {
-        let mut selector = self.selector().clone();
-        selector.name.take_if(|_| self.metric_name().is_some());
-        selector.matches_series(&series.name, &series.labels)
-    }
-
     /// Returns the bounds of a latency without samples, whose value is NaN. Returns `None` if there was no work.
     pub(super) fn estimate_without_samples(
         &self,
