@@ -29,9 +29,38 @@ const OWNERS: [&str; 9] = [
     "virtualmachines",
 ];
 
-/// True if an object of the resource `created` is, or may own, an object of the resource `measured`.
 pub fn leads_to(created: &str, measured: &str) -> bool {
     created == measured || CHILDREN.contains(&measured) && OWNERS.contains(&created)
+}
+
+/// True for the API groups of Kubernetes itself, which have no dot or end in `.k8s.io`.
+pub fn is_built_in_group(group: &str) -> bool {
+    !group.contains('.') || group.ends_with(".k8s.io")
+}
+
+/// The creations that lead to the objects of one resource.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RelatedCreations {
+    /// The objects themselves, and their known owners.
+    pub known: Creations,
+    /// Other custom resources, whose controllers may create objects of any kind.
+    pub possible: Creations,
+}
+
+impl RelatedCreations {
+    /// Adds the creations of the resource `plural` in `group`, unless they cannot lead to the resource `measured`.
+    pub fn add(&mut self, group: &str, plural: &str, measured: &str, creations: Creations) {
+        let total =
+            if plural == measured || CHILDREN.contains(&measured) && OWNERS.contains(&plural) {
+                &mut self.known
+            } else if is_built_in_group(group) {
+                return;
+            } else {
+                &mut self.possible
+            };
+        total.succeeded += creations.succeeded;
+        total.failed += creations.failed;
+    }
 }
 
 /// The results of requests that create objects or their owners.
@@ -50,6 +79,11 @@ impl Creations {
             succeeded => self.failed.saturating_mul(existing).div_ceil(succeeded),
         }
     }
+
+    /// Like [`Self::absent_objects`], if some of the successful creations may be unrelated, which lowers that estimate.
+    pub fn possibly_absent_objects(self, existing: u64) -> u64 {
+        self.absent_objects(existing).max(self.failed)
+    }
 }
 
 /// The `missing` objects of the distribution that are neither unfinished nor pending have finished without a timestamp.
@@ -63,6 +97,8 @@ pub struct MissingSamples {
     pub failed: u64,
     /// Like `failed`, but it is unknown whether the objects would have belonged to the distribution.
     pub possibly_failed: u64,
+    /// Objects that a controller had yet to create when the measurement ended. They are not `missing` either.
+    pub uncreated: u64,
     /// Objects that the run gave up on.
     pub unfinished: u64,
     /// The numbers of objects that were still in progress when the measurement ended, by their age in milliseconds.

@@ -2,6 +2,7 @@
 //!
 //! No run comes near the limit of an hour, and a pod cannot start without nodes, so no result depends on timing.
 
+use kperf_sim::{Sim, SimConfig};
 use kperf_tests::kperf;
 use serde_json::{Value, json};
 
@@ -10,6 +11,13 @@ const NO_NODES: &str = "--sim=nodes=0,pods=0,kubevirt=true";
 const REJECT_SOME: &str = "--sim-faults=respond=422:create:pods:2";
 const REJECT_ALL: &str = "--sim-faults=respond=422:create:pods";
 
+/// A simulator that starts pods, but creates none for Deployments.
+const STALLED_CONTROLLERS: &str = "--kubeconfig=stalled";
+
+const CRD: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
+    metadata: {name: things.example.com}\nspec:\n  group: example.com\n  scope: Namespaced\n  \
+    names: {plural: things, kind: Thing}\n  \
+    versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]\n";
 const POD_SPEC: &str = "{containers: [{name: c, image: pause}]}";
 
 struct Workload {
@@ -106,6 +114,17 @@ fn run(workload: &Workload, flags: &[&str], limits: &[&str]) -> (Vec<&'static st
     let kperf = kperf!();
     kperf.write("f.yaml", &workload.file.to_string());
     kperf.write("object.yaml", &workload.template);
+    kperf.write("crd.yaml", CRD);
+    let _sim = flags.contains(&STALLED_CONTROLLERS).then(|| {
+        let config = SimConfig {
+            controllers: false,
+            seed_objects: "nodes=5,pods=0".parse().unwrap(),
+            ..SimConfig::default()
+        };
+        let sim = Sim::start(config).unwrap();
+        kperf.write("stalled", &sim.kubeconfig());
+        sim
+    });
     let thresholds = limits
         .iter()
         .map(|limit| format!("--threshold={} {limit}", workload.distribution));
@@ -171,6 +190,75 @@ fn failed_creations_of_owners_count_against_the_thresholds_on_their_pods() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn failed_creations_of_custom_resources_leave_the_thresholds_on_pods_open() {
+    let mut workload = kube_burner(true, "1m");
+    workload.template +=
+        "---\napiVersion: example.com/v1\nkind: Thing\nmetadata:\n  name: t-{{.Iteration}}\n";
+    let job = &mut workload.file["jobs"][0];
+    job["waitWhenFinished"] = false.into();
+    let crd = json!({"objectTemplate": "crd.yaml", "replicas": 1, "runOnce": true});
+    job["objects"].as_array_mut().unwrap().insert(0, crd);
+    add_own_threshold(&mut workload);
+    let fault = "--sim-faults=respond=422:create:things";
+    let (statuses, text) = run(&workload, &[HEALTHY, fault], &["p99 < 1h"]);
+    assert_eq!(statuses, ["NOT EVALUATED"], "{text}");
+    assert!(text.contains("NOT EVALUATED j: podLatency"), "{text}");
+}
+
+#[test]
+fn kube_burner_counts_the_pods_that_controllers_have_not_created() {
+    let mut workload = kube_burner(false, "1h");
+    workload.template = deployment("d-{{.Iteration}}");
+    add_own_threshold(&mut workload);
+    let (statuses, text) = run(&workload, &[HEALTHY], &["p99 < 1h"]);
+    assert_eq!(statuses, ["PASS"], "{text}");
+    assert!(text.contains("RESULT: PASS"), "{text}");
+
+    workload.file["global"]["measurements"][0]["thresholds"][0]["threshold"] = "1s".into();
+    let (statuses, text) = run(&workload, &[STALLED_CONTROLLERS], &["p99 < 1h"]);
+    assert_eq!(statuses, ["NOT EVALUATED"], "{text}");
+    assert!(text.contains("FAIL j: podLatency"), "{text}");
+}
+
+#[test]
+fn ready_pods_do_not_stand_in_for_uncreated_pods() {
+    let mut workload = kube_burner(false, "1h");
+    workload.template += &format!("---\n{}", deployment("d-{{.Iteration}}"));
+    let (statuses, text) = run(&workload, &[STALLED_CONTROLLERS], &["p50 < 1h"]);
+    assert_eq!(statuses, ["NOT EVALUATED"], "{text}");
+}
+
+#[test]
+fn clusterloader2_counts_the_selected_pods_that_controllers_have_not_created() {
+    for (server, threshold, selector, expected) in [
+        (HEALTHY, "1h", "app = a", "PASS [step: 03] [00] - P (p99)"),
+        (
+            STALLED_CONTROLLERS,
+            "1s",
+            "app = a",
+            "did not create 12 pods",
+        ),
+        (STALLED_CONTROLLERS, "1s", "app = b", "matched no pod"),
+    ] {
+        let mut workload = clusterloader2(threshold);
+        workload.template = deployment("{{.Name}}");
+        workload.file["steps"][0]["measurements"][0]["params"]["labelSelector"] = selector.into();
+        let (_, text) = run(&workload, &[server], &[]);
+        assert!(text.contains(expected), "{text}");
+        let is_stalled = expected.contains("did not create");
+        assert_eq!(text.contains("RESULT: FAIL"), is_stalled, "{text}");
+    }
+}
+
+#[test]
+fn clusterloader2_does_not_blame_timestamps_for_pods_that_never_ran() {
+    let (_, text) = run(&clusterloader2("1s"), &[NO_NODES], &[]);
+    assert!(text.contains("6 of 6 pods never ran"), "{text}");
+    assert!(text.contains("FAIL [step: 03] [00] - P (p50)"), "{text}");
+    assert!(!text.contains("a timestamp is missing"), "{text}");
 }
 
 #[test]

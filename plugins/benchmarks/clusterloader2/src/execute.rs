@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::{go_json, report_names::FindingCode};
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, label};
+use workload::{Problems, finding_subjects, label};
 
 use crate::measurements::{Call, MeasurementState, pending_thresholds};
 use crate::phase_plan::Planner;
@@ -61,6 +61,10 @@ pub(crate) struct SharedState<'a> {
     pub(crate) namespaces: DefaultNamespaces,
     /// True once objects may have been changed or deleted, so that some pods may be terminating.
     pub(crate) may_terminate: Cell<bool>,
+    /// True once a request of a phase has failed, so that some planned pods may never be due.
+    pub(crate) has_failed_operations: Cell<bool>,
+    /// The locations of the calls that enforce thresholds.
+    enforcing_calls: Vec<String>,
     /// Whether the user configured a Prometheus server. Initialised on first use.
     pub(crate) has_prometheus: OnceCell<bool>,
     /// When the most recent wait for objects finished.
@@ -76,9 +80,11 @@ pub(crate) struct Execution<'a> {
     pub(crate) state: MeasurementState,
     /// True if the measurement was skipped.
     pub(crate) is_skipped: bool,
+    /// True if the call has reported the results of its thresholds, or has none to report.
+    pub(crate) has_threshold_results: bool,
     /// Prefix for messages, such as `[step: 02] Wait [00] - Jobs`.
-    location: String,
-    problems: Problems,
+    pub(crate) location: String,
+    pub(crate) problems: Problems,
     /// One summary line for each result.
     pub(crate) results: Vec<String>,
 }
@@ -110,7 +116,7 @@ pub(crate) fn run_test(
     config: &Config,
     test: &Test,
 ) -> Result<Verdict, Failure> {
-    pending_thresholds::announce(test);
+    let enforcing_calls = pending_thresholds::announce(test);
     workload::bulk_operations::start_unmeasured_work();
     create_namespaces(test)?;
     workload::bulk_operations::start_measurement();
@@ -124,6 +130,8 @@ pub(crate) fn run_test(
             None => DefaultNamespaces::only(test.all_namespaces()),
         },
         may_terminate: Cell::default(),
+        has_failed_operations: Cell::default(),
+        enforcing_calls,
         has_prometheus: OnceCell::new(),
         last_wait_end_ns: Cell::default(),
         program_deadlines_ns: RefCell::default(),
@@ -246,7 +254,7 @@ async fn run_calls<'a>(
         let should_stop = record_error(&execution.location, result, &mut execution.problems);
         let is_aborted = should_stop.is_err();
         if !is_aborted {
-            workload::finding_subjects::set_evaluated(&execution.location);
+            execution.finish_thresholds();
         }
         state = execution.state;
         outcomes.push(CallOutcome {
@@ -308,6 +316,7 @@ impl<'a> Execution<'a> {
             shared,
             state,
             is_skipped: false,
+            has_threshold_results: false,
             location,
             problems: Problems::default(),
             results: Vec::new(),
@@ -326,20 +335,17 @@ impl<'a> Execution<'a> {
             .add_with_subject(&self.location, code, message);
     }
 
-    /// Reports a latency above its threshold as a problem, unless a pause of the host may have caused it.
-    pub(crate) fn report_latency_violation(
-        &mut self,
-        message: &str,
-        latency_ns: Option<u64>,
-        limit_ns: u64,
-    ) {
+    /// Reports that the call's thresholds have passed, unless it has reported another result.
+    fn finish_thresholds(&self) {
         let subject = &self.location;
-        let message = format!("{subject}: {message}");
-        if let Some(message) =
-            workload::finding_subjects::confirm_violation(subject, message, latency_ns, limit_ns)
-        {
-            self.problems
-                .add_with_subject(subject, code::THRESHOLD_EXCEEDED, message);
+        finding_subjects::set_evaluated(subject);
+        let has_result =
+            self.is_skipped || self.has_threshold_results || !self.problems.0.is_empty();
+        if !has_result && self.shared.enforcing_calls.contains(subject) {
+            finding_subjects::report_passed_threshold(
+                subject,
+                &format!("{subject}: within its thresholds"),
+            );
         }
     }
 
@@ -350,6 +356,7 @@ impl<'a> Execution<'a> {
         message: String,
         is_enforced: bool,
     ) {
+        self.has_threshold_results = true;
         if is_enforced {
             self.report_problem(code, message);
         } else {

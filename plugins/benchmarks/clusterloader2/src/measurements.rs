@@ -118,6 +118,12 @@ pub(crate) struct MeasurementState {
 }
 
 impl MeasurementState {
+    pub(crate) fn on_create(&mut self, manifest: &Value) {
+        if let Some(state) = self.pod_startup.get_mut() {
+            state.add_planned_pods(manifest);
+        }
+    }
+
     /// Polls state that must be sampled between calls: controllers with running timeouts, services, and the resource
     /// usage of system pods.
     pub(crate) fn poll(&mut self) {

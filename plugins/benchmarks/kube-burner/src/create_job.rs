@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_formats::missing_samples::Creations;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, label};
+use workload::{Problems, label, planned_objects};
 
 use crate::{
     config_file::Hook,
@@ -277,6 +277,11 @@ impl<'a> CreateJob<'a> {
             let object = entry.manifest(self.plan, execution.run_id, position, namespace)?;
             bulk.push(&mut execution.limiter, Operation::create(&object))?;
             entry.pushed += 1;
+            if let Some((kind, count)) =
+                planned_objects::from_manifest(&object, &execution.measurement_selector)
+            {
+                *entry.planned.entry(kind).or_default() += count;
+            }
         }
         Ok(())
     }
@@ -302,10 +307,13 @@ impl<'a> CreateJob<'a> {
                 failed = failed.min(entry.count_absent(self.plan, execution.run_id));
             }
             let succeeded = pushed - failed;
-            let kind = entry.kind.kind.clone();
+            let mut planned = std::mem::take(&mut entry.planned);
+            // An owner that was rejected, existed before, or is deleted by churn need not create its objects.
+            planned.retain(|_, _| is_complete && self.plan.job.churn().is_none());
+            let creations = Creations { succeeded, failed };
             execution
                 .creations
-                .push((kind, Creations { succeeded, failed }));
+                .push((entry.kind.clone(), creations, planned));
             if let Some(group) = &mut entry.group {
                 group.created += pushed;
                 group.failed += failed;

@@ -346,12 +346,12 @@ impl JobMeasurements {
                 latency_documents::report(execution, &self, tracked, &vms);
             }
             // Without objects of this kind, the job had nothing to measure.
-            if tracked.count() > 0 {
+            if tracked.count() + tracked.count_uncreated() > 0 {
                 execution.measured_names.insert(tracked.definition.name);
                 for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
                     self.fail_threshold(execution, tracked.definition.name, violation);
                 }
-            } else if tracked.creations.failed > 0 {
+            } else if tracked.creations.known.failed + tracked.creations.possible.failed > 0 {
                 self.report_without_samples(tracked, tracked.definition.ready_condition);
             }
         }

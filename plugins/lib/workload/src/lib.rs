@@ -18,6 +18,7 @@ pub mod manifest;
 pub mod names;
 pub mod namespaces;
 mod object_group;
+pub mod planned_objects;
 pub mod pod_security;
 pub mod readiness;
 pub mod tracked_objects;

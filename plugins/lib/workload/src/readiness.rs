@@ -3,6 +3,7 @@
 //! An object may pass through a phase between two watch events. A running object must have been pending earlier, so the
 //! milestone of a phase also matches all later phases.
 
+use kperf_formats::missing_samples::is_built_in_group;
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::tracking::{self, TrackerOptions};
 use schemars::JsonSchema;
@@ -280,9 +281,8 @@ impl Readiness {
                 "bound",
                 &[],
             ),
-            // The other built-in kinds only hold data, and are ready as soon as they exist. Their groups have no dot,
-            // or end in `k8s.io`.
-            (group, _) if !group.contains('.') || group.ends_with(".k8s.io") => {
+            // The other built-in kinds only hold data, and are ready as soon as they exist.
+            (group, _) if is_built_in_group(group) => {
                 Self::from_milestones(Vec::new(), "created", &[])
             }
             _ => Self::from_milestones(vec![condition_milestone("ready", "Ready")], "ready", &[]),

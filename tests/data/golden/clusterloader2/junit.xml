@@ -12,4 +12,10 @@
       </testcase>
       <testcase name="test: [step: 0] Gather measurements [0] - PodStartupLatency" classname="ClusterLoaderV0" time="0">
       </testcase>
+      <testcase name="test: [threshold] [step: 0] Gather measurements [0] - PodStartupLatency (p0)" classname="ClusterLoaderV0" time="0">
+      </testcase>
+      <testcase name="test: [threshold] [step: 0] Gather measurements [0] - PodStartupLatency (p0)" classname="ClusterLoaderV0" time="0">
+      </testcase>
+      <testcase name="test: [threshold] [step: 0] Gather measurements [0] - PodStartupLatency (p0)" classname="ClusterLoaderV0" time="0">
+      </testcase>
   </testsuite>

@@ -56,6 +56,10 @@
       </testcase>
       <testcase name="all: [step: 0] Gather [0] - Latency" classname="ClusterLoaderV0" time="0">
       </testcase>
+      <testcase name="all: [threshold] [step: 0] Gather [0] - Ready" classname="ClusterLoaderV0" time="0">
+      </testcase>
+      <testcase name="all: [threshold] [step: 0] Gather [0] - Latency" classname="ClusterLoaderV0" time="0">
+      </testcase>
       <testcase name="all: ServiceCreationLatency" classname="ClusterLoaderV0" time="0">
           <skipped message="ServiceCreationLatency is not measured in full: load balancer address assignment is timed, but reachability is not, because exec in the probe pods failed: the server could not find the requested resource"></skipped>
       </testcase>

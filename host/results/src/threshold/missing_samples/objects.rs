@@ -54,6 +54,7 @@ impl<'a> Population<'a> {
             self.possibly_failed = self
                 .possibly_failed
                 .saturating_add(description.possibly_failed);
+            self.pending.push((0.0, description.uncreated));
             let unfinished = description.unfinished.min(self.untimed);
             self.unfinished += unfinished;
             self.untimed -= unfinished;

@@ -1,6 +1,8 @@
 //! Records the latency distributions of a benchmark, and the objects that have no sample in them.
 
-use kperf_formats::missing_samples::{self, Creations, MissingSamples, TrackedResource, leads_to};
+use kperf_formats::missing_samples::{
+    self, Creations, MissingSamples, RelatedCreations, TrackedResource,
+};
 use kperf_report as report;
 use kperf_results::report_builder::{self, MeasuredPhase};
 
@@ -67,16 +69,16 @@ impl RecorderState {
     fn add_missing_samples(&mut self, mut missing: MissingSamples, latency: &report::Distribution) {
         if let Some(tracked) = missing.tracked.take() {
             let existing = latency.times.count.saturating_add(latency.missing);
-            let creations = count_creations(&self.phases, &tracked);
-            let absent = creations.absent_objects(existing);
+            let RelatedCreations { known, possible } = count_creations(&self.phases, &tracked);
+            missing.possibly_failed = possible.possibly_absent_objects(existing);
             if tracked.is_filtered {
-                // Successful creations of other objects lower the estimate.
-                missing.possibly_failed = absent.max(creations.failed);
+                missing.possibly_failed += known.possibly_absent_objects(existing);
             } else {
-                missing.failed = absent;
+                missing.failed = known.absent_objects(existing);
             }
         }
-        if latency.missing > 0 || missing.failed > 0 || missing.possibly_failed > 0 {
+        let absent = [missing.failed, missing.possibly_failed, missing.uncreated];
+        if latency.missing > 0 || absent != [0; 3] {
             missing.distribution.clone_from(&latency.name);
             missing.labels.clone_from(&latency.labels);
             self.missing_samples.push(missing);
@@ -94,22 +96,27 @@ impl RecorderState {
 }
 
 /// Counts the creations of the objects of a distribution, and of their owners.
-fn count_creations(phases: &[MeasuredPhase], tracked: &TrackedResource) -> Creations {
+fn count_creations(phases: &[MeasuredPhase], tracked: &TrackedResource) -> RelatedCreations {
     let requests = phases
         .iter()
         .map(|phase| &phase.report)
         .filter(|phase| phase.is_bulk() && phase.start_unix_us >= tracked.since_unix_us)
-        .flat_map(|phase| &phase.series)
-        .filter(|series| {
-            let path = series.name.strip_prefix("POST ");
-            path.and_then(|path| path.rsplit('/').next())
-                .is_some_and(|plural| leads_to(plural, &tracked.plural))
-        });
-    let mut creations = Creations::default();
+        .flat_map(|phase| &phase.series);
+    let mut related = RelatedCreations::default();
     for series in requests {
-        creations.succeeded += series.succeeded;
+        let (group, plural) = match Vec::from_iter(series.name.split('/'))[..] {
+            ["POST ", "api", .., plural] => ("", plural),
+            ["POST ", "apis", group, .., plural] => (group, plural),
+            _ => continue,
+        };
         let tolerated = series.errors.get(ALREADY_EXISTS).copied().unwrap_or(0);
-        creations.failed += series.failed.saturating_sub(tolerated);
+        let (succeeded, failed) = (series.succeeded, series.failed.saturating_sub(tolerated));
+        related.add(
+            group,
+            plural,
+            &tracked.plural,
+            Creations { succeeded, failed },
+        );
     }
-    creations
+    related
 }

@@ -101,6 +101,9 @@ impl StepRunner<'_> {
         for outcome in outcomes {
             let outcome = outcome?;
             problems.extend(failure_message(&outcome));
+            if outcome.failed > 0 {
+                self.shared.has_failed_operations.set(true);
+            }
             if outcome.late > 0 {
                 findings::warning(
                     code::LATE_ACTIONS,
@@ -157,7 +160,12 @@ impl StepRunner<'_> {
                             .and_then(|phase_actions| phase_actions.get(action_index as usize)),
                     );
                     if let Some((phase, action)) = planned {
-                        actions.push(Action::all(bundle_operations(phase, *action)?).at_ns(at_ns));
+                        let operations = bundle_operations(phase, *action, |manifest| {
+                            self.states
+                                .values_mut()
+                                .for_each(|state| state.on_create(manifest));
+                        })?;
+                        actions.push(Action::all(operations).at_ns(at_ns));
                     }
                 }
                 if actions.is_empty() {
@@ -214,7 +222,11 @@ pub(crate) fn count_existing_objects(
 }
 
 /// Returns the API operations for one bundle action.
-fn bundle_operations(phase: &TestPhase, action: BundleAction) -> Result<Vec<Operation>, Failure> {
+fn bundle_operations(
+    phase: &TestPhase,
+    action: BundleAction,
+    mut on_create: impl FnMut(&Value),
+) -> Result<Vec<Operation>, Failure> {
     let namespace = phase
         .namespaces
         .get(action.namespace as usize)
@@ -233,6 +245,7 @@ fn bundle_operations(phase: &TestPhase, action: BundleAction) -> Result<Vec<Oper
         // Missing values were reported when the test was loaded.
         for manifest in template.manifests(namespace, action.index, &mut Vec::new())? {
             if action.verb == Verb::Create {
+                on_create(&manifest);
                 operations.push(Operation::create(&manifest));
                 continue;
             }

@@ -6,8 +6,8 @@ use super::{
 };
 use crate::test_config::resolved::{StepWork, Test};
 
-/// Announces each call that enforces a threshold.
-pub(crate) fn announce(test: &Test) {
+/// Announces each call that enforces a threshold, and returns the locations of those calls.
+pub(crate) fn announce(test: &Test) -> Vec<String> {
     let calls = test.steps.iter().flat_map(|step| {
         let calls = match &step.work {
             StepWork::Measurements(calls) => &calls[..],
@@ -23,6 +23,7 @@ pub(crate) fn announce(test: &Test) {
             _ => false,
         })
     };
+    let mut locations = Vec::new();
     for (step, call) in calls.clone() {
         let is_enforced = match &call.task {
             Task::ApiCalls(api_responsiveness::Task::Gather(thresholds)) => thresholds.are_enforced,
@@ -39,6 +40,8 @@ pub(crate) fn announce(test: &Test) {
         };
         if is_enforced {
             workload::finding_subjects::set_pending(&call.location(step));
+            locations.push(call.location(step));
         }
     }
+    locations
 }

@@ -5,7 +5,7 @@ pub mod transition_latencies;
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
-use workload::{MissingSamples, label, tracked_objects::pending_age_ns};
+use workload::{MissingSamples, label, planned_objects, tracked_objects::pending_age_ns};
 
 use self::transition_latencies::{
     Definition, Latencies, PodSet, PodStartups, RUN, SUCCEED, ScheduleTimes, TimestampExtractor,
@@ -23,8 +23,6 @@ use crate::{
 
 /// Maximum number of pods listed in a finding.
 const MAX_LISTED: usize = 10;
-/// `gather` waits for no pod that is older than this, because test configs disable a threshold by setting it to an hour.
-const MAX_AWAITED_AGE_NS: u64 = 15 * super::SEC;
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -41,23 +39,47 @@ pub(crate) struct State {
     pods: execute::TrackerSet,
     /// When the tracker's initial list of pods was complete.
     listed_ns: u64,
+    /// The minimum number of pods that the trackers should see, including those of the initial list.
+    planned: u64,
     selector: Selector,
     thresholds: ResolvedThresholds,
 }
 
 impl State {
+    pub(super) fn add_planned_pods(&mut self, manifest: &Value) {
+        let namespace = manifest["metadata"]["namespace"]
+            .as_str()
+            .unwrap_or_default();
+        let mut scopes = self.pods.scopes().iter();
+        let is_watched =
+            scopes.any(|scope| scope.namespace.is_empty() || scope.namespace == namespace);
+        if let Some(("Pod", count)) =
+            planned_objects::from_manifest(manifest, &self.selector.labels)
+            && is_watched
+            && self.selector.fields.is_empty()
+        {
+            self.planned += count;
+        }
+    }
+
+    fn count_uncreated(&self) -> u64 {
+        self.planned.saturating_sub(self.pods.observed_count())
+    }
+
     /// Gives the youngest pod as much time as the thresholds allow, in case no step has waited for it.
     fn wait_until_due(&self) -> Result<(), Failure> {
+        let limits_ns = self.thresholds.by_percentile().map(|(_, ns)| ns);
+        let due_ns = limits_ns
+            .into_iter()
+            .fold(0, u64::max)
+            .min(planned_objects::MAX_WAIT_NS);
+        planned_objects::wait(due_ns, || self.count_uncreated())?;
+        self.pods.catch_up("run")?;
         let (now_ns, mut youngest_ns) = (run::now_ns(), u64::MAX);
         self.pods.for_each(|pod| {
             let age_ns = pending_age_ns(pod, RUN, now_ns).and(pending_age_ns(pod, SUCCEED, now_ns));
             youngest_ns = youngest_ns.min(age_ns.unwrap_or(u64::MAX));
         });
-        let limits_ns = self.thresholds.by_percentile().map(|(_, ns)| ns);
-        let due_ns = limits_ns
-            .into_iter()
-            .fold(0, u64::max)
-            .min(MAX_AWAITED_AGE_NS);
         self.pods.wait("run", due_ns.saturating_sub(youngest_ns))
     }
 }
@@ -97,8 +119,10 @@ impl Task {
                 let (config, namespaces) = (execution.shared.config, &execution.shared.namespaces);
                 execution.state.pod_startup.start(|| {
                     let options = |scope| tracker_options(identifier, config.definition(), scope);
+                    let pods = execute::TrackerSet::start(selector, namespaces, options)?;
                     Ok(State {
-                        pods: execute::TrackerSet::start(selector, namespaces, options)?,
+                        planned: pods.observed_count(),
+                        pods,
                         listed_ns: run::now_ns(),
                         selector: selector.clone(),
                         thresholds: thresholds.resolve(config.threshold_ns()?),
@@ -135,8 +159,12 @@ fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> Tr
 
 impl Execution<'_> {
     fn gather_startup(&mut self, identifier: &str, scheduler: &str) -> Result<(), StepError> {
+        if let Some(state) = self.state.pod_startup.get_mut()
+            && self.shared.has_failed_operations.get()
+        {
+            state.planned = 0;
+        }
         let state = self.state.pod_startup.get()?;
-        state.pods.catch_up("run")?;
         state.wait_until_due()?;
         let scheduled_at = match self.shared.config.definition() {
             Definition::Api2024 => self.scheduled_at(&state.selector, scheduler)?,
@@ -251,8 +279,10 @@ impl Execution<'_> {
             label("test", &self.shared.test.name),
             label("definition", definition.name()),
         ];
-        let mut incomplete = Vec::new();
+        let (mut incomplete, uncreated) = (Vec::new(), state.count_uncreated());
         for set in PodSet::VARIANTS {
+            // The set of a pod that does not exist is unknown.
+            let uncreated = if set == PodSet::All { uncreated } else { 0 };
             let set_labels = [&base[..], &[label("set", set.prefix())]].concat();
             for count in startups.counts(definition, set) {
                 let transition = count.transition.map(|name| label("transition", name));
@@ -260,10 +290,12 @@ impl Execution<'_> {
                 run::report_metric(count.name, count.pods as f64, "objects", &labels);
             }
             for transition in definition.transitions() {
-                let latencies = startups.latencies(transition, set);
+                let mut latencies = startups.latencies(transition, set);
+                let unfinished = startups.count_unfinished(transition, set);
                 let values: Vec<u64> = latencies.sorted.iter().map(|(ns, _)| *ns).collect();
                 workload::describe_missing_samples(&MissingSamples {
-                    unfinished: startups.count_unfinished(transition, set) as u64,
+                    unfinished: unfinished as u64,
+                    uncreated,
                     ..state.pods.missing_samples("pods", self.shared.context)
                 });
                 run::report_distribution(transition.name, &set_labels, &values);
@@ -278,9 +310,11 @@ impl Execution<'_> {
                     );
                 }
                 log_latencies(set, startups, &latencies, thresholds);
-                if latencies.missing > 0 && set == PodSet::All {
-                    incomplete.push(format!("{} ({})", transition.name, latencies.missing));
+                let untimed = latencies.missing - unfinished;
+                if untimed > 0 && set == PodSet::All {
+                    incomplete.push(format!("{} ({untimed})", transition.name));
                 }
+                latencies.missing += uncreated as usize;
                 if transition.name == metric::POD_STARTUP && evaluate_thresholds {
                     self.evaluate_startup(identifier, set, startups, &latencies, thresholds);
                 }
@@ -298,6 +332,13 @@ impl Execution<'_> {
         for (percentile, ns) in thresholds.by_percentile() {
             let labels = [&base[..], &[label("percentile", percentile.to_string())]].concat();
             run::report_metric(metric::THRESHOLD, ns as f64 / 1e9, "seconds", &labels);
+        }
+        if uncreated > 0 && evaluate_thresholds {
+            let pods = kperf_text::count(uncreated, "pod");
+            self.report_problem(
+                code::PODS_NEVER_RAN,
+                format!("controllers did not create {pods} in time"),
+            );
         }
         let never_ran = startups.never_ran();
         if never_ran.len() > 0 && evaluate_thresholds {

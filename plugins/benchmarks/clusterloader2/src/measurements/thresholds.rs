@@ -3,9 +3,10 @@
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 use kperf_text::Amount;
+use workload::finding_subjects;
 
 use super::pod_startup::transition_latencies::Latencies;
-use crate::{execute::Execution, test_config::decode::Fields};
+use crate::{execute::Execution, names::code, test_config::decode::Fields};
 
 /// Thresholds as written in the test config, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,15 +56,23 @@ impl ResolvedThresholds {
         ]
     }
 
-    /// Reports each percentile threshold that has not passed. The messages start with `prefix`.
+    /// Reports the result of each percentile threshold. `subset` names a subset of the objects, whose thresholds are
+    /// listed only if they have not passed.
     pub(super) fn evaluate(
         &self,
         latencies: &Latencies,
-        prefix: &str,
+        subset: &str,
         execution: &mut Execution<'_>,
     ) {
+        execution.has_threshold_results = true;
         for (percent, threshold_ns) in self.by_percentile() {
+            let subject = format!("{} ({subset}p{percent})", execution.location);
             let Some(message) = violation(latencies, percent, threshold_ns) else {
+                if subset.is_empty() && latencies.sorted.len() + latencies.missing > 0 {
+                    let threshold = go_duration::format(threshold_ns);
+                    let message = format!("{subject}: within the threshold of {threshold}");
+                    finding_subjects::report_passed_threshold(&subject, &message);
+                }
                 continue;
             };
             let samples = latencies.sorted.iter().map(|(ns, _)| ns);
@@ -73,11 +82,14 @@ impl ResolvedThresholds {
             // Objects without an upper bound count as the slowest.
             let rank = ((latencies.sorted.len() + latencies.missing) * percent).div_ceil(100);
             let latency_ns = bounds_ns.get(rank.saturating_sub(1)).copied();
-            execution.report_latency_violation(
-                &format!("{prefix}{message}"),
-                latency_ns,
-                threshold_ns,
-            );
+            let message = format!("{subject}: {message}");
+            if let Some(message) =
+                finding_subjects::confirm_violation(&subject, message, latency_ns, threshold_ns)
+            {
+                execution
+                    .problems
+                    .add_with_subject(&subject, code::THRESHOLD_EXCEEDED, message);
+            }
         }
     }
 

@@ -1,8 +1,8 @@
 //! Reports the latency distributions of a job's measurements, and the results of their thresholds.
 
-use kperf_formats::{go_duration, missing_samples::Creations};
+use kperf_formats::{go_duration, missing_samples::RelatedCreations};
 use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, label};
+use workload::{MissingSamples, finding_subjects, label};
 
 use super::{
     JobMeasurements, MeasurementTracker, SERVICE_LATENCY,
@@ -32,30 +32,38 @@ impl JobMeasurements {
         samples_ns: &[u64],
     ) -> Option<String> {
         let measurement = tracked.definition.name;
-        let Creations { succeeded, failed } = tracked.creations;
-        let absent = tracked
-            .creations
-            .absent_objects(latency.count + latency.missing);
-        let planned = Latency {
-            missing: latency.missing + absent,
-            ..*latency
-        };
-        let violation = evaluate(measurement, threshold, latency, samples_ns).or_else(|| {
-            let message = evaluate(measurement, threshold, &planned, samples_ns)?;
-            Some(format!(
-                "{message}, because {failed} of {} creations failed",
-                succeeded + failed
-            ))
-        });
         let subject = format!("{}: {measurement}", self.job);
-        if violation.is_none() {
+        let RelatedCreations { known, possible } = tracked.creations;
+        let mut planned = *latency;
+        let mut add_missing = |count: u64, reason: &str| {
+            planned.missing += count;
+            let message = evaluate(measurement, threshold, &planned, samples_ns)?;
+            Some(format!("{message}, because {reason}"))
+        };
+        let uncreated = tracked.count_uncreated();
+        let total = latency.count + latency.missing + uncreated;
+        let violation = evaluate(measurement, threshold, latency, samples_ns)
+            .or(add_missing(
+                uncreated,
+                "controllers did not create them in time",
+            ))
+            .or(add_missing(known.absent_objects(total), "creations failed"));
+        if let Some(violation) = violation {
+            return latency_evaluation::confirm(
+                &subject, violation, threshold, &planned, samples_ns,
+            );
+        }
+        let reason = "custom resources that may own such objects could not be created";
+        if let Some(message) = add_missing(possible.possibly_absent_objects(total), reason) {
+            finding_subjects::report_unevaluated_threshold(&subject, &message);
+        } else {
             let (metric, condition) = (&threshold.metric, &threshold.condition_type);
             let limit = go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0));
             let message =
                 format!("{subject}: {metric} of {condition} is within its threshold of {limit}");
-            workload::finding_subjects::report_passed_threshold(&subject, &message);
+            finding_subjects::report_passed_threshold(&subject, &message);
         }
-        latency_evaluation::confirm(&subject, violation?, threshold, &planned, samples_ns)
+        None
     }
 
     /// Reports the latencies of each condition. Returns a message for each failed threshold.

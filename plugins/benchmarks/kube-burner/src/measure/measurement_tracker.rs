@@ -1,8 +1,8 @@
 //! Tracks the objects of one measurement during a job.
 
-use kperf_formats::missing_samples::{Creations, leads_to};
+use kperf_formats::missing_samples::RelatedCreations;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, tracked_objects};
+use workload::{MissingSamples, planned_objects, tracked_objects};
 
 use super::definitions::{self, MeasurementDefinition};
 use crate::{
@@ -33,7 +33,9 @@ pub(super) struct MeasurementTracker {
     /// The length of [`Execution::creations`] when the measurement started.
     earlier_creations: usize,
     /// The creations of the measured objects and of their owners. Known once the job has ended.
-    pub(super) creations: Creations,
+    pub(super) creations: RelatedCreations,
+    /// The minimum number of objects that those creations lead to.
+    planned: u64,
     /// When the watch was stopped.
     end_ns: u64,
 }
@@ -68,7 +70,8 @@ impl MeasurementTracker {
             namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
             start_unix_us: execution.start_unix_us + run::now_ns() / 1000,
             earlier_creations: execution.creations.len(),
-            creations: Creations::default(),
+            creations: RelatedCreations::default(),
+            planned: 0,
             end_ns: 0,
         })
     }
@@ -85,11 +88,18 @@ impl MeasurementTracker {
 
     pub(super) fn count_creations(&mut self, execution: &Execution<'_>) {
         let measured = plural(self.definition.kind);
-        for (kind, creations) in execution.creations.iter().skip(self.earlier_creations) {
-            if leads_to(&plural(kind), &measured) {
-                self.creations.succeeded += creations.succeeded;
-                self.creations.failed += creations.failed;
-            }
+        for (kind, creations, planned) in execution.creations.iter().skip(self.earlier_creations) {
+            self.creations
+                .add(kind.group(), &plural(&kind.kind), &measured, *creations);
+            self.planned += planned.get(self.definition.kind).unwrap_or(&0);
+        }
+    }
+
+    /// Number of objects that controllers have yet to create, if the objects must become ready.
+    pub(super) fn count_uncreated(&self) -> u64 {
+        match self.definition.ready_condition {
+            "" => 0,
+            _ => (self.preexisting + self.planned).saturating_sub(self.tracker.counts().seen),
         }
     }
 
@@ -118,6 +128,7 @@ impl MeasurementTracker {
     pub(super) fn describe_missing_samples(&self, condition: &str, has_given_up: bool) {
         let plural = plural(self.definition.kind);
         let mut description = MissingSamples::for_resource(&plural, self.start_unix_us, false);
+        description.uncreated = self.count_uncreated();
         for age_ns in self.pending_ages_ns(condition, self.end_ns) {
             match has_given_up {
                 true => description.unfinished += 1,
@@ -138,8 +149,9 @@ impl MeasurementTracker {
         let Some(limit_ns) = limit_ns.filter(|_| !condition.is_empty()) else {
             return Ok(());
         };
+        planned_objects::wait(limit_ns, || self.count_uncreated())?;
         // The watch may not have delivered the youngest objects yet.
-        let expected = self.preexisting + self.creations.succeeded;
+        let expected = self.preexisting + self.creations.known.succeeded;
         workload::catch_up([(&self.tracker, "created", expected)])?;
         let youngest_ns = self
             .pending_ages_ns(condition, run::now_ns())
