@@ -473,3 +473,13 @@ fn failed_window_outweighs_an_inconclusive_window() {
     };
     assert_merged_rows(edit, &[(WINDOW, Failed)]);
 }
+
+#[test]
+fn merged_report_of_a_runner_group_has_one_count_of_runners() {
+    let kperf = kperf!();
+    let path = kperf_tests::repo_root().join("tests/data/summary/runner-group.json");
+    let _ = kperf.run(&["merge", path.to_str().unwrap(), "--output=json=m.json"]);
+    let merged = kperf.json("m.json");
+    let counts = kperf_tests::report_assertions::metrics(&merged, "runners");
+    assert_eq!(counts.len(), 1, "{counts:?}");
+}

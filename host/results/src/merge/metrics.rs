@@ -36,23 +36,23 @@ fn aggregation(name: &str) -> Aggregation {
         | metric::SEND_LAG_P99
         | metric::SEND_LAG_MAX
         | metric::SHARD_CPU
-        | metric::SHARD_WITHOUT_CORE => Aggregation::Max,
-        metric::STREAM_WAIT_P50 | metric::STREAM_WAIT_P99 | metric::STREAM_WAIT_MAX => {
-            Aggregation::Max
-        }
-        metric::SEND_LAG_MEAN | metric::STREAM_WAIT_MEAN | metric::LONGEST_GAP => Aggregation::Max,
-        metric::ACHIEVED_RATE
-        | metric::RECEIVED_RATE
-        | metric::CPU_PER_REQUEST
-        | metric::START_SKEW
-        | metric::LONGEST_RUNNER => Aggregation::Derived,
-        metric::WORKFLOW_ERROR_RATIO | metric::ITERATION_RATE => Aggregation::Derived,
-        metric::REQUEST_THROUGHPUT | metric::ARRIVAL_PERIOD | metric::COMPLETION_PERIOD => {
+        | metric::SEND_LAG_MEAN
+        | metric::SHARD_WITHOUT_CORE
+        | metric::STREAM_WAIT_P50
+        | metric::STREAM_WAIT_P99
+        | metric::STREAM_WAIT_MAX
+        | metric::STREAM_WAIT_MEAN
+        | metric::LONGEST_GAP => Aggregation::Max,
+        metric::ACHIEVED_RATE | metric::RECEIVED_RATE | metric::REQUEST_THROUGHPUT => {
             Aggregation::Derived
         }
+        metric::ARRIVAL_PERIOD | metric::COMPLETION_PERIOD | metric::CPU_PER_REQUEST => {
+            Aggregation::Derived
+        }
+        metric::RUNNERS | metric::START_SKEW | metric::LONGEST_RUNNER => Aggregation::Derived,
+        metric::WORKFLOW_ERROR_RATIO | metric::ITERATION_RATE => Aggregation::Derived,
         metric::GENERATOR_COUNTER => Aggregation::Sum,
-        _ if workflow::is_count(name) => Aggregation::Sum,
-        _ if is_user_result(name) => Aggregation::Sum,
+        _ if workflow::is_count(name) || is_user_result(name) => Aggregation::Sum,
         _ if name.starts_with("runner_") => Aggregation::Derived,
         _ => Aggregation::PerRunner,
     }
