@@ -106,6 +106,11 @@ fn finding_message(report: &Report, code: &str) -> Option<String> {
     Some(finding.message.clone())
 }
 
+/// Returns `outcome` if the report has a finding with this code, which then gives the message.
+fn finding_outcome(report: &Report, code: &str, outcome: Outcome) -> Option<(Outcome, String)> {
+    Some((outcome, finding_message(report, code)?))
+}
+
 fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, String) {
     let server_lost = finding_message(report, code::TARGET_AWAY).filter(|_| !report.is_completed());
     let has_failed_phase = report
@@ -135,13 +140,11 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     if let Some(server_lost) = server_lost {
         return (Outcome::Unreachable, server_lost);
     }
-    let abort =
-        finding_message(report, code::THRESHOLD_ABORTED).and_then(
-            |message| match threshold_failure(report)? {
-                (Outcome::Failed, _) => Some((Outcome::Failed, message)),
-                inconclusive => Some(inconclusive),
-            },
-        );
+    let unmet = threshold_failure(report);
+    let abort = finding_message(report, code::THRESHOLD_ABORTED).and_then(|message| match unmet {
+        Some((Outcome::Failed, _)) => Some((Outcome::Failed, message)),
+        _ => unmet.clone(),
+    });
     if report.end_state() == Some(EndState::Interrupted) && abort.is_none() {
         let cause = finding_message(report, code::RUN_TIMEOUT);
         return (
@@ -165,7 +168,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         );
     }
     // A failed threshold is a definite result, whatever else is unknown.
-    let has_failed = matches!(threshold_failure(report), Some((Outcome::Failed, _)));
+    let has_failed = matches!(unmet, Some((Outcome::Failed, _)));
     if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
         // A benchmark can only pass or fail, so a finding marks an inconclusive result.
         let is_inconclusive = finding_message(report, code::INCONCLUSIVE).is_some() && !has_failed;
@@ -179,14 +182,9 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     abort
         .or_else(|| load_failure(report))
         .or(no_success.filter(|_| !has_failed))
-        .or_else(|| threshold_failure(report))
+        .or(unmet)
         .or_else(|| unfinished_workflow(report))
-        .or_else(|| {
-            Some((
-                Outcome::Passed,
-                finding_message(report, code::BENCHMARK_PASSED)?,
-            ))
-        })
+        .or_else(|| finding_outcome(report, code::BENCHMARK_PASSED, Outcome::Passed))
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
 }
@@ -212,18 +210,8 @@ fn load_failure(report: &Report) -> Option<(Outcome, String)> {
                 format!("load `{}` failed{cause}", phase.name),
             )
         })
-        .or_else(|| {
-            Some((
-                Outcome::Unreachable,
-                finding_message(report, code::TARGET_AWAY)?,
-            ))
-        })
-        .or_else(|| {
-            Some((
-                Outcome::Incomplete,
-                finding_message(report, code::LOAD_RUNNERS)?,
-            ))
-        })
+        .or_else(|| finding_outcome(report, code::TARGET_AWAY, Outcome::Unreachable))
+        .or_else(|| finding_outcome(report, code::LOAD_RUNNERS, Outcome::Incomplete))
 }
 
 /// The result if a workflow has unfinished iterations that count against no threshold.

@@ -117,7 +117,9 @@ impl Accumulator {
             self.objects += table.names.len();
         }
         for plugin in report.plugins {
-            push_unique(&mut self.plugins, plugin);
+            if self.plugins.len() < MAX_ENTRIES && !self.plugins.contains(&plugin) {
+                self.plugins.push(plugin);
+            }
         }
         for distribution in report.distributions {
             let key = (distribution.name, distribution.labels);
@@ -336,10 +338,4 @@ fn merged_run_id(start_unix_us: u64, runners: &[RunnerSummary]) -> String {
     let sum = runners.iter().map(hash).fold(0, u64::wrapping_add);
     let seconds = start_unix_us / 1_000_000;
     format!("m{seconds:x}-{:012x}", sum & 0xffff_ffff_ffff)
-}
-
-fn push_unique<T: PartialEq>(items: &mut Vec<T>, item: T) {
-    if items.len() < MAX_ENTRIES && !items.contains(&item) {
-        items.push(item);
-    }
 }

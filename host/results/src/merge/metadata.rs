@@ -44,50 +44,39 @@ impl fmt::Display for RunnerNames {
 pub(super) struct WorstStatus<T> {
     pub(super) status: T,
     pub(super) runners: RunnerNames,
+    /// Stands for a status that this release does not know.
+    unknown: T,
 }
 
-impl<T: Ord> WorstStatus<T> {
-    fn new(status: T) -> Self {
+impl<T: Copy + Ord> WorstStatus<T> {
+    fn new(status: T, unknown: T) -> Self {
         Self {
             status,
             runners: RunnerNames::default(),
+            unknown,
         }
     }
 
-    fn record(&mut self, runner: &str, status: T) {
-        if status < self.status {
-            return;
-        }
+    pub(super) fn add(&mut self, runner: &str, status: Option<T>) {
+        let status = status.unwrap_or(self.unknown);
         if status > self.status {
-            *self = Self::new(status);
+            *self = Self::new(status, self.unknown);
         }
-        self.runners.add(runner);
+        if status == self.status {
+            self.runners.add(runner);
+        }
     }
 }
 
 impl Default for WorstStatus<EndState> {
     fn default() -> Self {
-        Self::new(EndState::Completed)
-    }
-}
-
-impl WorstStatus<EndState> {
-    /// An unknown state counts as interrupted.
-    pub(super) fn add(&mut self, runner: &str, state: Option<EndState>) {
-        self.record(runner, state.unwrap_or(EndState::Interrupted));
+        Self::new(EndState::Completed, EndState::Interrupted)
     }
 }
 
 impl Default for WorstStatus<LoadGeneratorStatus> {
     fn default() -> Self {
-        Self::new(LoadGeneratorStatus::Ok)
-    }
-}
-
-impl WorstStatus<LoadGeneratorStatus> {
-    /// An unknown status counts as degraded.
-    pub(super) fn add(&mut self, runner: &str, status: Option<LoadGeneratorStatus>) {
-        self.record(runner, status.unwrap_or(LoadGeneratorStatus::Degraded));
+        Self::new(LoadGeneratorStatus::Ok, LoadGeneratorStatus::Degraded)
     }
 }
 
@@ -114,12 +103,7 @@ impl<const N: usize> DistinctValues<N> {
     }
 
     pub(super) fn joined(&self) -> String {
-        let texts: Vec<&str> = self
-            .values
-            .entries
-            .iter()
-            .map(|(text, _)| text.as_str())
-            .collect();
+        let texts = Vec::from_iter(self.values.entries.iter().map(|(text, _)| text.as_str()));
         let ellipsis = if self.overflow.count > 0 { ", …" } else { "" };
         format!("{}{ellipsis}", texts.join(", "))
     }

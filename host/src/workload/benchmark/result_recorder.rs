@@ -96,9 +96,17 @@ impl RecorderState {
         fits
     }
 
-    fn admit_entry(&mut self, length: impl Fn(&ExtraResults) -> usize) -> bool {
-        let fits = length(&self.results) < MAX_ENTRIES;
-        self.admit(fits)
+    fn admit_entry(&mut self, length: impl Fn(&Self) -> usize) -> bool {
+        self.admit(length(self) < MAX_ENTRIES)
+    }
+
+    fn add_finding(&mut self, finding: report::Finding, subject: Option<String>) {
+        if self.admit_entry(|state| state.results.findings.len()) {
+            // The key must equal the message in the final report.
+            let entry = subject.map(|subject| (redact_output(&finding.message), subject));
+            self.subjects.extend(entry);
+            self.results.findings.push(finding);
+        }
     }
 
     /// An oversized document is dropped instead of being truncated.
@@ -124,7 +132,7 @@ impl Recorder {
         labels: impl IntoIterator<Item = (String, String)>,
     ) {
         let mut state = self.state.lock();
-        if state.admit_entry(|results| results.metrics.len()) {
+        if state.admit_entry(|state| state.results.metrics.len()) {
             state.results.metrics.push(report::Metric {
                 name: truncate(name, MAX_NAME_BYTES).replace('-', "_"),
                 value,
@@ -160,8 +168,7 @@ impl Recorder {
             }
             NEXT_SUBJECT => state.next_subject = Some(subject(text)),
             PENDING_THRESHOLD_DOCUMENT => {
-                let fits = state.pending_thresholds.len() < MAX_ENTRIES;
-                if state.admit(fits) {
+                if state.admit_entry(|state| state.pending_thresholds.len()) {
                     state.pending_thresholds.insert(subject(text));
                 }
             }
@@ -173,13 +180,8 @@ impl Recorder {
     }
 
     pub(crate) fn add_finding(&self, severity: Severity, code: &str, message: String) {
-        let mut state = self.state.lock();
-        if state.admit_entry(|results| results.findings.len()) {
-            state
-                .results
-                .findings
-                .push(truncated_finding(severity, code, message));
-        }
+        let finding = truncated_finding(severity, code, message);
+        self.state.lock().add_finding(finding, None);
     }
 
     pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) {
@@ -192,24 +194,16 @@ impl Recorder {
     pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {
         let mut state = self.state.lock();
         let subject = state.next_subject.take();
-        if state.admit_entry(|results| results.findings.len()) {
-            let finding = truncated_finding(severity, code, message);
-            if let Some(subject) = subject {
-                // The key must equal the message in the final report.
-                let message = redact_output(&finding.message);
-                state.subjects.insert(message, subject);
-            }
-            state.results.findings.push(finding);
-        }
+        state.add_finding(truncated_finding(severity, code, message), subject);
     }
 
     /// Lists the thresholds that the plugin has announced, but not evaluated.
     pub(crate) fn report_pending_thresholds(&self) {
-        let pending = std::mem::take(&mut self.state.lock().pending_thresholds);
-        for subject in pending {
+        let mut state = self.state.lock();
+        for subject in std::mem::take(&mut state.pending_thresholds) {
             let message = format!("the benchmark ended without evaluating `{subject}`");
-            self.state.lock().next_subject = Some(subject);
-            self.add_plugin_finding(Severity::Warning, code::THRESHOLD_NOT_EVALUATED, message);
+            let finding = report::Finding::warning(code::THRESHOLD_NOT_EVALUATED, message);
+            state.add_finding(finding, Some(subject));
         }
     }
 

@@ -13,7 +13,7 @@ use kperf_results::{
 };
 use kperf_runtime::benchmark::Second;
 
-use super::{MAX_ENTRIES, MAX_NAME_BYTES, Recorder, truncate};
+use super::{MAX_NAME_BYTES, Recorder, truncate};
 
 /// Maximum number of per-second records, across all loads.
 const MAX_SECONDS: usize = 1_000_000;
@@ -22,8 +22,7 @@ impl Recorder {
     pub(crate) fn add_phase(&self, mut phase: MeasuredPhase) {
         phase.report.name = truncate(phase.report.name, MAX_NAME_BYTES);
         let mut state = self.state.lock();
-        let fits = state.phases.len() < MAX_ENTRIES;
-        if state.admit(fits) {
+        if state.admit_entry(|state| state.phases.len()) {
             state.phases.push(phase);
         }
     }

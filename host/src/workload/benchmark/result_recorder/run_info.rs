@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{MAX_ENTRIES, MAX_LABELS, MAX_NAME_BYTES, MAX_TEXT_BYTES, Recorder, truncate};
+use super::{MAX_LABELS, MAX_NAME_BYTES, MAX_TEXT_BYTES, Recorder, truncate};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct LoadInfo {
@@ -88,40 +88,29 @@ impl Recorder {
 
     /// Adds a fact, or replaces the fact with the same name. A value that is not valid JSON is stored as a string.
     pub(crate) fn set_fact(&self, name: String, value: String) {
-        let (name, value) = (
-            truncate(name, MAX_NAME_BYTES),
-            truncate(value, MAX_TEXT_BYTES),
-        );
+        let name = truncate(name, MAX_NAME_BYTES);
+        let value = truncate(value, MAX_TEXT_BYTES);
         let value = serde_json::from_str(&value).unwrap_or(Value::String(value));
         let mut state = self.state.lock();
-        let existing = state
-            .run_info
-            .facts
-            .iter()
-            .position(|(existing, _)| *existing == name);
-        match existing.and_then(|index| state.run_info.facts.get_mut(index)) {
-            Some((_, existing)) => *existing = value,
-            None => {
-                let fits = state.run_info.facts.len() < MAX_LABELS;
-                if state.admit(fits) {
-                    state.run_info.facts.push((name, value));
-                }
-            }
+        let facts = &mut state.run_info.facts;
+        let fits = facts.len() < MAX_LABELS;
+        if let Some((_, existing)) = facts.iter_mut().find(|(other, _)| *other == name) {
+            *existing = value;
+        } else if state.admit(fits) {
+            state.run_info.facts.push((name, value));
         }
     }
 
     pub(crate) fn add_load(&self, load: LoadInfo) {
         let mut state = self.state.lock();
-        let fits = state.run_info.loads.len() < MAX_ENTRIES;
-        if state.admit(fits) {
+        if state.admit_entry(|state| state.run_info.loads.len()) {
             state.run_info.loads.push(load);
         }
     }
 
     pub(crate) fn add_runner_group(&self, group: RunnerGroupInfo) {
         let mut state = self.state.lock();
-        let fits = state.run_info.runners.len() < MAX_ENTRIES;
-        if state.admit(fits) {
+        if state.admit_entry(|state| state.run_info.runners.len()) {
             state.run_info.runners.push(group);
         }
     }
