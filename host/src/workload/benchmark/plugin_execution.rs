@@ -220,14 +220,14 @@ impl PluginOutcome {
                 add_finding(severity, code, format!("{name}: {message}"));
                 let inconclusive = host.thresholds.parts.only_inconclusive();
                 if let Some(explanation) = inconclusive.filter(|_| !verdict.passed) {
-                    add_finding(
+                    let recorder = &host.recorder;
+                    recorder.add_finding_once(
                         Severity::Info,
                         code::INCONCLUSIVE,
-                        ONLY_INCONCLUSIVE.to_owned(),
+                        ONLY_INCONCLUSIVE,
                     );
                     let (code, message) = (&explanation.code, &explanation.message);
-                    host.recorder
-                        .add_finding_once(Severity::Warning, code, message);
+                    recorder.add_finding_once(Severity::Warning, code, message);
                 }
                 EndReason::Completed
             }
