@@ -318,3 +318,18 @@ fn threshold_on_a_status_counts_retried_responses() {
     let retries = report["overall"]["counters"]["retries"].as_f64();
     assert_eq!(report["thresholds"][0]["measured"].as_f64(), retries);
 }
+
+/// The wait for the last response lowers the throughput, so its value is between 5 and 10 req/s.
+#[test]
+fn search_reports_an_inconclusive_threshold_as_such() {
+    let kperf = kperf!();
+    let command = "search --plugin=stale_get --set=name=node-0 --sim --sim-faults=latency=1s --from=10 --step=1s \
+                   --timeout=1s -o r.json";
+    let threshold = "--threshold=request_throughput >= 7";
+    let arguments = Vec::from_iter(command.split(' ').chain([threshold]));
+    let _ = kperf.run(&arguments).assert_exit_code(3);
+    let report = kperf.json("r.json");
+    let conclusion = report["answer"]["message"].as_str().unwrap();
+    let expected = "did not pass: threshold `request_throughput >= 7` is inconclusive";
+    assert!(conclusion.contains(expected), "{conclusion}");
+}

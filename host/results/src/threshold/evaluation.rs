@@ -29,6 +29,11 @@ impl ThresholdSpec {
         self.evaluate_with(report, Failures::EvaluatedElsewhere)
     }
 
+    /// True if the report has a value for this threshold, even if its result omits the value because it is only a bound.
+    pub fn has_value(&self, report: &Report) -> bool {
+        self.evaluate(report).value.is_some()
+    }
+
     pub(super) fn evaluate_with(&self, report: &Report, failures: Failures) -> Evaluation {
         let values = self.measurements(report, failures);
         // For a plugin's latency with the name of a component's metric, `m` stands for minutes.

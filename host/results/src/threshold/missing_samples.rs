@@ -6,11 +6,11 @@
 mod failure_limits;
 mod failure_metrics;
 mod missing_work;
+mod never_sent;
 mod objects;
 
-use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::MetricName;
-use kperf_report::{Distribution, Histogram, Phase, Report, Series};
+use kperf_report::{Distribution, Histogram, Report, Series};
 use run_result::{
     rates::measured,
     workflow::{NAME_LABEL, Workflow},
@@ -18,6 +18,7 @@ use run_result::{
 
 pub(crate) use self::{
     missing_work::{MissingKind, MissingWork},
+    never_sent::{never_sent_ratio, never_started_ratio},
     objects::{count_incomplete, missing_sample_documents},
 };
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
@@ -25,11 +26,10 @@ use crate::{
     estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
     histogram,
     names::metric,
-    workflow_results,
 };
 
 /// Up to this ratio of failures does not affect latency thresholds.
-const NEGLIGIBLE_FAILURES: f64 = 0.01;
+pub(super) const NEGLIGIBLE_FAILURES: f64 = 0.01;
 const MAJORITY: f64 = 0.5;
 
 /// Which threshold a failed request or iteration counts against.
@@ -140,10 +140,13 @@ impl<'a> Population<'a> {
     }
 
     fn from_api_calls(calls: &'a Distribution, report: &Report) -> Self {
+        // A report does not show which series make up a kind of call, but a much slower series cannot be one of them.
+        let series = measured::series(report)
+            .filter(|series| series.response_time.max_ns / 2 <= calls.times.max_ns);
         Self {
             timed_out: api_slos::count_timeouts(calls, report),
             failed: calls.missing,
-            never_sent_ratio: never_sent_ratio(report, &[&report.overall]),
+            never_sent_ratio: never_sent_ratio(report, &Vec::from_iter(series)),
             ..Self::new("requests", &calls.times)
         }
     }
@@ -168,7 +171,7 @@ impl<'a> Population<'a> {
             timed_out: workflow.failed().saturating_sub(latency.missing),
             failed: latency.missing,
             unfinished: find(workflows::uninterrupted(report)).unfinished(),
-            never_sent_ratio: never_sent_ratio(report, &[&report.overall]),
+            never_sent_ratio: never_started_ratio(report, &workflow.name),
             ..Self::new("iterations", &latency.times)
         }
     }
@@ -424,33 +427,4 @@ pub(super) fn count_as_worse(mut estimate: Estimate, worse: f64, reason: Uncerta
         estimate.reasons.push(reason);
     }
     estimate
-}
-
-/// Fraction of the scheduled iterations that were never started because the server was too slow or unreachable, in the
-/// phases with any of these series. Always below 1; a very small fraction counts as 0.
-pub(crate) fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
-    /// Up to this fraction may be dropped at the end of a phase if the load generator's machine is busy, so it is not
-    /// attributed to the server.
-    const NEGLIGIBLE: f64 = 0.01;
-    let phase_has_series = |phase: &Phase, wanted: &Series| {
-        let mut phase_series = phase.series.iter();
-        std::ptr::eq(wanted, &report.overall)
-            || phase_series
-                .any(|candidate| candidate.name == wanted.name && candidate.labels == wanted.labels)
-    };
-    let (dropped, sent) = measured::phases(&report.phases)
-        .filter(|phase| series.iter().any(|wanted| phase_has_series(phase, wanted)))
-        .fold((0, 0), |(dropped, sent), phase| {
-            let never_sent = phase.counter(counter::DROPPED);
-            (
-                dropped + never_sent,
-                sent + workflow_results::iterations(phase),
-            )
-        });
-    let ratio = dropped as f64 / (dropped + sent).max(1) as f64;
-    if ratio > NEGLIGIBLE && sent > 0 {
-        ratio
-    } else {
-        0.0
-    }
 }

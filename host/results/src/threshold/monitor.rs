@@ -81,7 +81,8 @@ impl MonitoredThreshold {
                 tracker.classify_failures(interval, specs);
             }
             let waiting = target.waiting(&self.spec, step, kind_of);
-            failure = failure.or(tracker.observe(interval, measured, waiting, step));
+            let counters = target.counters(step, kind_of);
+            failure = failure.or(tracker.observe(interval, measured, counters, waiting, step));
         }
         failure
     }

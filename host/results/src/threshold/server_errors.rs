@@ -4,7 +4,10 @@ use kperf_formats::report_names::MetricName;
 use kperf_report::{Report, Series};
 use run_result::workflow::{NAME_LABEL, Workflow};
 
-use super::{Selector, Statistic, Subject, ThresholdSpec, never_sent_ratio};
+use super::{
+    Selector, Statistic, Subject, ThresholdSpec, missing_samples::never_started_ratio,
+    never_sent_ratio,
+};
 use crate::{
     estimate::{Estimate, GeneratorEffect, MissingCause, Uncertainty},
     names::metric,
@@ -122,7 +125,7 @@ fn workflow_errors(selector: &Selector, report: &Report) -> f64 {
             match (&MetricName(&metric.name), workflows.iter().find(is_named)) {
                 (metric::WORKFLOW_FAILED, _) => metric.value - client_errors as f64,
                 (metric::WORKFLOW_ERROR_RATIO, Some(workflow)) => {
-                    let never_sent = never_sent_ratio(report, &[&report.overall]);
+                    let never_sent = never_started_ratio(report, &workflow.name);
                     let errors = workflow.failed().saturating_sub(client_errors);
                     errors as f64 * (1.0 - never_sent) / workflow.finished() as f64
                 }

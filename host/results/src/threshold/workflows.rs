@@ -4,7 +4,8 @@ use kperf_report::{Phase, Report, labels};
 use run_result::workflow::{NAME_LABEL, REASON_LABEL, Workflow};
 
 use super::{
-    Measurement, ThresholdSpec, missing_samples::count_as_worse, never_sent_ratio,
+    Measurement, ThresholdSpec,
+    missing_samples::{count_as_worse, never_started_ratio},
     selector::Selector,
 };
 use crate::{
@@ -124,12 +125,14 @@ pub(super) fn failures(selector: &Selector, report: &Report) -> Vec<Measurement>
 
 /// The error ratio of each matching workflow. As for `errors`, iterations that never started count as failed.
 pub(super) fn error_ratios(selector: &Selector, report: &Report) -> Vec<Measurement> {
-    let never_started = never_sent_ratio(report, &[&report.overall]);
-    let mut ratios = selector.metrics(report);
-    for ratio in &mut ratios {
-        ratio.estimate = Estimate::exact(ratio.value() + never_started * (1.0 - ratio.value()));
-    }
-    ratios
+    let metrics = report.metrics.iter();
+    metrics
+        .filter(|metric| selector.matches_metric(metric))
+        .map(|metric| {
+            let dropped = never_started_ratio(report, metric.label(NAME_LABEL).unwrap_or_default());
+            Measurement::new(metric.value + dropped * (1.0 - metric.value), &metric.unit)
+        })
+        .collect()
 }
 
 /// True if the selector's labels match the workflow, whichever reason for failures they select.

@@ -1,7 +1,10 @@
 //! The thresholds that a plugin passes to the host: those of a part of the run, and those of its loads.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -32,6 +35,8 @@ const MAX_PART_BYTES: usize = 256;
 const PAUSE_PART: &str = "kperf-host.io/pause";
 /// With this prefix on a part, only failed thresholds do not pass, and the host reports why the others are inconclusive.
 const LENIENT_PREFIX: &str = "kperf-host.io/lenient/";
+/// With this prefix on a part, a threshold that has a value but no decision has the unit `inconclusive`.
+const STATUS_PREFIX: &str = "kperf-host.io/status/";
 
 #[derive(Clone)]
 pub(super) struct PluginThresholds {
@@ -39,11 +44,15 @@ pub(super) struct PluginThresholds {
     pub(super) live: LiveThresholds,
     pub(super) recorder: Arc<Recorder>,
     pub(super) parts: Arc<PartResults>,
+    /// Whether the plugin has passed a threshold with `abort`, for itself or in a load.
+    pub(super) can_abort: Arc<AtomicBool>,
 }
 
 impl PluginThresholds {
     /// Fails if the host cannot evaluate or store the thresholds.
     pub(super) fn check(&self, specs: &[ThresholdSpec]) -> Result<(), Failure> {
+        let can_abort = specs.iter().any(ThresholdSpec::can_abort);
+        self.can_abort.fetch_or(can_abort, Ordering::Relaxed);
         if self.live.specs().len() + specs.len() > MAX_THRESHOLDS {
             return Err(too_many());
         }
@@ -96,7 +105,10 @@ impl PluginThresholds {
             return Ok(Vec::from_iter(self.explaining_pause(expressions)));
         }
         let is_lenient = part.starts_with(LENIENT_PREFIX);
-        let part = part.trim_start_matches(LENIENT_PREFIX);
+        let wants_status = part.starts_with(STATUS_PREFIX);
+        let part = part
+            .trim_start_matches(LENIENT_PREFIX)
+            .trim_start_matches(STATUS_PREFIX);
         let specs = parse(expressions)?;
         let (phases, mut results) = self.recorder.part(part);
         results.metrics.extend(extra_metrics);
@@ -144,10 +156,19 @@ impl PluginThresholds {
                         .cmp(&status(a))
                         .then(limit_ratio(a).total_cmp(&limit_ratio(b)))
                 })
+                .map(|result| (spec, result))
         });
-        let judged = worst_results.map(|result| Judged {
+        let is_inconclusive = |spec: &ThresholdSpec, result: &Threshold| {
+            status(result) == ThresholdStatus::NotEvaluated
+                && (result.measured.is_some()
+                    || spec.options().is_empty() && spec.has_value(&report))
+        };
+        let judged = worst_results.map(|(spec, result)| Judged {
             measured: result.measured,
-            unit: result.unit.clone(),
+            unit: match wants_status && is_inconclusive(spec, result) {
+                true => "inconclusive".to_owned(),
+                false => result.unit.clone(),
+            },
             passed: result.passed || is_lenient && status(result) != ThresholdStatus::Failed,
         });
         Ok(judged.collect())

@@ -50,7 +50,7 @@ pub(crate) fn conclude(
     let Some((passed_rate, _)) = highest_passed else {
         return Verdict::failed(match lowest_failed {
             Some((rate, step)) => format!(
-                "inconclusive: even the lowest step, {rate} {unit}, failed: {}{bottleneck}{stop_note}",
+                "inconclusive: even the lowest step, {rate} {unit}, did not pass: {}{bottleneck}{stop_note}",
                 describe_failures(&step)
             ),
             None => format!("inconclusive: no step has a result{stop_note}"),
@@ -66,13 +66,14 @@ pub(crate) fn conclude(
             ),
         });
     };
-    if !is_conclusive {
+    let is_generator_limited = diagnosis.is_some_and(|diagnosis| diagnosis.is_generator_limited);
+    if !is_conclusive || step.is_inconclusive() && !is_generator_limited {
         return Verdict::failed(format!(
             "inconclusive: all thresholds passed up to {passed_rate} {unit}; at {rate} {unit}, {}{bottleneck}{stop_note}",
             describe_failures(&step)
         ));
     }
-    if diagnosis.is_some_and(|diagnosis| diagnosis.is_generator_limited) {
+    if is_generator_limited {
         let reason = load_generator_hint.unwrap_or("the load generator was the bottleneck");
         return Verdict::failed(format!(
             "inconclusive: the server sustains at least {passed_rate} {unit}, but {reason}{bottleneck}"

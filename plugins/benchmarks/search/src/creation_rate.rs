@@ -85,7 +85,7 @@ impl CreationRate {
             format!(
                 "the backlog of starting {}s is growing ({:.2} s of added delay after {seconds:.0} s)",
                 self.noun,
-                backlog.seconds()
+                backlog.added_delay()
             )
         })
     }

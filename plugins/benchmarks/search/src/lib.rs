@@ -50,9 +50,18 @@ use crate::{
 pub(crate) struct StepResult {
     /// The reasons why the step failed. Empty if it passed.
     failures: Vec<String>,
+    /// The reasons in `failures` that are only inconclusive thresholds.
+    inconclusive: Vec<String>,
     /// Whether a retry would give the same result.
     is_final: bool,
     evidence: bottleneck::Evidence,
+}
+
+impl StepResult {
+    /// Returns true if the step did not pass, although nothing in it failed.
+    fn is_inconclusive(&self) -> bool {
+        !self.failures.is_empty() && self.failures == self.inconclusive
+    }
 }
 
 struct Search;

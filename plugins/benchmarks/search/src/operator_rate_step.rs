@@ -134,6 +134,7 @@ impl OperatorSteps {
         Ok(StepResult {
             is_final: !is_complete && create.requests.failed == 0,
             failures,
+            inconclusive: evaluation.inconclusive,
             evidence: Evidence {
                 part: name.to_owned(),
                 symptom,

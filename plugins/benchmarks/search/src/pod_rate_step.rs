@@ -176,6 +176,7 @@ impl PodWorkload {
         Ok(StepResult {
             is_final: has_timed_out,
             failures,
+            inconclusive: evaluation.inconclusive,
             evidence: Evidence {
                 part: name.to_owned(),
                 symptom: match (is_create_failure, created.failed) {

@@ -2,9 +2,10 @@
 
 use std::cell::{Cell, RefCell};
 
-use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{Period, comparison, evaluate, has_options, is_on_components};
+use thresholds::{
+    Period, comparison, evaluate, has_options, is_on_components, latency_bound, parse_bound,
+};
 
 use crate::{
     Config, StepResult,
@@ -59,6 +60,8 @@ const MIN_BACKLOG: f64 = 5.0;
 const MIN_GROWTH: f64 = 2.0;
 /// A smaller rise of the latency is the jitter of a busy machine.
 const MIN_RISE_SECONDS: f64 = 0.05;
+/// With Poisson arrivals, a backlog must grow by this many standard deviations of the number of requests in flight.
+const MIN_POISSON_SIGMAS: f64 = 2.0;
 /// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
 /// responses.
 const MAX_UNSENT_RATIO: f64 = 0.002;
@@ -271,13 +274,16 @@ impl RequestWorkload {
         }
         // Think times delay the last response of a workflow, whatever the latency.
         let is_rising = !self.has_workflows() && is_latency_rising(&evaluation.values, backlog);
-        if failures.is_empty() && (backlog.is_growing() || is_rising) {
+        let is_queued = self.is_queued(&evaluation.values, backlog);
+        let is_overloaded =
+            backlog.all_clients_busy() || is_queued && (backlog.is_growing() || is_rising);
+        if failures.is_empty() && is_overloaded {
             failures.push(format!(
                 "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
-                backlog.seconds()
+                backlog.added_delay()
             ));
         }
-        if backlog.may_be_growing() {
+        if is_queued && backlog.may_be_growing() {
             self.uncertain_rates.borrow_mut().push(rate);
         }
         Ok(StepResult {
@@ -294,8 +300,27 @@ impl RequestWorkload {
                 mean_time_to_ready: None,
             },
             failures,
+            inconclusive: evaluation.inconclusive,
             is_final: false,
         })
+    }
+
+    /// Returns true if the additional requests in flight have waited for the server. Held watches, think times and random
+    /// arrivals also occupy more clients, but add no latency. `values` holds the values of [`STEP_EXPRESSIONS`].
+    fn is_queued(&self, values: &[Option<f64>], backlog: Backlog) -> bool {
+        let &[.., Some(arrival), Some(completion), _, Some(p50), Some(p90)] = values else {
+            return true;
+        };
+        let is_poisson = self.profile.pointer("/specs/0/arrivals") == Some(&json!("poisson"));
+        if is_poisson && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
+            return false;
+        }
+        // The wait for the last response also shows a queue of a rare request type.
+        let late_latency = match self.has_workflows() {
+            true => p90,
+            false => p90.max(completion - arrival),
+        };
+        late_latency - p50 > backlog.added_delay() / 2.0
     }
 
     /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
@@ -361,13 +386,12 @@ fn tokens(threshold: &str) -> impl Iterator<Item = &str> {
 fn min_requests(thresholds: &[String]) -> f64 {
     let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
     let needed = on_requests.map(|threshold| {
-        let parse_percent = |word: &str| Some(word.strip_suffix('%')?.parse::<f64>().ok()? / 100.0);
         let parse_tail_ratio =
             |word: &str| Some(1.0 - word.strip_prefix('p')?.parse::<f64>().ok()? / 100.0);
         let tail_ratio = tokens(threshold).find_map(parse_tail_ratio).unwrap_or(0.01);
-        let error_ratio = tokens(threshold)
-            .last()
-            .and_then(parse_percent)
+        let is_ratio = |word: &str| word.split('{').any(|name| name.ends_with("ratio"));
+        let error_ratio = Some(parse_bound(threshold))
+            .filter(|bound| *bound > 0.0 && tokens(threshold).any(is_ratio))
             .unwrap_or(1.0);
         let samples_for = |min_count: f64, ratio: f64| min_count / ratio.clamp(0.000_1, 1.0);
         samples_for(MIN_TAIL_SAMPLES, tail_ratio).max(samples_for(MIN_ALLOWED_ERRORS, error_ratio))
@@ -377,11 +401,7 @@ fn min_requests(thresholds: &[String]) -> f64 {
 
 /// Returns the highest latency that any of the thresholds allows, in seconds.
 pub(crate) fn max_latency_seconds(thresholds: &[String]) -> f64 {
-    let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
-    let latencies = on_requests.filter_map(|threshold| {
-        let latency_ns = go_duration::parse(tokens(threshold).last()?).ok()?;
-        Some(latency_ns as f64 / 1e9)
-    });
+    let latencies = thresholds.iter().filter_map(|text| latency_bound(text));
     latencies.fold(0.0, f64::max)
 }
 
@@ -411,9 +431,13 @@ impl Backlog {
         }
     }
 
-    /// Returns the backlog as seconds of load.
-    pub(crate) fn seconds(&self) -> f64 {
-        self.pending / self.rate
+    fn growth(&self) -> f64 {
+        (self.pending - self.baseline).max(0.0)
+    }
+
+    /// Returns the growth of the backlog as seconds of load.
+    pub(crate) fn added_delay(&self) -> f64 {
+        self.growth() / self.rate
     }
 
     /// Returns true if requests were not sent because all clients were waiting for responses.
@@ -424,14 +448,13 @@ impl Backlog {
     /// Returns true if the backlog is growing. A server that keeps up has no more requests in flight at the end than
     /// before.
     pub(crate) fn is_growing(&self) -> bool {
-        self.all_clients_busy() || self.pending - self.baseline > self.tolerance(MAX_BACKLOG_RATIO)
+        self.all_clients_busy() || self.growth() > self.tolerance(MAX_BACKLOG_RATIO)
     }
 
     /// Returns true if the same growth would fail a step with more requests.
     fn may_be_growing(&self) -> bool {
-        let growth = self.pending - self.baseline;
-        (MIN_GROWTH..=MIN_BACKLOG).contains(&growth)
-            && growth > MAX_BACKLOG_RATIO * self.rate * self.step_seconds
+        (MIN_GROWTH..=MIN_BACKLOG).contains(&self.growth())
+            && self.growth() > MAX_BACKLOG_RATIO * self.rate * self.step_seconds
     }
 
     /// Returns the number of requests above which a backlog is significant.
@@ -459,7 +482,7 @@ fn is_latency_rising(values: &[Option<f64>], backlog: Backlog) -> bool {
     let last_latency = completion - arrival + interval;
     // About half of the rise occurs in the second half of the step. A wide but stable distribution adds no requests.
     let min_added_delay = (rise / 3.0).max(MAX_BACKLOG_RATIO * backlog.step_seconds);
-    (backlog.pending - backlog.baseline) * interval > min_added_delay
+    backlog.added_delay() > min_added_delay
         && rise > MIN_RISE_SECONDS.max(MIN_GROWTH * interval)
         && (p50 - p10).min(p90 - p50) > rise / 3.0
         && last_latency >= p90

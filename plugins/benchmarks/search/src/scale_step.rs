@@ -223,6 +223,7 @@ impl<'c> GrowthWorkload<'c> {
         }
         Ok(StepResult {
             failures,
+            inconclusive: evaluation.inconclusive,
             is_final,
             evidence,
         })

@@ -13,6 +13,9 @@ const API_SLOS_PRESET: &str = "kubernetes-api-slos";
 const SINGLE_OBJECT_SLO: &str = "api_call_latency p99 <= 1s";
 /// The metrics that each observed period reports. `component_instances` also lists the components without data.
 const SUMMARY_PREFIXES: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
+/// With this prefix on a part, the host gives a threshold that has a value but no decision the unit [`INCONCLUSIVE`].
+const STATUS_PREFIX: &str = "kperf-host.io/status/";
+const INCONCLUSIVE: &str = "inconclusive";
 
 /// Returns the position of the window or the abort that follows the comparison.
 fn options_start(threshold: &str) -> Option<usize> {
@@ -36,8 +39,10 @@ pub fn comparison(threshold: &str) -> &str {
 }
 
 pub struct Evaluation {
-    /// A message for each threshold that failed.
+    /// A message for each threshold that did not pass.
     pub failures: Vec<String>,
+    /// The messages in `failures` whose thresholds are inconclusive. Only a [`Period`] identifies them.
+    pub inconclusive: Vec<String>,
     /// The expression of each threshold that failed.
     pub failed_thresholds: Vec<String>,
     /// The expression and the measured value of each threshold that passed.
@@ -134,13 +139,9 @@ impl<'a> Period<'a> {
 
     /// Evaluates the thresholds and the additional metric `expressions`.
     pub fn evaluate(self, expressions: &[&str]) -> Result<Evaluation, Failure> {
+        let part = format!("{STATUS_PREFIX}{}", self.part);
         // The last values of a component can take seconds, which must not count for the API servers.
-        let mut results = judge(
-            self.part,
-            self.thresholds,
-            expressions,
-            self.reading.as_ref(),
-        )?;
+        let mut results = judge(&part, self.thresholds, expressions, self.reading.as_ref())?;
         let observed = self.observer.finish(None);
         let thresholds = self.thresholds.join(" ").replace('-', "_");
         for mut measure in observed.measures {
@@ -153,7 +154,7 @@ impl<'a> Period<'a> {
         for (threshold, result) in self.thresholds.iter().zip(&mut results) {
             if is_on_components(threshold)
                 && let Some(judged) =
-                    run::judge(self.part, std::slice::from_ref(threshold), None)?.pop()
+                    run::judge(&part, std::slice::from_ref(threshold), None)?.pop()
             {
                 *result = judged;
             }
@@ -210,9 +211,13 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
     // A window or a kind of API call also lacks a value if all of its requests failed.
     let may_lack_value =
         |threshold: &str| error_ratio > 0.0 && comparison(threshold) != threshold.trim();
-    let mut unmeasured = failures
-        .clone()
+    let (inconclusive, decided): (Vec<_>, Vec<_>) =
+        (failures.clone()).partition(|(_, result)| result.unit == INCONCLUSIVE);
+    let mut unmeasured = (decided.into_iter())
         .filter(|(threshold, result)| result.measured.is_none() && !may_lack_value(threshold));
+    let describe = |(threshold, result): (&String, &run::Judged)| {
+        describe_failure(threshold, result, error_ratio)
+    };
     let is_on_latency = |(threshold, result): (&String, &run::Judged)| {
         result.unit == "seconds" && !is_within_limit(threshold, result)
     };
@@ -234,9 +239,8 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
                 Some((threshold.clone(), value.to_string()))
             })
             .collect(),
-        failures: failures
-            .map(|(threshold, result)| describe_failure(threshold, result, error_ratio))
-            .collect(),
+        failures: failures.map(describe).collect(),
+        inconclusive: inconclusive.into_iter().map(describe).collect(),
         values: expression_results
             .iter()
             .map(|result| result.measured)
@@ -260,6 +264,7 @@ fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
 /// Describes a failed threshold, for example: threshold `response p99 < 1s` failed (measured 1.27s).
 fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> String {
     match (result.measured, &*result.unit) {
+        (_, INCONCLUSIVE) => format!("threshold `{threshold}` is inconclusive"),
         // Only successful requests have a latency, and few succeeded.
         (Some(_), "seconds")
             if error_ratio > MAX_ERROR_RATIO_FOR_LATENCY && !is_on_components(threshold) =>
@@ -286,9 +291,7 @@ fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> 
 /// report's own thresholds are only those that apply to the whole run.
 pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
     for threshold in thresholds {
-        let bound = parse_bound(threshold);
-        let has_time_unit = comparison(threshold).ends_with(['s', 'm', 'h']);
-        if has_time_unit && bound.is_finite() {
+        if let Some(bound) = latency_bound(threshold) {
             let labels = [("expression", threshold.as_str())].into_iter();
             let labels = labels.chain(load.map(|load| ("load", load)));
             let labels: Vec<Label> = labels.map(Label::from).collect();
@@ -297,8 +300,14 @@ pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
     }
 }
 
+/// Returns the bound of a threshold in seconds, if it has a unit of time.
+pub fn latency_bound(threshold: &str) -> Option<f64> {
+    let has_time_unit = comparison(threshold).ends_with(['s', 'm', 'h']);
+    Some(parse_bound(threshold)).filter(|bound| has_time_unit && bound.is_finite())
+}
+
 /// Returns the bound of a threshold in its base unit, or NaN if it cannot be parsed.
-fn parse_bound(threshold: &str) -> f64 {
+pub fn parse_bound(threshold: &str) -> f64 {
     let bound = comparison(threshold)
         .rsplit(['<', '>', '='])
         .next()

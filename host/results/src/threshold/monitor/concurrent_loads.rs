@@ -70,7 +70,7 @@ impl ConcurrentLoads {
         self.load(id).has_ended = true;
     }
 
-    /// Returns the next sum, if it is complete. A series may occur in it more than once.
+    /// Returns the next sum, if it is complete. A series may occur in it more than once. Its counters are in the step.
     pub(super) fn pop(&mut self) -> Option<(Interval, Step)> {
         self.loads
             .retain(|_, load| !load.has_ended || !load.queue.is_empty());
@@ -127,10 +127,7 @@ impl ConcurrentLoads {
             sum.length = sum.length.max(interval.length);
             sum.series.extend(interval.series);
             sum.workflows.extend(interval.workflows);
-            for (name, count) in interval.counters {
-                let total = sum.counters.entry(name).or_default();
-                *total = total.saturating_add(count);
-            }
+            step.phases.extend(other.phases);
             step.sending = step.sending.max(other.sending);
             step.pause = step.pause.max(other.pause);
             step.ends_in_pause |= other.ends_in_pause;

@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use kperf_engine::phase_result::{Interval, Series, counter};
+use kperf_engine::phase_result::{Counters, Interval, Series, counter};
 use kperf_report::{self as report, Metric, Phase, Report};
 use run_result::rates::Rates;
 
@@ -91,6 +91,20 @@ impl Target {
         sum
     }
 
+    /// Sums the counters of the phases that contain the target, so that the drops of another load do not count against it.
+    pub(super) fn counters(&self, step: &Step, kind_of: &dyn Fn(&str) -> SeriesKind) -> Counters {
+        let is_target =
+            |name: &String| self.is_workflow(name) || self.includes(name, &kind_of(name));
+        let phases = (step.phases.iter())
+            .filter(|(names, _)| *self == Self::AllRequests || names.iter().any(is_target));
+        let mut sums = Counters::new();
+        for (name, count) in phases.flat_map(|(_, counters)| counters) {
+            let sum = sums.entry(name).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+        sums
+    }
+
     /// Returns the target's requests or iterations in flight, without held watches.
     pub(super) fn waiting(
         &self,
@@ -138,10 +152,7 @@ impl Target {
                     "iterations-per-second",
                 ));
             }
-            Self::Series(_) => {
-                report.series.push(series());
-                phase.series.clone_from(&report.series);
-            }
+            Self::Series(_) => report.series.push(series()),
             Self::Workflow(_) => {
                 let workflows = slice::from_ref(&window.series);
                 report.metrics = workflow_results::metrics(workflows);
@@ -153,6 +164,7 @@ impl Target {
                 report.series.push(series());
             }
         }
+        phase.series.clone_from(&report.series);
         // If every client was busy during the whole window, the dropped arrivals are compared with the finished requests.
         if workflow_results::iterations(&phase) == 0 {
             let follow_ups = phase.counter(counter::FOLLOW_UP_STEPS);

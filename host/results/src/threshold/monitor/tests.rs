@@ -115,7 +115,7 @@ fn wait_for_the_first_response_does_not_lower_the_throughput_of_a_window() {
 }
 
 #[test]
-fn failures_count_as_slow_in_a_window_unless_an_error_threshold_limits_them() {
+fn failures_count_as_slow_unless_an_error_threshold_limits_them() {
     let latency = "response p99 < 1s over 1s abort";
     for (failed, expressions, aborts) in [
         (0, &[latency][..], false),
@@ -123,7 +123,12 @@ fn failures_count_as_slow_in_a_window_unless_an_error_threshold_limits_them() {
         (30, &[latency, "errors ratio < 5%"], false),
         (30, &[latency, "\"get\" errors ratio < 5%"], false),
         (30, &[latency, "\"list\" errors ratio < 5%"], true),
-        (30, &["response p99 < 1s abort"], false),
+        (30, &["response p99 < 1s abort"], true),
+        (30, &["response mean < 1s abort"], true),
+        (30, &["response p50 < 1s abort"], false),
+        (30, &["response p99 < 1s abort", "errors ratio < 5%"], false),
+        // These failures exceed 1% at first, but not significantly.
+        (6, &["response p99 < 1s abort"], false),
     ] {
         let specs = Vec::from_iter(
             expressions
@@ -137,6 +142,12 @@ fn failures_count_as_slow_in_a_window_unless_an_error_threshold_limits_them() {
             .any(|interval| monitor.observe(interval, &kind_of, true));
         assert_eq!(has_aborted, aborts, "{failed} {expressions:?}");
     }
+}
+
+#[test]
+fn latency_threshold_aborts_if_every_request_fails() {
+    let load = [seconds(5, 0, 50, 0)];
+    assert_eq!(aborted_after("response p99 < 1s abort", &load), Some(1));
 }
 
 #[test]
@@ -685,6 +696,24 @@ fn window_covers_all_loads_unless_it_names_one() {
     for (suffix, ratio) in [("", 0.5), (r#" in "a""#, 0.0), (r#" in "b""#, 1.0)] {
         let result = run_concurrently(&format!("errors ratio < 1% over 2s{suffix}"), &loads);
         assert_eq!(result.measured, Some(ratio), "{suffix}");
+    }
+}
+
+#[test]
+fn drops_count_only_against_the_series_and_workflows_of_their_load() {
+    let mut flood = healthy(4);
+    flood[3].counters.insert(counter::DROPPED, 200);
+    let mut good = interval(vec![series("wf/a", 10, 0, 10)]);
+    good.workflows.push(series("wf", 10, 0, 10));
+    let loads = [("flood", 0, flood), ("good", 0, vec![good; 4])];
+    for (subject, passes) in [
+        (r#"errors{name="wf/a"} ratio"#, true),
+        (r#"workflow_error_ratio{name="wf"}"#, true),
+        (r#"errors{name="get"} ratio"#, false),
+        ("errors ratio", false),
+    ] {
+        let result = run_concurrently(&format!("{subject} < 1% over 2s"), &loads);
+        assert_eq!(result.passed, passes, "{result:?}");
     }
 }
 

@@ -1,8 +1,8 @@
 //! Places each interval in time: how long the load sent requests in it, and how long the load generator was paused.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use kperf_engine::phase_result::{Interval, counter};
+use kperf_engine::phase_result::{Counters, Interval, counter};
 
 use super::in_flight::{InFlight, Waiting};
 use crate::estimate::MIN_LAG;
@@ -24,6 +24,8 @@ pub(super) struct Step {
     pub(super) tolerance: Duration,
     pub(super) waiting_requests: Vec<Waiting>,
     pub(super) waiting_iterations: Vec<Waiting>,
+    /// For each running phase: the names of its series and workflows so far, and its counters in this interval.
+    pub(super) phases: Vec<(BTreeSet<String>, Counters)>,
 }
 
 #[derive(Clone, Debug)]
@@ -43,6 +45,7 @@ struct PhaseState {
     backlog: u64,
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
+    series_names: BTreeSet<String>,
     requests: InFlight,
     iterations: InFlight,
 }
@@ -94,6 +97,10 @@ impl Timeline {
         let persists = phase.backlog > 1 || interval.length < self.interval / 2;
         phase.carried_pause = if persists { pause } else { own_pause };
 
+        let series = interval.series.iter().chain(&interval.workflows);
+        let names = series.map(|series| series.name.clone());
+        phase.series_names.extend(names);
+
         let start = self.elapsed;
         self.elapsed = start.saturating_add(interval.length);
         Step {
@@ -106,6 +113,7 @@ impl Timeline {
             tolerance: self.interval / 10,
             waiting_requests: phase.requests.update(&interval.series, self.elapsed),
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),
+            phases: vec![(phase.series_names.clone(), interval.counters.clone())],
         }
     }
 }

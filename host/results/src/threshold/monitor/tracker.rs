@@ -4,7 +4,7 @@ use std::{iter, time::Duration};
 
 use kperf_engine::{
     histogram::TimeHistogram,
-    phase_result::{Interval, Series, counter},
+    phase_result::{Counters, Interval, Series, counter},
 };
 use kperf_report::{Finding, Report, Threshold};
 use kperf_text::Amount;
@@ -152,10 +152,9 @@ impl Tracker {
         }
     }
 
-    /// Counts failures as slow from the first interval with a failure that none of the run's `specs` limits. Without a
-    /// window, the failures so far may still become negligible.
+    /// Counts failures as slow from the first interval with a failure that none of the run's `specs` limits.
     pub(super) fn classify_failures(&mut self, interval: &Interval, specs: &[ThresholdSpec]) {
-        if self.spec.options.window.is_none() || self.failures == Failures::CountAsSlow {
+        if self.failures == Failures::CountAsSlow {
             return;
         }
         let failing = interval.series.iter().filter(|series| series.failed > 0);
@@ -172,6 +171,7 @@ impl Tracker {
         &mut self,
         interval: &Interval,
         mut series: Series,
+        counters: Counters,
         waiting: Vec<Waiting>,
         step: &Step,
     ) -> Option<WindowResult> {
@@ -202,7 +202,7 @@ impl Tracker {
             phase_starts: step.starts_phase.into(),
             pause: step.pause,
             series,
-            counters: interval.counters.clone(),
+            counters,
         };
         match self.deferred.take() {
             Some(mut deferred) => {
@@ -240,7 +240,7 @@ impl Tracker {
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
             || match spec.options.window {
                 Some(_) => self.window.is_full(),
-                None => value.is_some_and(|value| spec.is_significant(value, &sum)),
+                None => self.counts_failures_as_slow(&sum) || spec.is_significant(value, &sum),
             };
         if !is_decided {
             return None;
@@ -261,6 +261,12 @@ impl Tracker {
             .abort_after
             .is_some_and(|delay| sum.end.saturating_add(self.tolerance) >= delay);
         (may_abort && result.evaluation.decision == Decision::Fail).then_some(result)
+    }
+
+    /// Without a window, a few failures may still become negligible.
+    fn counts_failures_as_slow(&self, sum: &Slice) -> bool {
+        self.failures == Failures::CountAsSlow
+            && (self.spec.options.window.is_some() || self.spec.has_significant_failures(sum))
     }
 
     pub(super) fn has_full_window(&self) -> bool {
@@ -300,7 +306,10 @@ impl Tracker {
             };
         }
         let report = self.target.report(&sum);
-        let evaluation = self.spec.evaluate_with(&report, self.failures);
+        let evaluation = match self.counts_failures_as_slow(&sum) {
+            true => self.spec.evaluate_with(&report, Failures::CountAsSlow),
+            false => self.spec.evaluate(&report),
+        };
         let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
         if evaluation.value().is_none() && !has_only_failures {
             return None;

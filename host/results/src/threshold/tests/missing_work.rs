@@ -89,6 +89,34 @@ fn dropped_requests_count_as_errors_and_missing_samples() {
     }
 }
 
+#[test]
+fn drops_count_only_against_the_workflows_of_their_phase() {
+    let name = [("name", "wf")];
+    let metrics = vec![
+        metric("workflow_started", 40.0, "count", &name),
+        metric("workflow_succeeded", 40.0, "count", &name),
+        metric("workflow_error_ratio", 0.0, "ratio", &name),
+    ];
+    for (own_drops, passes) in [(0, true), (10, false)] {
+        let mut phases = vec![
+            phase(&[("dropped", own_drops)], metrics.clone()),
+            phase(&[("dropped", 160)], Vec::new()),
+        ];
+        for phase in &mut phases {
+            phase.overall.sent = 40;
+        }
+        let report = Report {
+            phases,
+            metrics: metrics.clone(),
+            distributions: vec![distribution("workflow", &name, &[MS; 40], 0)],
+            ..Report::default()
+        };
+        for expression in ["workflow_error_ratio < 1%", "workflow p99 < 1s"] {
+            assert_eq!(first_passes(&report, &[expression]), passes, "{expression}");
+        }
+    }
+}
+
 fn first_passes(report: &Report, expressions: &[&str]) -> bool {
     let specs: Vec<_> = expressions
         .iter()

@@ -89,6 +89,30 @@ fn brief_lag_does_not_excuse_requests_that_a_slow_server_kept_from_being_sent() 
 }
 
 #[test]
+fn few_drops_count_unless_they_are_the_last_arrivals_or_lag_explains_them() {
+    use run_result::ThresholdStatus::{Failed, Passed};
+    for (dropped, lag_ms, expected) in [
+        (5, 1, Passed),
+        (8, 50, Passed),
+        (8, 1, Failed),
+        (8, 25, Failed),
+    ] {
+        let mut report = lagging_report(30, lag_ms);
+        (report.verdict, report.findings) = ("suspect".to_owned(), Vec::new());
+        report.phases[0].counters = counts([("dropped", dropped)]);
+        let expressions = [
+            "errors count == 0",
+            "errors ratio < 0.1%",
+            "response p99.9 < 200ms",
+        ];
+        assert_statuses(
+            &report,
+            &expressions.map(|expression| (expression, expected)),
+        );
+    }
+}
+
+#[test]
 fn windows_do_not_pass_on_an_undelivered_load() {
     let window = "succeeded <= 200 over 1s";
     let spec = ThresholdSpec::parse(window).unwrap();

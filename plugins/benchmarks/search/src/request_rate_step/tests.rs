@@ -7,6 +7,9 @@ fn step_duration_scales_with_thresholds() {
     assert_eq!(required("response p99.9<1s"), 10_000.0);
     assert_eq!(required("errors ratio < 1%"), 1000.0);
     assert_eq!(required("errors ratio <= 0.1%"), 2000.0);
+    assert_eq!(required("errors ratio < 0.001"), 2000.0);
+    assert_eq!(required(r#"workflow_error_ratio{name="w"}<0.001"#), 2000.0);
+    assert_eq!(required("response p99 < 0.001"), 1000.0);
     let seconds = |threshold: &str| {
         let config = Config {
             limits: vec![threshold.to_owned()],
@@ -88,6 +91,79 @@ fn short_step_fails_only_if_its_latency_rises_steadily() {
         let values = [13.0, 0.0, halfway, 1.0, completion, p10, p50, p90].map(Some);
         let backlog = Backlog::new(&values, 70.7, 1.0);
         assert_eq!(is_latency_rising(&values, backlog), is_rising, "{case}");
+    }
+}
+
+#[test]
+fn busy_clients_are_a_backlog_only_if_latency_rose() {
+    let uniform = json!({});
+    let poisson = json!({"arrivals": "poisson"});
+    let steps = json!([{"path": "/a"}, {"think": "1s"}, {"path": "/b"}]);
+    let thinking = json!({"requests": [{"name": "w", "steps": steps}]});
+    for (case, spec, [halfway, pending], drain, [p50, p90], is_queued) in [
+        ("overload", &uniform, [20.0, 40.0], 0.8, [0.4, 0.72], true),
+        (
+            "overload of a rare type",
+            &uniform,
+            [5.0, 11.0],
+            2.0,
+            [0.01, 0.01],
+            true,
+        ),
+        (
+            "held watches",
+            &uniform,
+            [25.0, 50.0],
+            0.0,
+            [0.001, 0.02],
+            false,
+        ),
+        (
+            "random overload",
+            &poisson,
+            [20.0, 40.0],
+            0.8,
+            [0.4, 0.72],
+            true,
+        ),
+        (
+            "random burst",
+            &poisson,
+            [12.0, 30.0],
+            0.4,
+            [0.4, 0.41],
+            false,
+        ),
+        (
+            "random latency",
+            &poisson,
+            [16.0, 24.0],
+            0.55,
+            [0.4, 0.56],
+            false,
+        ),
+        (
+            "slow steps",
+            &thinking,
+            [70.0, 90.0],
+            1.8,
+            [0.4, 0.72],
+            true,
+        ),
+        (
+            "think time",
+            &thinking,
+            [20.0, 30.0],
+            1.0,
+            [0.001, 0.02],
+            false,
+        ),
+    ] {
+        let load = RequestWorkload::new(&json!({"specs": [spec]}), &Config::default()).unwrap();
+        let values = [pending, 0.0, halfway, 4.0, 4.0 + drain, 0.0, p50, p90].map(Some);
+        let backlog = Backlog::new(&values, 50.0, 4.0);
+        assert!(backlog.is_growing(), "{case}");
+        assert_eq!(load.is_queued(&values, backlog), is_queued, "{case}");
     }
 }
 
