@@ -174,7 +174,7 @@
       fix: "Allow `get` on the non-resource URL `/metrics`, or set `--server-metrics=off`."
     - code: server/metrics-missing
       severity: [info, warning]
-      meaning: "A scrape failed for another reason."
+      meaning: "A scrape failed for another reason, or the periodic scrapes have a gap."
       fix: "Fix the error in the message, or set `--server-metrics=off`."
     - code: server/metrics-cut
       severity: [warning]
@@ -400,6 +400,10 @@
       severity: [warning]
       meaning: "[Invalid runs](../guides/regression-testing.md#which-runs-are-valid), or the outliers of a history, were excluded."
       fix: "Fix the cause, and repeat them."
+    - code: compare/outliers
+      severity: [warning]
+      meaning: "Outliers hide a likely regression, or only the newest run of a history is much worse."
+      fix: "Repeat the outliers, or add one more run to the history."
     - code: compare/not-in-turns
       severity: [info]
       meaning: "The runs were not interleaved, so the difference includes any drift."

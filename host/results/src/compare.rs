@@ -35,20 +35,21 @@ use std::collections::BTreeSet;
 use kperf_report::{Finding, Metric, Outcome, Report};
 use run_result::{ThresholdStatus, experiment::Bound};
 
-pub(crate) use self::tolerances::{tolerance, tolerates_failures, unused_tolerance_findings};
 pub use self::{
     comparability::{
         FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY, chosen_settings,
     },
-    conclusion::Conclusion,
     history::{Change, History, Run, Trend, history},
     measure::Measure,
     tolerances::Tolerance,
     verdict::{Cause, Verdict},
 };
+pub(crate) use self::{
+    formatting::stored_result_reason,
+    tolerances::{tolerance, tolerates_failures, unused_tolerance_findings},
+};
 use self::{
     inconclusive::MissingResults,
-    metric_extraction::is_capacity,
     metric_samples::{MetricSamples, collect_samples, overall_latency},
     samples::is_quorum,
     significance::Sampling,
@@ -92,6 +93,8 @@ pub struct Row {
     pub bound: Option<Bound>,
     /// True if the row does not affect the result of the comparison.
     pub is_informational: bool,
+    /// The indices of the runs whose variance hides a regression.
+    pub outliers: Vec<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -176,21 +179,18 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
     if runs.0 == 0 || runs.1 == 0 || has_primary && !is_shared {
         metrics.clear();
     }
-    // A metric that is absent after the change counts as missing only if it is primary and every run before the change
-    // had it. The steps of a search depend on its capacity, so none of them is missing.
-    let is_search = metrics.iter().any(|metric| is_capacity(&metric.name));
+    // A metric that is absent after the change counts as missing only if every run before the change had it.
     metrics.retain(|metric| {
-        let is_expected = metric.is_primary && (!is_search || is_capacity(&metric.name));
-        !metric.after.is_empty() || is_expected && metric.before.len() == runs.0
+        !metric.after.is_empty() || metric.is_expected && metric.before.len() == runs.0
     });
     let (mut existing, new): (Vec<MetricSamples>, Vec<MetricSamples>) = metrics
         .into_iter()
         .partition(|metric| !metric.before.is_empty());
-    let new: Vec<String> = new
-        .iter()
-        .map(|metric| metric.measure.title(&metric.name))
-        .collect();
-    findings.extend(new_metrics_finding(new));
+    let new = list_if_any(new.iter().map(|metric| metric.measure.title(&metric.name)));
+    findings.extend(new.map(|names| {
+        let message = format!("metrics without a baseline were not compared: {names}");
+        Finding::info(code::COMPARE_NEW, message)
+    }));
 
     let mut overall = overall_latency(&existing, runs);
     let lagged = overall
@@ -201,7 +201,7 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
                 .exclude_lagged(tolerances)
                 .then(|| metric.measure.title(&metric.name))
         });
-    findings.extend(run_selection::lag_finding(lagged.collect()));
+    findings.extend(run_selection::lag_finding(lagged));
     let measures = existing.iter().map(|metric| metric.measure);
     let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
     let overall = overall
@@ -217,6 +217,11 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         Verdict::Inconclusive(_) => (row.is_informational, Verdict::Inconclusive(None)),
         verdict => (row.is_informational, verdict),
     });
+    let deciding = rows.iter().filter(|row| !row.is_informational);
+    let outliers = BTreeSet::from_iter(deciding.flat_map(|row| &row.outliers));
+    let all_runs = [before, after].concat();
+    let outliers = outliers.into_iter().map(|run| all_runs[*run]);
+    findings.extend(inconclusive::outlier_finding(Cause::Outliers, outliers));
     let measures = Vec::from_iter(rows.iter().map(|row| row.measure));
     findings.extend(unused_tolerance_findings(tolerances, &measures, &[]));
     Comparison {
@@ -239,16 +244,6 @@ fn alpha_per_row(
     alpha / deciding.count().max(1) as f64
 }
 
-fn new_metrics_finding(names: Vec<String>) -> Option<Finding> {
-    (!names.is_empty()).then(|| {
-        let message = format!(
-            "metrics without a baseline were not compared: {}",
-            abbreviate_list(names)
-        );
-        Finding::info(code::COMPARE_NEW, message)
-    })
-}
-
 /// A comparison passes if both sides are equally bad, so the reader must learn of failed thresholds.
 fn failed_thresholds_finding(after: &[&Report]) -> Option<Finding> {
     let failed: BTreeSet<String> = after
@@ -260,13 +255,16 @@ fn failed_thresholds_finding(after: &[&Report]) -> Option<Finding> {
         })
         .map(|threshold| format!("`{}`", threshold.expression))
         .collect();
-    (!failed.is_empty()).then(|| {
-        let message = format!(
-            "thresholds failed in runs after the change, but do not affect the comparison: {}",
-            abbreviate_list(Vec::from_iter(failed))
-        );
-        Finding::warning(code::COMPARE_FAILED_THRESHOLDS, message)
-    })
+    let message = format!(
+        "thresholds failed in runs after the change, but do not affect the comparison: {}",
+        list_if_any(failed)?
+    );
+    Some(Finding::warning(code::COMPARE_FAILED_THRESHOLDS, message))
+}
+
+fn list_if_any(names: impl IntoIterator<Item = String>) -> Option<String> {
+    let names = Vec::from_iter(names);
+    (!names.is_empty()).then(|| abbreviate_list(names))
 }
 
 /// Joins the first five names, followed by the number of remaining names.

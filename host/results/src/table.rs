@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Answer, Finding, Labels, Outcome, Report};
 use run_result::{
-    RunResult,
+    RunResult, ThresholdRow,
     experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table},
     names::metric::REQUEST_THROUGHPUT,
 };
@@ -46,6 +46,8 @@ pub struct TableBuilder {
     /// The file names of the readable reports.
     reports: BTreeSet<String>,
     has_thresholds: bool,
+    /// Includes the thresholds that a benchmark evaluates itself.
+    has_any_thresholds: bool,
     /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
     has_outage: bool,
     is_resumable: bool,
@@ -80,6 +82,7 @@ impl TableBuilder {
         self.has_outage |= !run_selection::without_success(reports).is_empty();
         let (result, message) = (RunResult::of(report), Some(report.answer.message.clone()));
         self.has_thresholds |= !report.thresholds.is_empty();
+        self.has_any_thresholds |= !ThresholdRow::from_report(report).is_empty();
         (run.status, run.reason) = match result {
             RunResult::Error => (RunStatus::Error, message),
             RunResult::Fail => (RunStatus::Failed, message),
@@ -160,7 +163,7 @@ impl TableBuilder {
         let effects = self.add_columns(&mut table);
         let advisor = Advisor {
             is_resumable: self.is_resumable,
-            repetitions: self.variants.values().map(Vec::len).max().unwrap_or(0),
+            rows: &table.rows,
         };
         table.conclusions = conclusion::statements(&table, baseline.0, &effects, advisor);
         let gate = Gate::evaluate(&table, &effects, advisor);
@@ -269,7 +272,7 @@ impl TableBuilder {
         effects
     }
 
-    fn result(&self, table: &Table, gate: Gate, advisor: Advisor, is_strict: bool) -> Answer {
+    fn result(&self, table: &Table, gate: Gate, advisor: Advisor<'_>, is_strict: bool) -> Answer {
         let runs = table.rows.iter().flat_map(|row| &row.runs);
         let describe_runs = |predicate: &dyn Fn(&Run) -> bool, problem: &str| {
             let count = runs.clone().filter(|run| predicate(run)).count();
@@ -307,7 +310,7 @@ impl TableBuilder {
                 format!("{problem}; fix the cause in the footnotes, then {remedy}")
             })
             .or(gate.inconclusive_reason);
-        let outcome = match has_criteria {
+        let outcome = match has_criteria || self.has_any_thresholds {
             _ if problem.is_some() || is_strict && gate.noise_note.is_some() => {
                 Outcome::Inconclusive
             }

@@ -3,11 +3,11 @@
 
 use std::{path::PathBuf, slice, time::SystemTime};
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use clap::Args;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
-    compare::{Conclusion, Tolerance, compare, history},
+    compare::{Tolerance, compare, history},
     terminal_summary::{Field, Layout, ResultLine, SIMULATOR_NOTICE, Tone, write_findings},
 };
 
@@ -19,7 +19,7 @@ use crate::{
         run_exporters::{ExportTarget, Exporters},
     },
     plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::run_id,
     terminal::{
         self,
@@ -44,8 +44,7 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let (runs_before, runs_after) = comparison.runs;
     if comparison.rows.is_empty() && runs_before > 0 && runs_after > 0 {
-        print_findings(&comparison.findings, live);
-        return Err(no_metrics_error()).or_exit(Exit::Usage);
+        return reject_without_metrics(&comparison.findings, live);
     }
     let runs = [before, after].concat();
     let view = View {
@@ -56,8 +55,6 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         conclusion: comparison.conclusion(),
         findings: &comparison.findings,
         outcome: comparison.outcome(),
-        has_enough_runs: comparison.has_enough_runs(),
-        changes: Conclusion::from_rows(&comparison.rows),
         is_simulated: runs.iter().all(Report::is_simulated),
     };
     let report = |run_id, now| (comparison.report(run_id, now), runs);
@@ -73,8 +70,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let outcome = history.outcome();
     if history.trends.is_empty() && outcome != Outcome::Inconclusive {
-        print_findings(&history.findings, live);
-        return Err(no_metrics_error()).or_exit(Exit::Usage);
+        return reject_without_metrics(&history.findings, live);
     }
     let is_simulated = runs.iter().all(Report::is_simulated);
     let view = View {
@@ -85,8 +81,6 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         conclusion: history.summary(),
         findings: &history.findings,
         outcome,
-        has_enough_runs: history.has_enough_runs(),
-        changes: history.changes(),
         is_simulated,
     };
     let report = |run_id, now| {
@@ -111,8 +105,9 @@ fn print_findings(findings: &[Finding], live: &LiveView) {
     }
 }
 
-fn no_metrics_error() -> anyhow::Error {
-    anyhow!(
+fn reject_without_metrics(findings: &[Finding], live: &LiveView) -> Result<Exit, ExitError> {
+    print_findings(findings, live);
+    bail_usage!(
         "the reports have no comparable metrics; compare runs of the same load profile or benchmark"
     )
 }
@@ -125,20 +120,12 @@ struct View<'a> {
     conclusion: String,
     findings: &'a [Finding],
     outcome: Outcome,
-    has_enough_runs: bool,
-    changes: Conclusion<'a>,
     is_simulated: bool,
 }
 
 impl View<'_> {
     /// Returns false if the output cannot be written.
-    fn print(&self, on_stderr: bool, live: &LiveView) -> bool {
-        let reason = match self.outcome {
-            Outcome::Failed | Outcome::Passed => self.changes.result_reason(),
-            _ if self.has_enough_runs => "a regression cannot be ruled out".to_owned(),
-            _ => "too few valid runs".to_owned(),
-        };
-        let result = ResultLine::new(self.outcome.into(), reason);
+    fn print(&self, result: ResultLine, on_stderr: bool, live: &LiveView) -> bool {
         if let Some(markdown) = &self.markdown {
             print_findings(self.findings, live);
             let notice = match self.is_simulated {
@@ -183,8 +170,12 @@ fn finish(
     let now = SystemTime::now();
     let run_id = run_id::new(now, run_id::random_seed());
     let exports = Exporters::start(outputs, &run_id)?;
-    let is_printed = view.print(exports.uses_stdout(), live);
     let (report, runs) = build_report(run_id, now);
+    let is_printed = view.print(
+        ResultLine::from_report(&report),
+        exports.uses_stdout(),
+        live,
+    );
     let is_delivered = exports.finish_comparison(report, runs).print_failures();
     Ok(Exit::from(view.outcome).with_outputs(is_printed && is_delivered))
 }

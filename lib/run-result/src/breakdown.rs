@@ -25,7 +25,7 @@ pub struct Part {
     pub baseline: Option<f64>,
     /// The change from the baseline, or the whole time if there is no baseline.
     pub added: f64,
-    /// The share of the added latency. `None` if the component added nothing.
+    /// The share of the added latency. `None` if the component added nothing, or if the total did not grow.
     pub share: Option<f64>,
     pub is_cause: bool,
 }
@@ -78,13 +78,14 @@ impl<'a> Breakdown<'a> {
             .filter_map(|component| Some((component, value(metric::ADDED_LATENCY, component)?)));
         // Components that got faster are left out, so that no share exceeds 100%.
         let growth: f64 = additions.clone().map(|(_, added)| added.max(0.0)).sum();
+        let has_grown = additions.clone().map(|(_, added)| added).sum::<f64>() > 0.0;
         let parts = additions.map(|(component, added)| {
             let cause = value(metric::LATENCY_CAUSE, component);
             Part {
                 component,
                 baseline: value(metric::BASELINE_LATENCY, component),
                 added,
-                share: cause.or((added > 0.0).then_some(added / growth)),
+                share: cause.or((has_grown && added > 0.0).then_some(added / growth)),
                 is_cause: cause.is_some(),
             }
         });
@@ -183,6 +184,16 @@ mod tests {
         assert_eq!(parts, expected);
         assert_eq!(breakdowns[0].added(), 2.0);
         assert_eq!(breakdowns[0].baseline(), None);
+    }
+
+    #[test]
+    fn has_no_shares_if_the_total_fell() {
+        let report = report(vec![
+            metric("added_latency", "reads", "client", 1.0),
+            metric("added_latency", "reads", "apiserver", -2.0),
+        ]);
+        let breakdowns = Breakdown::from_report(&report);
+        assert!(breakdowns[0].parts.iter().all(|part| part.share.is_none()));
     }
 
     #[test]

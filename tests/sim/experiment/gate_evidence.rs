@@ -232,7 +232,101 @@ fn fix_of_stuck_objects_is_no_cost_regression() {
             _ => operator_run(0, cpu),
         };
         assert_comparisons(build, exit_code);
+        let kperf = write_runs(&["a", "b"], |index, _| build(5 * index));
+        let gate = [
+            BASELINE,
+            "--column=controller_cpu_per_object",
+            "--tolerance=1%",
+        ];
+        tabulate(&kperf, &gate, exit_code);
     }
+}
+
+#[test]
+fn objects_without_a_timestamp_are_no_errors() {
+    let build = |index| {
+        let mut report = operator_run(if index < 5 { 0 } else { 8 }, 0.0);
+        report["findings"] = json!([]);
+        let untimed = json!([{"distribution": "create_to_ready"}]).to_string();
+        report["documents"] = json!([{"name": "missing-samples", "labels": {}, "text": untimed}]);
+        report
+    };
+    // The unknown latencies could hide a regression.
+    for text in assert_comparisons(build, 3) {
+        assert!(text.contains("RESULT: INCONCLUSIVE"), "{text}");
+    }
+}
+
+#[test]
+fn steps_of_earlier_searches_are_not_missing() {
+    assert_comparisons(|index| search([10.0, 30.0][index / 5], 0.03), 0);
+}
+
+#[test]
+fn component_that_lost_its_metrics_does_not_pass() {
+    let build = |index| {
+        let mut labels = json!({"component": "c"});
+        let report = with_metric(load(20.0), "component_instances", 1.0, "count", &labels);
+        labels["statistic"] = json!("max");
+        match index {
+            0..5 => with_metric(report, "component_memory", 1e8, "bytes", &labels),
+            _ => report,
+        }
+    };
+    for text in assert_comparisons(build, 3) {
+        assert!(text.contains("component has no metrics"), "{text}");
+    }
+}
+
+#[test]
+fn stored_comparison_keeps_its_result_line() {
+    for latency_ms in [10.0, 20.0, 30.0] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            with_phase(load([20.0, latency_ms][index] * noise))
+        });
+        let outputs = [
+            compare(&kperf, &["-o", "c.json"]),
+            kperf.run(&["report", "c.json"]),
+        ];
+        let [live, stored] = outputs
+            .each_ref()
+            .map(|output| output.stdout.lines().last().unwrap());
+        assert_eq!(live, stored);
+        assert!(!live.contains("threshold"), "{live}");
+    }
+}
+
+#[test]
+fn own_thresholds_of_a_benchmark_make_an_experiment_pass() {
+    for outcome in [Outcome::Passed, Outcome::Completed] {
+        let kperf = write_runs(&["a"], |_, noise| {
+            let mut report = load(20.0 * noise);
+            report["answer"] = json!(Answer::new(Outcome::Passed, "planted"));
+            if outcome == Outcome::Passed {
+                report["findings"] = json!([Finding::info("threshold-passed", "fast")]);
+                let subjects = json!({"fast": "podLatency"}).to_string();
+                report["documents"] = json!([{"name": "finding-subjects", "text": subjects}]);
+            }
+            report
+        });
+        tabulate(&kperf, &[], 0);
+        let answer = &kperf.json("runs/table.json")["answer"];
+        assert_eq!(answer["outcome"], outcome.to_string());
+    }
+}
+
+#[test]
+fn footnote_counts_each_reason() {
+    let kperf = write_runs(&["a"], |_, noise| load(20.0 * noise));
+    for (run, reason) in ["slow", "errors", "slow"].into_iter().enumerate() {
+        edit_run(&kperf, "a", run, |report| {
+            report["answer"] = json!(Answer::new(Outcome::Failed, reason));
+        });
+    }
+    assert_eq!(
+        tabulate(&kperf, &[], 3).rows[0].problems(),
+        ["failed (3 of 5 runs): in 2, slow; in 1, errors"]
+    );
 }
 
 #[test]

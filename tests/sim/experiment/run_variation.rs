@@ -117,6 +117,54 @@ fn one_stalled_run_does_not_hide_a_regression() {
 }
 
 #[test]
+fn stalled_runs_that_hide_a_regression_are_named() {
+    for (stalled, latency_ms) in [("a", 100.0), ("b", 100.0), ("b", 50.0)] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            with_phase(load([50.0, latency_ms][index] * noise))
+        });
+        for (run, stall_ms) in [(1, 4000.0), (3, 2500.0)] {
+            edit_run(&kperf, stalled, run, |report| {
+                report["overall"] = load(stall_ms)["overall"].take();
+                *report = with_phase(report.take());
+            });
+        }
+        let table = assert_gates(&kperf, &["--tolerance=10%"], "passed");
+        for text in [table, kperf.json("compare.json")["findings"].to_string()] {
+            let is_named = |run| text.contains(&format!("{stalled}-{run}"));
+            let is_hidden = latency_ms > 50.0;
+            assert_eq!(
+                [1, 2, 3].map(is_named),
+                [is_hidden, false, is_hidden],
+                "{text}"
+            );
+            assert_eq!(text.contains("outliers hide"), is_hidden, "{text}");
+        }
+        let strict = ["--tolerance=10%", "--fail-on-inconclusive"];
+        assert_gates(&kperf, &strict, &Outcome::Inconclusive.to_string());
+    }
+}
+
+#[test]
+fn history_names_a_slow_newest_run() {
+    for (earlier, newest_ms, tolerance, is_named) in [
+        (3, 200.0, "0%", true),
+        (6, 200.0, "0%", true),
+        (30, 200.0, "0%", true),
+        (6, 30.0, "100%", false),
+        (6, 2.0, "0%", false),
+    ] {
+        let kperf = kperf!();
+        let baseline = [20.0, 20.2, 19.8].into_iter().cycle().take(earlier);
+        write_series(&kperf, "nightly", baseline.chain([newest_ms]).map(load));
+        let output = kperf.run(&["compare", "--history", "nightly", "--tolerance", tolerance]);
+        let text = output.assert_exit_code(0).text();
+        let warning = format!("the newest run is much worse ({earlier}); add one more run");
+        assert_eq!(text.contains(&warning), is_named, "{text}");
+        assert_eq!(text.contains("load p50 20.0 ms 200 ms"), is_named, "{text}");
+    }
+}
+
+#[test]
 fn zero_tolerance_fails_a_small_but_significant_change() {
     let kperf = write_runs(&["a", "b"], |index, noise| {
         with_phase(load([20.0, 20.16][index] * (1e-4 * deviation(noise)).exp()))

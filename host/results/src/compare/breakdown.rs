@@ -67,7 +67,8 @@ pub(super) fn describe(breakdown: &Breakdown<'_>) -> String {
         },
     );
     let added = kperf_text::seconds(breakdown.added());
-    format!("mean latency ({}) +{added}, {cause}", breakdown.load)
+    let sign = if breakdown.added() < 0.0 { "" } else { "+" };
+    format!("mean latency ({}) {sign}{added}, {cause}", breakdown.load)
 }
 
 fn times_by_load<'a>(runs: &[&'a Report]) -> BTreeMap<&'a str, Vec<Times>> {

@@ -1,8 +1,9 @@
 //! States what a comparison or a history found. The metrics that the test measures come before its side effects.
 
+use kperf_report::Outcome;
 use kperf_text::count;
 
-use super::{Measure, Row, Verdict, metric_extraction::is_capacity};
+use super::{Cause, Measure, Row, Verdict, metric_extraction::is_capacity};
 
 /// Ordered from most to least relevant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,11 +54,11 @@ impl Row {
 
 /// The rows that decide the result, most relevant first.
 #[derive(Debug)]
-pub struct Conclusion<'a>(Vec<&'a Row>);
+pub(super) struct Conclusion<'a>(Vec<&'a Row>);
 
 impl<'a> Conclusion<'a> {
     /// Equally relevant rows keep their order.
-    pub fn from_rows(rows: impl IntoIterator<Item = &'a Row>) -> Self {
+    pub(super) fn from_rows(rows: impl IntoIterator<Item = &'a Row>) -> Self {
         let mut rows = Vec::from_iter(rows.into_iter().filter(|row| !row.is_informational));
         rows.sort_by_key(|row| (row.relevance(), !row.is_regression()));
         Self(rows)
@@ -105,8 +106,14 @@ impl<'a> Conclusion<'a> {
         parts.join("; ")
     }
 
-    /// The reason in the result line of a pass or a failure: `overall latency 32× lower, but 1 regression`.
-    pub fn result_reason(&self) -> String {
+    /// The reason in the result line: `overall latency 32× lower, but 1 regression`.
+    pub(super) fn result_reason(&self, outcome: Outcome, has_enough_runs: bool) -> String {
+        if !has_enough_runs {
+            return "too few valid runs".to_owned();
+        }
+        if outcome == Outcome::Inconclusive {
+            return "a regression cannot be ruled out".to_owned();
+        }
         let is_headline =
             |row: &&Row| row.is_regression() || row.relevance() < Relevance::SideEffect;
         let suffix = self.inconclusive_suffix().unwrap_or_default();
@@ -127,6 +134,12 @@ impl<'a> Conclusion<'a> {
     }
 
     fn inconclusive_suffix(&self) -> Option<String> {
+        let mut causes = self.0.iter().filter_map(|row| row.verdict.cause());
+        if let Some(cause) =
+            causes.find(|cause| matches!(cause, Cause::Outliers | Cause::NewestRun))
+        {
+            return Some(format!(", but {cause}"));
+        }
         let inconclusive = self.0.iter().filter(|row| row.is_inconclusive()).count();
         let total = count(self.0.len(), "metric");
         (inconclusive > 0).then(|| format!("; {inconclusive} of {total} inconclusive"))

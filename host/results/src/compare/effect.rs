@@ -1,10 +1,7 @@
 //! The procedure that `compare` and tables share: estimates a change from two sets of runs, and tests it.
 
 use super::{Measure, samples::Samples};
-use crate::{
-    statistics::sampling_error::{SamplingError, StdError},
-    threshold::MissingKind,
-};
+use crate::{statistics::sampling_error::SamplingError, threshold::MissingKind};
 
 /// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
 const EQUIVALENCE_MARGIN: f64 = 0.05;
@@ -17,6 +14,8 @@ pub(super) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
 const OUTAGE_ERROR_INCREASE: f64 = 0.5;
 /// With fewer requests, a few ordinary failures would look like an outage.
 const MIN_OUTAGE_TRIALS: f64 = 10.0;
+/// A run that differs from the other runs by a smaller fraction is not reported as an outlier.
+pub(super) const MIN_OUTLIER_CHANGE: f64 = 0.25;
 /// Probability in each tail outside the 95 % confidence interval.
 pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Maximum number of runs per side to recommend; more would take too long.
@@ -37,9 +36,9 @@ pub(crate) struct Criteria {
     /// A smaller increase cannot hide a regression, however wide its interval is.
     material_increase: f64,
     /// True if neither direction is better, so that every change counts against the tolerance.
-    is_two_sided: bool,
+    pub(crate) is_two_sided: bool,
     /// True if the error ratio has a tolerance, so that failures do not block the gate of a latency.
-    tolerates_failures: bool,
+    pub(crate) tolerates_failures: bool,
 }
 
 impl Criteria {
@@ -77,20 +76,6 @@ impl Criteria {
 
     pub(crate) fn with_alpha(self, alpha: f64) -> Self {
         Self { alpha, ..self }
-    }
-
-    pub(crate) fn two_sided(self, is_two_sided: bool) -> Self {
-        Self {
-            is_two_sided,
-            ..self
-        }
-    }
-
-    pub(crate) fn tolerating_failures(self, tolerates_failures: bool) -> Self {
-        Self {
-            tolerates_failures,
-            ..self
-        }
     }
 
     /// How far missing work may raise the latency of `side`, and the part of that which can block a gate.
@@ -150,12 +135,16 @@ pub(crate) struct Effect {
     blocking_range: [f64; 2],
     /// The same range, without the failures that the user tolerates.
     untolerated_range: [f64; 2],
+    /// How the difference of a cost per object changes if only the finished objects have incurred the cost.
+    incomplete_shift: f64,
     /// True if missing samples widen the range.
     pub(crate) has_missing_samples: bool,
     /// True if the change exceeds the tolerance once the variance of an outlier no longer hides it.
     is_hidden_by_outlier: bool,
+    /// The runs whose variance hides a regression. Several outliers may be noise, so they do not block a gate.
+    pub(crate) outliers: Vec<usize>,
     has_outage: bool,
-    error: SamplingError,
+    pub(crate) error: SamplingError,
     /// The size of the smaller set.
     runs: usize,
 }
@@ -164,9 +153,18 @@ impl Effect {
     /// Returns `None` unless both sets have two runs.
     pub(crate) fn between(before: &Samples, after: &Samples, criteria: Criteria) -> Option<Self> {
         let mut effect = Self::of_all_runs(before, after, criteria)?;
-        let [old, new] = [before, after].map(|runs| runs.without_outlier(criteria.measure.sign()));
-        effect.is_hidden_by_outlier = old.len() + new.len() < before.len() + after.len()
-            && Self::of_all_runs(&old, &new, criteria).is_some_and(|rest| rest.exceeds_tolerance());
+        let hiding_outliers = |max_count, min_distance| {
+            let [(old, old_outliers), (new, new_outliers)] = [before, after]
+                .map(|runs| runs.split_outliers(criteria.measure.sign(), max_count, min_distance));
+            let outliers = [old_outliers, new_outliers].concat();
+            (!outliers.is_empty() && Self::of_all_runs(&old, &new, criteria)?.exceeds_tolerance())
+                .then_some(outliers)
+        };
+        if !effect.exceeds_tolerance() {
+            effect.is_hidden_by_outlier = hiding_outliers(1, 0.0).is_some();
+            let min_distance = criteria.measure.scaled_margin(MIN_OUTLIER_CHANGE);
+            effect.outliers = hiding_outliers(usize::MAX, min_distance).unwrap_or_default();
+        }
         let highest_ratio = before.values().into_iter().fold(0.0, f64::max);
         effect.has_outage = after.0.iter().any(|run| {
             run.trials >= Some(MIN_OUTAGE_TRIALS)
@@ -205,50 +203,35 @@ impl Effect {
         let difference = after.mean() - before.mean();
         let [before_missing, before_blocking] = criteria.max_increase_from_missing(before, after);
         let [after_missing, after_blocking] = criteria.max_increase_from_missing(after, before);
-        let range = |[before, after]: [[f64; 2]; 2], [before_missing, after_missing]: [f64; 2]| {
-            [
-                difference - after[0] - before[1] - before_missing,
-                difference + after[1] + after_missing + before[0],
-            ]
+        let shift = after.increase_per_finished_object() - before.increase_per_finished_object();
+        let range = |bounds: fn(&Samples) -> [f64; 2], below: f64, above: f64| {
+            let [before, after] = [before, after].map(bounds);
+            let low = difference - after[0] - before[1] - below + shift.min(0.0);
+            [low, difference + after[1] + above + before[0]]
         };
-        let sides = [before, after];
         Self {
             criteria,
             difference,
             range: range(
-                sides.map(Samples::error_bounds),
-                [before_missing, after_missing],
+                Samples::error_bounds,
+                before_missing,
+                after_missing + shift.max(0.0),
             ),
+            // Finishing more objects must not block a gate.
             blocking_range: range(
-                sides.map(Samples::blocking_error_bounds),
-                [before_blocking, after_blocking],
+                Samples::blocking_error_bounds,
+                before_blocking,
+                after_blocking + shift.min(0.0),
             ),
-            untolerated_range: range(
-                sides.map(Samples::error_bounds),
-                [before_blocking, after_blocking],
-            ),
-            has_missing_samples: before_missing + after_missing > 0.0,
+            untolerated_range: range(Samples::error_bounds, before_blocking, after_blocking),
+            incomplete_shift: shift,
+            has_missing_samples: before_missing + after_missing + shift.abs() > 0.0,
+            outliers: Vec::new(),
             is_hidden_by_outlier: false,
             has_outage: false,
             error,
             runs: before.len().min(after.len()),
         }
-    }
-
-    /// Adds a test that cannot show a regression, but can call for more runs.
-    pub(crate) fn add_optimistic_test(&mut self, test: StdError) {
-        self.error.add_optimistic_test(test);
-    }
-
-    /// See [`SamplingError::discount_shared_error`].
-    pub(crate) fn discount_shared_error(
-        &mut self,
-        before: &Samples,
-        after: &Samples,
-        max_share: f64,
-    ) {
-        self.error
-            .discount_shared_error(&before.values(), &after.values(), max_share);
     }
 
     /// True if `change` exceeds `limit` significantly.
@@ -301,8 +284,8 @@ impl Effect {
 
     /// True if the bounds alone leave room for a change beyond the equivalence margin, and more runs do not help.
     pub(crate) fn is_limited_by_bounds(&self) -> bool {
-        (self.range[1] - self.range[0]) / 2.0 > self.criteria.equivalence_margin
-            && self.additional_runs().is_none()
+        let is_wide = (self.range[1] - self.range[0]) / 2.0 > self.criteria.equivalence_margin;
+        (is_wide || self.incomplete_shift.abs() > MIN_EFFECT) && self.additional_runs().is_none()
     }
 
     pub(crate) fn inconclusive_reason(&self) -> Option<InconclusiveReason> {
@@ -313,7 +296,8 @@ impl Effect {
             min_effect,
             ..
         } = self.criteria;
-        let [measured, _] = self.criteria.severity([self.difference; 2]);
+        let difference = self.difference + self.incomplete_shift.min(0.0);
+        let [measured, _] = self.criteria.severity([difference; 2]);
         let [best, worst] = self.criteria.severity(self.blocking_range);
         if self.exceeds_tolerance() {
             None

@@ -2,12 +2,13 @@
 
 use std::time::SystemTime;
 
-use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
+use kperf_report::{Answer, Document, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
 use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
 
 use super::{
-    Comparison, Conclusion, Row, Verdict, breakdown,
+    Comparison, Row, Verdict, breakdown,
+    conclusion::Conclusion,
     inconclusive::{self, has_unresolved_metrics},
 };
 use crate::{
@@ -18,6 +19,8 @@ use crate::{
 
 /// Maximum length of the explanation for excluded runs, in bytes.
 const MAX_REASONS_LEN: usize = 500;
+/// The document whose label `reason` has the reason in the result line.
+const DOCUMENT: &str = "comparison";
 
 impl Comparison {
     pub fn outcome(&self) -> Outcome {
@@ -85,34 +88,42 @@ impl Comparison {
 
     /// Converts the comparison to a report for exporters.
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
-        let answer = Answer::new(
-            self.outcome(),
-            result_message(&self.conclusion(), &self.findings),
-        );
         let rows: Vec<&Row> = self.rows.iter().collect();
-        let mut report = report_from_rows(&rows, self.findings.clone(), run_id, start);
+        let reason =
+            Conclusion::from_rows(&self.rows).result_reason(self.outcome(), self.has_enough_runs());
+        let mut report = report_from_rows(&rows, self.findings.clone(), reason, run_id, start);
         report.metrics.extend_from_slice(&self.breakdown);
-        Report {
-            answer,
-            description: self.summary(),
-            ..report
-        }
+        report.answer = result(self.outcome(), &self.conclusion(), &self.findings);
+        report.description = self.summary();
+        report
     }
 }
 
-/// The summary, followed by the excluded runs and the reasons. These findings are repeated here because not every
-/// exporter writes findings.
-pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
+/// The reason in the result line of a comparison or a history. Reports of earlier releases lack it.
+pub(crate) fn stored_result_reason(report: &Report) -> Option<String> {
+    let document = report
+        .documents
+        .iter()
+        .find(|document| document.name == DOCUMENT)?;
+    Some(kperf_text::one_line(
+        document.labels.get("reason")?,
+        MAX_REASONS_LEN,
+    ))
+}
+
+/// The message is the summary, followed by the excluded runs and the reasons. These findings are repeated here because
+/// not every exporter writes findings.
+pub(super) fn result(outcome: Outcome, summary: &str, findings: &[Finding]) -> Answer {
     let exclusions: Vec<&str> = findings
         .iter()
         .filter(|finding| finding.code == code::COMPARE_LEFT_OUT)
         .map(|finding| finding.message.as_str())
         .collect();
     if exclusions.is_empty() {
-        return summary.to_owned();
+        return Answer::new(outcome, summary);
     }
     let exclusions = kperf_text::one_line(&exclusions.join("; "), MAX_REASONS_LEN);
-    format!("{summary}. {exclusions}")
+    Answer::new(outcome, format!("{summary}. {exclusions}"))
 }
 
 /// Builds a report without a result. Each row becomes metrics and a threshold, or metrics and a finding if it is
@@ -120,6 +131,7 @@ pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
 pub(super) fn report_from_rows(
     rows: &[&Row],
     findings: Vec<Finding>,
+    reason: String,
     run_id: String,
     start: SystemTime,
 ) -> Report {
@@ -127,26 +139,18 @@ pub(super) fn report_from_rows(
         .iter()
         .filter(|row| !row.is_informational)
         .partition(|row| row.is_inconclusive());
-    let thresholds = conclusive.iter().map(|row| Threshold {
-        expression: format!("{} {}", row.name, row.measure),
-        measured: Some(row.after).filter(|after| after.is_finite()),
-        limit: row.critical_value,
-        unit: row.unit.clone(),
-        passed: !row.is_regression(),
-        reason: row.describe_regression().unwrap_or_default(),
-    });
     // A likely regression blocks the gate, so it keeps its threshold and the name of its JUnit case.
     let unconfirmed = inconclusive
         .iter()
-        .filter(|row| matches!(row.verdict, Verdict::Unconfirmed(_)))
-        .map(|row| Threshold {
-            expression: format!("{} {}", row.name, row.measure),
-            measured: None,
-            limit: row.critical_value,
-            unit: row.unit.clone(),
-            passed: false,
-            reason: row.verdict.to_string(),
-        });
+        .filter(|row| matches!(row.verdict, Verdict::Unconfirmed(_)));
+    let thresholds = conclusive.iter().chain(unconfirmed).map(|row| Threshold {
+        expression: format!("{} {}", row.name, row.measure),
+        measured: Some(row.after).filter(|after| after.is_finite() && !row.is_inconclusive()),
+        limit: row.critical_value,
+        unit: row.unit.clone(),
+        passed: !row.is_regression() && !row.is_inconclusive(),
+        reason: row.describe_regression().unwrap_or_default(),
+    });
     let not_measured = inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);
         let message = format!("{} is not evaluated ({})", row.title(), row.verdict);
@@ -162,10 +166,14 @@ pub(super) fn report_from_rows(
         ..ExtraResults::default()
     }
     .with_subject_findings(not_measured);
-    Report {
-        thresholds: thresholds.chain(unconfirmed).collect(),
-        ..report_builder::build(&facts, &[], results)
-    }
+    let mut report = report_builder::build(&facts, &[], results);
+    report.thresholds = thresholds.collect();
+    report.documents.push(Document {
+        name: DOCUMENT.to_owned(),
+        labels: labels([("reason", reason)]),
+        text: "{}".to_owned(),
+    });
+    report
 }
 
 impl Row {
@@ -186,7 +194,7 @@ impl Row {
         self.verdict.is_inconclusive()
     }
 
-    /// Describes a regression, for example `22.5ms before, 748ms after (33× higher)`; `None` for other verdicts.
+    /// Describes a regression, for example `22.5ms before, 748ms after (33× higher)`; `None` if none is likely.
     fn describe_regression(&self) -> Option<String> {
         let value = |value| Amount::new(value, &self.unit).to_string();
         let before = value(self.before);
@@ -197,6 +205,7 @@ impl Row {
                 value(self.after),
                 self.change_text()
             )),
+            Verdict::Unconfirmed(_) => Some(self.verdict.to_string()),
             _ => None,
         }
     }

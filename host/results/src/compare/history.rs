@@ -13,11 +13,13 @@ use kperf_report::{Finding, Outcome, Report};
 
 use self::series::{MetricSeries, collect_series, trends};
 use super::{
-    Measure, Row, Tolerance, abbreviate_list,
+    Cause, Measure, Row, Tolerance,
     change_points::MIN_SEGMENT_LEN,
     comparability,
     inconclusive::{self, MissingResults},
-    run_selection, unused_tolerance_findings,
+    list_if_any,
+    run_selection::{self, run_name},
+    unused_tolerance_findings,
 };
 use crate::{names::code, run_warnings::RunWarnings};
 
@@ -93,6 +95,14 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     });
     let mut findings = run_selection::exclusion_findings(reports, &included, "in the history");
     findings.extend(outlier_finding(&series, &included));
+    let is_newest_worse = trends
+        .iter()
+        .any(|trend| trend.last.verdict.cause() == Some(Cause::NewestRun));
+    let newest = included.last().copied().filter(|_| is_newest_worse);
+    findings.extend(inconclusive::outlier_finding(
+        Cause::NewestRun,
+        newest.into_iter(),
+    ));
     findings.extend(condition_changes(&included, &trends));
     findings.extend(discontinued_metrics_finding(&series, included.len()));
     let measures = Vec::from_iter(trends.iter().map(|trend| trend.last.measure));
@@ -131,7 +141,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
 impl Run {
     fn from_report(report: &Report) -> Self {
         Self {
-            name: report.label("file").unwrap_or(&report.run_id).to_owned(),
+            name: run_name(report),
             start: report.start.clone(),
         }
     }
@@ -151,32 +161,27 @@ impl Trend {
 
 /// Returns a finding that names the runs that are outliers in a primary metric, if there are any.
 fn outlier_finding(series: &[MetricSeries], runs: &[&Report]) -> Option<Finding> {
-    let primary = series.iter().filter(|metric| metric.is_primary);
+    let primary = series.iter().filter(|series| series.metric.is_primary);
     let outliers: BTreeSet<usize> = primary.flat_map(MetricSeries::outlier_runs).collect();
-    let reports = outliers.iter().filter_map(|run| runs.get(*run));
-    let names = abbreviate_list(reports.map(|run| Run::from_report(run).name).collect());
-    (!outliers.is_empty()).then(|| {
-        let message = format!(
-            "excluded outliers from the metrics in which they lie far from the adjacent runs: {names}; check what disturbed these runs"
-        );
-        Finding::warning(code::COMPARE_LEFT_OUT, message)
-    })
+    let message = format!(
+        "excluded outliers from the metrics in which they lie far from the adjacent runs: {}; check what disturbed these runs",
+        list_if_any(outliers.iter().map(|run| run_name(runs[*run])))?
+    );
+    Some(Finding::warning(code::COMPARE_LEFT_OUT, message))
 }
 
 /// Returns a finding about primary metrics that the most recent runs lack and that only some earlier runs had.
 fn discontinued_metrics_finding(series: &[MetricSeries], runs: usize) -> Option<Finding> {
     let discontinued = series
         .iter()
-        .filter(|metric| metric.is_primary && !metric.is_evaluated(runs));
-    let mut names: Vec<String> = discontinued.map(|metric| metric.name.clone()).collect();
+        .filter(|series| series.metric.is_expected && !series.is_evaluated(runs));
+    let mut names: Vec<String> = discontinued
+        .map(|series| series.metric.name.clone())
+        .collect();
     names.dedup();
-    (!names.is_empty()).then(|| {
-        let message = format!(
-            "metrics missing from the most recent runs were not evaluated: {}",
-            abbreviate_list(names)
-        );
-        Finding::warning(code::COMPARE_GONE, message)
-    })
+    let names = list_if_any(names)?;
+    let message = format!("metrics missing from the most recent runs were not evaluated: {names}");
+    Some(Finding::warning(code::COMPARE_GONE, message))
 }
 
 /// Returns findings about run conditions, such as the kernel, that changed at the same time as a metric.
@@ -195,10 +200,7 @@ fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
             .get(index.saturating_sub(MIN_SEGMENT_LEN)..)
             .unwrap_or_default();
         let after = after.get(..MIN_SEGMENT_LEN).unwrap_or_default();
-        let since = after
-            .first()
-            .map(|run| Run::from_report(run).name)
-            .unwrap_or_default();
+        let since = run_name(runs[index]);
         comparability::differences(before, after)
             .into_iter()
             .map(move |mut finding| {

@@ -5,12 +5,13 @@ use std::fmt;
 use kperf_report::{Finding, Report};
 
 use super::{
-    Cause, Measure, Row, Verdict, abbreviate_list,
+    Cause, Measure, Row, Verdict,
     change_points::MIN_SEGMENT_LEN,
     component_rows,
     effect::MATERIAL_ERROR_INCREASE,
+    list_if_any,
     metric_extraction::incomplete_share,
-    run_selection::{has_ended_early, valid, without_success},
+    run_selection::{has_ended_early, run_name, valid, without_success},
 };
 use crate::{
     component_metrics::components,
@@ -59,19 +60,23 @@ pub(super) fn unconfirmed_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Op
         ),
         _ => "the runs vary too much to confirm it; add runs, or make them longer".to_owned(),
     };
-    let message = format!(
-        "a regression cannot be ruled out in {}: {advice}",
-        titles(&rows)
-    );
+    let titles = titles(&rows)?;
+    let message = format!("a regression cannot be ruled out in {titles}: {advice}");
     Some(Finding::warning(code::COMPARE_INCONCLUSIVE, message))
 }
 
-fn titles(rows: &[&Row]) -> String {
-    abbreviate_list(
-        rows.iter()
-            .map(|row| format!("`{}`", row.title()))
-            .collect(),
-    )
+/// Returns a finding that names the runs behind `cause`, if there are any.
+pub(super) fn outlier_finding<'a>(
+    cause: Cause,
+    runs: impl Iterator<Item = &'a Report>,
+) -> Option<Finding> {
+    let names = list_if_any(runs.map(run_name))?;
+    let message = format!("{cause} ({names}); {}", cause.remedy());
+    Some(Finding::warning(code::COMPARE_OUTLIERS, message))
+}
+
+fn titles(rows: &[&Row]) -> Option<String> {
+    list_if_any(rows.iter().map(|row| format!("`{}`", row.title())))
 }
 
 /// Returns a finding that names the rows that may hide a regression, if there are any.
@@ -88,13 +93,11 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
     };
     let cause = rows.iter().filter_map(|row| row.verdict.cause()).min();
     let remedy = cause.map_or("add runs, make them longer", Cause::remedy);
-    (!rows.is_empty()).then(|| {
-        let message = format!(
-            "a regression cannot be ruled out in {}; {remedy}, or raise the tolerance with {flags}",
-            titles(&rows)
-        );
-        Finding::warning(code::COMPARE_INCONCLUSIVE, message)
-    })
+    let message = format!(
+        "a regression cannot be ruled out in {}; {remedy}, or raise the tolerance with {flags}",
+        titles(&rows)?
+    );
+    Some(Finding::warning(code::COMPARE_INCONCLUSIVE, message))
 }
 
 /// Results that the runs after the change lack. The remaining results cannot stand in for them.
@@ -132,11 +135,13 @@ impl MissingResults {
         if let Some(runs) = excess(|runs| runs.iter().filter(|run| has_ended_early(run)).count()) {
             return Some(Self::EarlyEnd(runs));
         }
-        if let Some(missing) = Self::in_benchmarks(&valid(before), &valid(after)) {
-            return Some(missing);
-        }
-        let has_metrics = |runs: &[Report], name: &str| {
-            let mut rows = runs.iter().flat_map(component_rows::from_report);
+        Self::in_benchmarks(&valid(before), &valid(after))
+            .or_else(|| Self::in_components(&Vec::from_iter(before), &Vec::from_iter(after)))
+    }
+
+    fn in_components(before: &[&Report], after: &[&Report]) -> Option<Self> {
+        let has_metrics = |runs: &[&Report], name: &str| {
+            let mut rows = runs.iter().copied().flat_map(component_rows::from_report);
             rows.any(|(.., metric)| metric.label("component") == Some(name))
         };
         components(&after.first()?.metrics)
@@ -151,7 +156,10 @@ impl MissingResults {
             let (before, after) = runs.split_at(last_unaffected + 1);
             Self::in_benchmarks(before, after).filter(|_| after.len() >= MIN_SEGMENT_LEN)
         };
-        since(has_failed_with_incomplete_objects).or_else(|| since(lacks_controller_memory))
+        let (earlier, recent) = runs.split_at(runs.len().checked_sub(MIN_SEGMENT_LEN)?);
+        since(has_failed_with_incomplete_objects)
+            .or_else(|| since(lacks_controller_memory))
+            .or_else(|| Self::in_components(earlier, recent))
     }
 
     fn in_benchmarks(before: &[&Report], after: &[&Report]) -> Option<Self> {

@@ -4,9 +4,10 @@ use std::{fmt, str::FromStr};
 
 use super::Tolerance;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Measure {
     /// Geometric mean of p50 and p99 over all loads and distributions, in seconds.
+    #[default]
     OverallLatency,
     P50,
     P99,

@@ -10,6 +10,7 @@ use run_result::{
     comparison::RowKind,
     expected_statuses,
     experiment::Bound,
+    names::metric::{COMPONENT_CPU_PER_OBJECT, COMPONENT_MEMORY_PER_OBJECT},
     rates::Rates,
     workflow::{self, Workflow},
 };
@@ -46,6 +47,8 @@ pub(super) struct Observation {
     incomplete_share: f64,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(super) is_primary: bool,
+    /// True if it is a regression when later runs lack the metric. The steps of a search depend on its capacity.
+    pub(super) is_expected: bool,
     pub(super) bound: Option<Bound>,
 }
 
@@ -149,6 +152,20 @@ pub(super) fn has_success(report: &Report) -> bool {
         || loads(report).any(|(_, load)| load.overall.succeeded > 0)
 }
 
+/// For a cost per object, see [`Sample::incomplete_share`]. `is_metric` tests whether the metric has a given name.
+pub(crate) fn incomplete_share_of_cost(is_metric: impl Fn(&str) -> bool, report: &Report) -> f64 {
+    let costs = [
+        metric::CONTROLLER_CPU_PER_OBJECT,
+        metric::CONTROLLER_REQUESTS_PER_OBJECT,
+        COMPONENT_CPU_PER_OBJECT,
+        COMPONENT_MEMORY_PER_OBJECT,
+    ];
+    match costs.iter().any(|name| is_metric(name.as_str())) {
+        true => incomplete_share(report),
+        false => 0.0,
+    }
+}
+
 /// The largest share of failed or unfinished objects in any distribution.
 pub(super) fn incomplete_share(report: &Report) -> f64 {
     let shares = report.distributions.iter().map(|distribution| {
@@ -192,6 +209,7 @@ impl Collector {
         if !measure.scaled(value).is_finite() || self.0.iter().any(is_duplicate) {
             return None;
         }
+        let is_step = self.0.first().is_some_and(|first| is_capacity(&first.name));
         self.0.push(Observation {
             name: name.to_owned(),
             measure,
@@ -201,6 +219,7 @@ impl Collector {
             missing: None,
             incomplete_share: 0.0,
             is_primary,
+            is_expected: is_primary && !is_step,
             bound: None,
         });
         self.0.last_mut()

@@ -18,18 +18,21 @@ use super::{
 const MEMORY_VARIATION: f64 = 0.1;
 
 /// The observations of one metric in all runs.
+#[derive(Clone, Default)]
 pub(super) struct MetricSamples {
     pub(super) name: String,
     pub(super) measure: Measure,
     pub(super) unit: String,
     pub(super) is_primary: bool,
+    /// See [`Observation::is_expected`].
+    pub(super) is_expected: bool,
     pub(super) bound: Option<Bound>,
     /// Whether the values differ in their kind of bound.
     pub(super) is_mixed: bool,
     /// Whether the bounds allow the true increase to be smaller than the measured one.
-    pub(super) may_overstate: bool,
+    may_overstate: bool,
     /// Whether a run before the change has an exact value.
-    pub(super) has_exact_baseline: bool,
+    has_exact_baseline: bool,
     pub(super) before: Samples,
     pub(super) after: Samples,
 }
@@ -41,16 +44,17 @@ impl MetricSamples {
             measure: observation.measure,
             unit: observation.unit.clone(),
             is_primary: observation.is_primary,
+            is_expected: observation.is_expected,
             bound: observation.bound,
-            is_mixed: false,
-            may_overstate: false,
-            has_exact_baseline: false,
-            before: Samples::default(),
-            after: Samples::default(),
+            ..Self::default()
         }
     }
 
-    fn add(&mut self, side: usize, observation: &Observation, report: &Report) {
+    pub(super) fn is_primary_latency(&self) -> bool {
+        self.is_primary && matches!(self.measure, Measure::P50 | Measure::P99)
+    }
+
+    fn add(&mut self, side: usize, run: usize, observation: &Observation, report: &Report) {
         self.is_mixed |= self.bound != observation.bound;
         self.bound = Bound::combine(self.bound, observation.bound);
         let (samples, harmless_bound) = if side == 0 {
@@ -64,6 +68,7 @@ impl MetricSamples {
         self.has_exact_baseline |= side == 0 && observation.bound.is_none();
         samples.0.push(Sample {
             repetition: repetition(report),
+            run,
             ..observation.sample(report)
         });
     }
@@ -83,10 +88,9 @@ impl MetricSamples {
         let measure = self.measure;
         let is_informational = measure.is_informational(tolerances);
         let before = self.before.mean();
-        let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
-            .tolerating_failures(tolerates_failures(tolerances));
+        let mut criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure));
+        criteria.tolerates_failures = tolerates_failures(tolerances);
         let result = significance::test(&self.before, &self.after, sampling, criteria);
-        let verdict = self.allow_for_incomplete_objects(result.verdict, sampling, criteria);
         let change = measure.relative_change(self.after.mean() - before);
         let is_process_variation = (measure, self.bound) == (Measure::Memory, Some(Bound::AtLeast))
             && tolerance(tolerances, measure).is_none()
@@ -101,7 +105,7 @@ impl MetricSamples {
             change,
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
-            verdict: match self.allow_for_bounds(verdict) {
+            verdict: match self.allow_for_bounds(result.verdict) {
                 Verdict::Regression | Verdict::Unconfirmed(_) | Verdict::Improvement
                     if is_process_variation && !self.is_mixed =>
                 {
@@ -113,29 +117,7 @@ impl MetricSamples {
             is_informational,
             may_hide_regression: self.is_primary && result.may_hide_regression,
             bound: self.bound,
-        }
-    }
-
-    /// If the cheaper side finished fewer objects, a change must also hold for the costs per finished object.
-    fn allow_for_incomplete_objects(
-        &self,
-        verdict: Verdict,
-        sampling: Sampling,
-        criteria: Criteria,
-    ) -> Verdict {
-        let (cheaper, costlier) = match verdict {
-            Verdict::Regression | Verdict::Unconfirmed(_) => (&self.before, &self.after),
-            Verdict::Improvement => (&self.after, &self.before),
-            _ => return verdict,
-        };
-        if cheaper.incomplete_share() <= costlier.incomplete_share() {
-            return verdict;
-        }
-        let [before, after] = [&self.before, &self.after].map(Samples::per_finished_object);
-        if significance::test(&before, &after, sampling, criteria).verdict == verdict {
-            verdict
-        } else {
-            Verdict::Widened(Cause::MissingSamples)
+            outliers: result.outliers,
         }
     }
 
@@ -148,6 +130,7 @@ impl MetricSamples {
             _ => Cause::Sampling,
         };
         match verdict {
+            Verdict::Widened(Cause::Outliers) => verdict,
             Verdict::Masked(_) => Verdict::Masked(cause),
             Verdict::Widened(_) => Verdict::Widened(cause),
             _ if !self.is_mixed => verdict,
@@ -170,7 +153,7 @@ pub(super) fn overall_latency(
 ) -> Option<MetricSamples> {
     let latencies: Vec<&MetricSamples> = metrics
         .iter()
-        .filter(|metric| metric.is_primary && matches!(metric.measure, Measure::P50 | Measure::P99))
+        .filter(|metric| metric.is_primary_latency())
         .filter(|metric| (metric.before.len(), metric.after.len()) == runs)
         .collect();
     let mean_per_run = |side: fn(&MetricSamples) -> &Samples, runs: usize| {
@@ -182,33 +165,30 @@ pub(super) fn overall_latency(
         Samples((0..runs).map(mean).collect())
     };
     (!latencies.is_empty()).then(|| MetricSamples {
+        before: mean_per_run(|metric| &metric.before, runs.0),
+        after: mean_per_run(|metric| &metric.after, runs.1),
         name: OVERALL_LATENCY_NAME.to_owned(),
         measure: Measure::OverallLatency,
         unit: Measure::OverallLatency.unit().to_owned(),
         is_primary: true,
-        bound: None,
-        is_mixed: false,
-        may_overstate: false,
-        has_exact_baseline: false,
-        before: mean_per_run(|metric| &metric.before, runs.0),
-        after: mean_per_run(|metric| &metric.after, runs.1),
+        is_expected: latencies.iter().any(|metric| metric.is_expected),
+        ..MetricSamples::default()
     })
 }
 
 pub(super) fn collect_samples(before: &[&Report], after: &[&Report]) -> Vec<MetricSamples> {
     let mut metrics: Vec<MetricSamples> = Vec::new();
-    for (side, reports) in [before, after].into_iter().enumerate() {
-        for report in reports {
-            for observation in observations(report) {
-                let is_same_metric = |metric: &MetricSamples| {
-                    metric.measure == observation.measure && metric.name == observation.name
-                };
-                let index = metrics.iter().position(is_same_metric).unwrap_or_else(|| {
-                    metrics.push(MetricSamples::for_metric(&observation));
-                    metrics.len() - 1
-                });
-                metrics[index].add(side, &observation, report);
-            }
+    for (run, report) in before.iter().chain(after).enumerate() {
+        let side = usize::from(run >= before.len());
+        for observation in observations(report) {
+            let is_same_metric = |metric: &MetricSamples| {
+                metric.measure == observation.measure && metric.name == observation.name
+            };
+            let index = metrics.iter().position(is_same_metric).unwrap_or_else(|| {
+                metrics.push(MetricSamples::for_metric(&observation));
+                metrics.len() - 1
+            });
+            metrics[index].add(side, run, &observation, report);
         }
     }
     metrics

@@ -6,7 +6,7 @@ use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, LoadGeneratorStatus, Outcome, Report};
 
 use super::{
-    abbreviate_list,
+    abbreviate_list, list_if_any,
     metric_extraction::{has_success, is_capacity, observations},
     samples::LAG_REMEDY,
 };
@@ -79,12 +79,14 @@ pub(super) fn has_lag_bias(report: &Report) -> bool {
 }
 
 /// Returns a finding that names the metrics from which runs with send lag were excluded, if there are any.
-pub(super) fn lag_finding(metrics: Vec<String>) -> Option<Finding> {
-    (!metrics.is_empty()).then(|| {
-        let metrics = abbreviate_list(metrics);
-        let message = format!("excluded the runs with send lag from {metrics}; {LAG_REMEDY}");
-        Finding::warning(code::COMPARE_LEFT_OUT, message)
-    })
+pub(super) fn lag_finding(metrics: impl Iterator<Item = String>) -> Option<Finding> {
+    let metrics = list_if_any(metrics)?;
+    let message = format!("excluded the runs with send lag from {metrics}; {LAG_REMEDY}");
+    Some(Finding::warning(code::COMPARE_LEFT_OUT, message))
+}
+
+pub(super) fn run_name(report: &Report) -> String {
+    report.label("file").unwrap_or(&report.run_id).to_owned()
 }
 
 /// Returns one finding per reason for excluding runs.
@@ -98,7 +100,7 @@ pub(super) fn exclusion_findings(
         if included.iter().all(|run| !std::ptr::eq(*run, report)) {
             let (code, text) = exclusion_reason(report);
             let (_, names) = reasons.entry(code).or_insert((text, Vec::new()));
-            names.push(report.label("file").unwrap_or(&report.run_id).to_owned());
+            names.push(run_name(report));
         }
     }
     let reasons = reasons.into_values().map(|(text, names)| {

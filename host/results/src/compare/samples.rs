@@ -12,8 +12,8 @@ use crate::{
 
 /// Runs vary by more than this fraction, so narrower bounds do not block a gate.
 const NEGLIGIBLE_WIDTH: f64 = 0.05;
-/// Fewer runs cannot show that one of them is an outlier.
-const MIN_RUNS_WITH_OUTLIER: usize = 4;
+/// Fewer runs cannot show that another run is an outlier.
+const MIN_REGULAR_RUNS: usize = 3;
 /// The minimum distance of an outlier from the other runs, as a multiple of their range.
 const MIN_OUTLIER_DISTANCE: f64 = 3.0;
 pub(crate) const LAG_REMEDY: &str =
@@ -37,6 +37,8 @@ pub(crate) struct Sample {
     /// For a cost per object, the share of the objects that did not finish. They may not have incurred their cost.
     pub(crate) incomplete_share: f64,
     pub(crate) repetition: Option<usize>,
+    /// The index of the run among the runs of all sides or rows.
+    pub(crate) run: usize,
 }
 
 impl Sample {
@@ -76,13 +78,12 @@ impl Sample {
             ],
             is_blocking: samples.iter().any(|sample| sample.is_blocking),
             is_lagged: samples.iter().any(|sample| sample.is_lagged),
-            trials: None,
-            incomplete_share: 0.0,
             missing: samples
                 .iter()
                 .filter_map(|sample| sample.missing)
                 .reduce(MissingWork::combine),
-            repetition: samples.first().and_then(|sample| sample.repetition),
+            // Only latencies are averaged, so the remaining fields describe the run.
+            ..samples.first().copied().unwrap_or_default()
         }
     }
 }
@@ -186,17 +187,9 @@ impl Samples {
         self.mean_of(|sample| sample.missing.unwrap_or_default().increase.ln_1p())
     }
 
-    pub(super) fn incomplete_share(&self) -> f64 {
-        self.mean_of(|sample| sample.incomplete_share)
-    }
-
-    /// Converts costs per object to their upper bounds: the costs per finished object.
-    pub(super) fn per_finished_object(&self) -> Self {
-        let convert = |sample: &Sample| Sample {
-            value: sample.value - (1.0 - sample.incomplete_share).max(f64::EPSILON).ln(),
-            ..*sample
-        };
-        Self(self.0.iter().map(convert).collect())
+    /// How far a cost per finished object lies above the cost per object, on the logarithmic scale.
+    pub(super) fn increase_per_finished_object(&self) -> f64 {
+        self.mean_of(|sample| -(1.0 - sample.incomplete_share).max(f64::EPSILON).ln())
     }
 
     pub(super) fn missing_kinds(&self) -> impl Iterator<Item = MissingKind> {
@@ -235,19 +228,27 @@ impl Samples {
                 .is_sorted_by(|a, b| a.repetition.is_some() && a.repetition < b.repetition)
     }
 
-    /// Leaves out the worst run if it lies far from the others. `sign` is positive if higher values are worse.
-    pub(super) fn without_outlier(&self, sign: f64) -> Self {
+    /// Separates the worst runs if they lie far from the majority, by more than `min_distance`. `sign` is positive if
+    /// higher values are worse.
+    pub(super) fn split_outliers(
+        &self,
+        sign: f64,
+        max_count: usize,
+        min_distance: f64,
+    ) -> (Self, Vec<usize>) {
         let mut runs = self.0.clone();
         runs.sort_by(|a, b| (sign * a.value).total_cmp(&(sign * b.value)));
-        if let [best, .., next, worst] = runs[..]
-            && runs.len() >= MIN_RUNS_WITH_OUTLIER
-            && (worst.value - next.value).abs()
-                > MIN_OUTLIER_DISTANCE * (next.value - best.value).abs()
-        {
-            runs.pop();
-            return Self(runs);
-        }
-        self.clone()
+        let is_outlier = |index: &usize| {
+            let [best, previous, value] = [0, index - 1, *index].map(|run| sign * runs[run].value);
+            value - previous > min_distance.max(MIN_OUTLIER_DISTANCE * (previous - best))
+        };
+        let majority = MIN_REGULAR_RUNS.max(self.len() / 2 + 1);
+        let mut candidates = majority.max(self.len().saturating_sub(max_count))..self.len();
+        let Some(first) = candidates.find(is_outlier) else {
+            return (self.clone(), Vec::new());
+        };
+        let outliers = runs.drain(first..).map(|sample| sample.run).collect();
+        (Self(runs), outliers)
     }
 
     /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.

@@ -16,6 +16,7 @@ pub(super) struct TestResult {
     pub(super) critical_value: f64,
     /// True if the test is inconclusive, and the 95 % interval includes a regression beyond the equivalence margin.
     pub(super) may_hide_regression: bool,
+    pub(super) outliers: Vec<usize>,
 }
 
 /// How the two samples are related.
@@ -40,6 +41,7 @@ pub(super) fn test(
         interval: None,
         critical_value: before.mean(),
         may_hide_regression: matches!(verdict, Verdict::Inconclusive(_)),
+        outliers: Vec::new(),
     };
     let Some(first) = after.0.first() else {
         return untested(Verdict::Missing);
@@ -77,6 +79,7 @@ pub(super) fn test(
         Some(InconclusiveReason::UnknownVariance) => Verdict::Unconfirmed(effect.additional_runs()),
         None if effect.exceeds_tolerance() && is_unconfirmed() => Verdict::Unconfirmed(None),
         None if effect.exceeds_tolerance() => Verdict::Regression,
+        None if !effect.outliers.is_empty() => Verdict::Widened(Cause::Outliers),
         None if effect.is_better() => Verdict::Improvement,
         None if effect.is_equivalent() => Verdict::Equivalent,
         None if effect.is_limited_by_bounds() => Verdict::Widened(cause),
@@ -97,6 +100,7 @@ pub(super) fn test(
         interval: Some(interval.into()),
         critical_value: before.mean() + effect.critical_difference(),
         may_hide_regression: verdict.is_inconclusive() && effect.may_hide_regression(),
+        outliers: effect.outliers,
     }
 }
 

@@ -36,6 +36,10 @@ pub enum Verdict {
 pub enum Cause {
     /// Most of the work failed in some runs after the change.
     Outage,
+    /// The other runs show a regression.
+    Outliers,
+    /// Only the newest run of a history shows a regression.
+    NewestRun,
     SendLag,
     MissingSamples,
     SearchRange,
@@ -115,6 +119,8 @@ impl Cause {
     pub(crate) fn remedy(self) -> &'static str {
         match self {
             Self::Outage | Self::ErrorResponses => "fix the errors",
+            Self::Outliers => "check what disturbed the outliers, and repeat these runs",
+            Self::NewestRun => "add one more run",
             Self::SendLag => LAG_REMEDY,
             Self::MissingSamples => "fix the errors, or allow more time for the work to finish",
             Self::SearchRange => "let every search reach the server's limit, or lower --precision",
@@ -127,6 +133,8 @@ impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Outage => "most of the work failed in some runs",
+            Self::Outliers => "outliers hide a likely regression",
+            Self::NewestRun => "the newest run is much worse",
             Self::SendLag => "the send lag is too high",
             Self::MissingSamples => "failed or unfinished work has no latency",
             Self::SearchRange => "the searches found only wide ranges",

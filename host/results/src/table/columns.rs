@@ -9,7 +9,7 @@ use super::footnote::Footnote;
 use crate::{
     compare::{
         capacity::{CAPACITIES, Capacity},
-        metric_extraction::loads,
+        metric_extraction::{incomplete_share_of_cost, loads},
         samples::{has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
@@ -30,11 +30,13 @@ pub struct ColumnSpec {
 }
 
 /// The value of a column in one run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Reading {
     /// The bounds of a latency do not include `missing`.
     pub(super) estimate: Estimate,
     pub(super) missing: Option<MissingWork>,
+    /// For a cost per object, the share of the objects that did not finish.
+    pub(super) incomplete_share: f64,
     pub(super) unit: String,
     pub(super) bound: Option<Bound>,
     pub(super) footnote: Option<Footnote>,
@@ -48,12 +50,8 @@ impl Reading {
     fn exact(value: f64, unit: &str) -> Self {
         Self {
             estimate: Estimate::exact(value),
-            missing: None,
             unit: unit.to_owned(),
-            bound: None,
-            footnote: None,
-            trials: None,
-            is_saturated: false,
+            ..Self::default()
         }
     }
 }
@@ -136,6 +134,7 @@ impl ColumnSpec {
                 .map(|reason| Footnote::from_reason(*reason, [estimate.lower, estimate.upper]))
                 .or(caveat.map(Footnote::Text)),
             trials: spec.trials(report),
+            incomplete_share: incomplete_share_of_cost(|name| spec.is_on(name), report),
             is_saturated: is_saturated(report),
             unit,
             estimate: latency.map_or(estimate, |latency| without_jitter(latency, report)),

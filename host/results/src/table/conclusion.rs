@@ -18,7 +18,7 @@ pub(super) fn statements(
     table: &Table,
     factor: usize,
     tests: &[Vec<Option<Effect>>],
-    advisor: Advisor,
+    advisor: Advisor<'_>,
 ) -> Vec<String> {
     let mut statements = Vec::new();
     for (index, column) in table.columns.iter().enumerate() {
@@ -61,7 +61,11 @@ pub(super) fn statements(
 }
 
 /// The headline of a table whose first column has no significant change. `effects` are those of that column.
-fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>], advisor: Advisor) -> String {
+fn describe_lack_of_change(
+    table: &Table,
+    effects: &[Option<Effect>],
+    advisor: Advisor<'_>,
+) -> String {
     let (column, title) = (&table.columns[0], &table.columns[0].title);
     let total = table.rows.iter().filter_map(|row| row.baseline_row).count();
     let untested = total - effects.iter().flatten().count();

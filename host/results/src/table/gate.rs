@@ -28,7 +28,7 @@ impl Gate {
     pub(super) fn evaluate(
         table: &Table,
         effects: &[Vec<Option<Effect>>],
-        advisor: Advisor,
+        advisor: Advisor<'_>,
     ) -> Self {
         let mut gate = Self::default();
         let columns = zip(&table.columns, effects).enumerate();
@@ -71,7 +71,7 @@ fn inconclusive_reason(
     column: usize,
     row: &Row,
     effect: Option<&Effect>,
-    advisor: Advisor,
+    advisor: Advisor<'_>,
 ) -> Option<String> {
     let (title, variant) = (&table.columns[column].title, table.variant_name(row));
     let values = row.cells[column].values.iter().flatten().count();
@@ -127,7 +127,7 @@ fn noise_note(
     table: &Table,
     index: usize,
     effects: &[Option<Effect>],
-    advisor: Advisor,
+    advisor: Advisor<'_>,
 ) -> Option<String> {
     let (column, mut effects) = (&table.columns[index], effects.iter().flatten());
     let undecided = Vec::from_iter(

@@ -1,6 +1,6 @@
 //! Estimates the cells of one column, and tests their changes against the baseline.
 
-use std::{collections::BTreeMap, iter::zip};
+use std::{collections::BTreeMap, iter::zip, ops::RangeFrom};
 
 use run_result::experiment::{Bound, Cell, Change, Interval, Row, RunStatus, Verdict};
 
@@ -43,8 +43,9 @@ impl ColumnTest {
         rows: &mut [Row],
         readings: &[Vec<Option<&Reading>>],
     ) -> (Vec<Option<Effect>>, Vec<Vec<f64>>) {
+        let mut indices = 0..;
         let (cells, groups): (Vec<Cell>, Vec<Samples>) = zip(&*rows, readings)
-            .map(|(row, readings)| self.summarise(row, readings))
+            .map(|(row, readings)| self.summarise(row, readings, &mut indices))
             .unzip();
         let pools = pools(&groups);
         let mut effects = Vec::new();
@@ -72,10 +73,16 @@ impl ColumnTest {
         }
     }
 
-    fn summarise(&self, row: &Row, readings: &[Option<&Reading>]) -> (Cell, Samples) {
+    /// `indices` numbers the runs of all rows.
+    fn summarise(
+        &self,
+        row: &Row,
+        readings: &[Option<&Reading>],
+        indices: &mut RangeFrom<usize>,
+    ) -> (Cell, Samples) {
         let (mut cell, mut all) = (Cell::default(), Samples::default());
         let has_value = readings.iter().any(Option::is_some);
-        for (run, reading) in zip(&row.runs, readings) {
+        for ((run, reading), index) in zip(&row.runs, readings).zip(indices) {
             cell.values
                 .push(reading.map(|reading| reading.estimate.value));
             let Some(reading) = reading else {
@@ -88,7 +95,9 @@ impl ColumnTest {
             all.0.push(Sample {
                 trials: reading.trials,
                 missing: reading.missing.filter(|_| self.is_logarithmic),
+                incomplete_share: reading.incomplete_share * f64::from(self.is_logarithmic),
                 repetition: run.repetition,
+                run: index,
                 ..Sample::from_estimate(
                     &reading.estimate,
                     self.is_logarithmic,
@@ -139,19 +148,21 @@ impl ColumnTest {
                 before.is_paired_with(after),
             )?;
             let pool = pools.get(&before.repetitions()).unwrap_or(&own);
-            effect.add_optimistic_test(pool.std_error(own, before.len()));
+            effect
+                .error
+                .add_optimistic_test(pool.std_error(own, before.len()));
         }
         Some(effect)
     }
 
     fn criteria(&self, before: &Samples) -> Criteria {
-        let criteria = match self.is_logarithmic || self.measure == Measure::ErrorRatio {
+        let mut criteria = match self.is_logarithmic || self.measure == Measure::ErrorRatio {
             true => Criteria::new(self.measure, self.alpha, self.tolerance),
             false => Criteria::linear(self.measure, self.alpha, self.tolerance, before.mean()),
         };
+        criteria.is_two_sided = self.measure == Measure::Value;
+        criteria.tolerates_failures = self.tolerates_failures;
         criteria
-            .two_sided(self.measure == Measure::Value)
-            .tolerating_failures(self.tolerates_failures)
     }
 
     fn change(&self, means: [f64; 2], effect: Option<&Effect>) -> Change {
@@ -236,6 +247,8 @@ fn between_without_drift(
     let mut effect = Effect::between(before, after, criteria)?;
     // Both groups now contain the error of the median. With equal noise, it has this share of their variance.
     let share = MEDIAN_VARIANCE_RATIO / (others.len() as f64 + MEDIAN_VARIANCE_RATIO);
-    effect.discount_shared_error(before, after, share);
+    effect
+        .error
+        .discount_shared_error(&before.values(), &after.values(), share);
     Some(effect)
 }

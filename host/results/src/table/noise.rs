@@ -1,10 +1,13 @@
 //! States how large a change the runs could hide, and what would settle the question.
 
-use run_result::{comparison::format_interval, experiment::Column};
+use run_result::{
+    comparison::format_interval,
+    experiment::{Column, Row},
+};
 
 use crate::{
     compare::{
-        abbreviate_list,
+        Cause, abbreviate_list,
         effect::{Effect, MAX_RECOMMENDED_RUNS},
     },
     terminal_summary::format_value,
@@ -12,13 +15,12 @@ use crate::{
 
 /// Words the remedies for the source of the runs.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Advisor {
+pub(super) struct Advisor<'a> {
     pub(super) is_resumable: bool,
-    /// The runs of each variant so far, including invalid runs.
-    pub(super) repetitions: usize,
+    pub(super) rows: &'a [Row],
 }
 
-impl Advisor {
+impl Advisor<'_> {
     /// Quotes the widest interval, as the table shows it. `effects` are the undecided effects of a column.
     pub(super) fn describe(self, column: &Column, effects: &[&Effect]) -> Option<String> {
         let widest = widest(effects.iter().copied())?;
@@ -30,6 +32,17 @@ impl Advisor {
     }
 
     pub(super) fn remedy(self, effects: &[&Effect]) -> String {
+        let is_outlier = |index| {
+            effects
+                .iter()
+                .any(|effect| effect.outliers.contains(&index))
+        };
+        let runs = self.rows.iter().flat_map(|row| &row.runs).enumerate();
+        let outliers = runs.filter(|(index, _)| is_outlier(*index));
+        let reports = Vec::from_iter(outliers.map(|(_, run)| run.report.clone()));
+        if !reports.is_empty() {
+            return format!("{}; {}", Cause::Outliers, self.repeat_runs(reports));
+        }
         if effects.iter().any(|effect| effect.is_limited_by_bounds()) {
             return "the bounds of the values are too wide for more repetitions to help".to_owned();
         }
@@ -38,7 +51,13 @@ impl Advisor {
             .map(|effect| effect.additional_runs())
             .collect();
         let added = needed.into_iter().flatten().max();
-        match added.map(|added| self.repetitions + added) {
+        let repetitions = self
+            .rows
+            .iter()
+            .map(|row| row.runs.len())
+            .max()
+            .unwrap_or(0);
+        match added.map(|added| repetitions + added) {
             Some(runs) if self.is_resumable => {
                 format!("about {runs} repetitions would settle it (--resume --repeat {runs})")
             }

@@ -71,7 +71,11 @@ fn conclusions(report: &Report) -> Vec<&str> {
         )
     });
     let mut messages: Vec<&str> = verdicts.map(|finding| finding.message.as_str()).collect();
-    let explanation = report.answer.message.as_str();
+    let explanation = match run_result::is_comparison(report) {
+        // The message of a comparison repeats some of its warnings.
+        true => report.description.as_str(),
+        false => &report.answer.message,
+    };
     if !messages.contains(&explanation) && !overall_result::is_decided_by_thresholds(report) {
         messages.push(explanation);
     }

@@ -7,7 +7,7 @@ use super::{
     layout::{Style, Tone},
     number_format,
 };
-use crate::names::code;
+use crate::{compare::stored_result_reason, names::code};
 
 /// The result of a run or a comparison, and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,14 +26,19 @@ impl ResultLine {
     }
 
     pub fn from_report(report: &Report) -> Self {
-        let thresholds = |status, verb| count_thresholds(report, status, verb);
+        let is_comparison = run_result::is_comparison(report);
+        let thresholds =
+            |status, verb| count_thresholds(report, status, verb).filter(|_| !is_comparison);
         let kind = RunResult::of(report);
         if let Some(table) = run_result::experiment::Table::from_report(report) {
             return Self::new(kind, super::experiment::result_reason(report, &table, kind));
         }
+        if let Some(reason) = stored_result_reason(report) {
+            return Self::new(kind, reason);
+        }
         let mut findings = report.findings.iter();
         let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
-        let subject = if run_result::is_comparison(report) {
+        let subject = if is_comparison {
             "the comparison"
         } else {
             "the benchmark"

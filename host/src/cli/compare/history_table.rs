@@ -96,15 +96,12 @@ fn omitted_summary(history: &History) -> Vec<String> {
             kperf_text::count(more, "more metric")
         ));
     }
-    match (unchanged.len(), inconclusive) {
-        (0, _) => {}
-        (total, 0) => lines.push(format!(
-            "no change in {}",
-            kperf_text::count(total, "more metric")
-        )),
-        (total, inconclusive) => lines.push(format!(
-            "no change in {} ({inconclusive} inconclusive)",
-            kperf_text::count(total, "more metric")
+    let total = kperf_text::count(unchanged.len(), "more metric");
+    match inconclusive {
+        _ if unchanged.is_empty() => {}
+        0 => lines.push(format!("no change in {total}")),
+        _ => lines.push(format!(
+            "no change in {total} ({inconclusive} inconclusive)"
         )),
     }
     lines

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use kperf_formats::missing_samples;
 use kperf_report::Report;
 
 use crate::{
@@ -39,7 +40,9 @@ pub(super) fn read_history(files: &[PathBuf]) -> Result<Vec<Report>, ExitError> 
     read_reports(&files, &directory, |report| {
         report.intervals = Vec::new();
         report.objects = Vec::new();
-        report.documents = Vec::new();
+        report
+            .documents
+            .retain(|document| document.name == missing_samples::DOCUMENT);
         for phase in &mut report.phases {
             phase.raw = None;
         }

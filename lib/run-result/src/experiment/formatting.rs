@@ -8,6 +8,9 @@ use crate::{
     group_by,
 };
 
+/// The number of reasons in the footnote of one status.
+const MAX_REASONS: usize = 3;
+
 /// Formats a value in one of the report's units, in the typography of an output.
 pub type FormatValue = fn(f64, &str) -> String;
 
@@ -193,7 +196,7 @@ impl Row {
         self.count(RunStatus::Ok) + self.count(RunStatus::Failed)
     }
 
-    /// Describes the runs with a problem by status, with the reason of the first run.
+    /// Describes the runs with a problem by status, with their first reasons.
     pub fn problems(&self) -> Vec<String> {
         let total = self.runs.len();
         let noun = if total == 1 { "run" } else { "runs" };
@@ -202,9 +205,13 @@ impl Row {
             .into_iter()
             .map(|(status, runs)| {
                 let text = format!("{} ({} of {total} {noun})", status.label(), runs.len());
-                match runs.iter().find_map(|run| run.reason.as_ref()) {
-                    Some(reason) => format!("{text}: {reason}"),
-                    None => text,
+                let reasons = group_by(runs, |run| run.reason.clone());
+                let counted = reasons.iter().take(MAX_REASONS);
+                let counted = counted.map(|(reason, runs)| format!("in {}, {reason}", runs.len()));
+                match reasons.as_slice() {
+                    [] => text,
+                    [(reason, _)] => format!("{text}: {reason}"),
+                    _ => format!("{text}: {}", Vec::from_iter(counted).join("; ")),
                 }
             })
             .collect()

@@ -17,6 +17,7 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         may_hide_regression: true,
         is_informational: false,
         bound: None,
+        outliers: Vec::new(),
     };
     let high = |row: &Row| {
         row.metrics()

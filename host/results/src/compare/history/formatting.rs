@@ -2,13 +2,14 @@
 
 use std::{cmp::Reverse, ptr, time::SystemTime};
 
-use kperf_report::{Answer, Metric, Outcome, Report, labels};
+use kperf_report::{Metric, Outcome, Report, labels};
 
 use super::{History, MIN_SEGMENT_LEN, RECENT_RUNS, Run, Trend};
 use crate::{
     compare::{
-        Conclusion, Measure, Row,
-        formatting::{report_from_rows, result_message},
+        Measure, Row,
+        conclusion::Conclusion,
+        formatting::{report_from_rows, result},
         inconclusive::{self, has_unresolved_metrics, unresolved_finding},
     },
     names::metric,
@@ -17,7 +18,7 @@ use crate::{
 impl History {
     /// True if the most recent runs are valid, at least half of all runs are valid, and there are enough runs for both
     /// sides of a change point.
-    pub fn has_enough_runs(&self) -> bool {
+    pub(super) fn has_enough_runs(&self) -> bool {
         let valid = self.runs.len();
         self.is_current && valid >= 2 * MIN_SEGMENT_LEN && 2 * valid >= self.input_runs
     }
@@ -60,16 +61,14 @@ impl History {
                 "inconclusive: only {runs} can be used; change point detection needs at least {} valid runs",
                 2 * MIN_SEGMENT_LEN
             ),
-            Outcome::Inconclusive if !self.is_current => {
-                format!(
-                    "inconclusive: the most recent runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
-                )
-            }
-            Outcome::Inconclusive => {
-                format!(
-                    "inconclusive: more than half of the runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
-                )
-            }
+            Outcome::Inconclusive => format!(
+                "inconclusive: {} runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again",
+                if self.is_current {
+                    "more than half of the"
+                } else {
+                    "the most recent"
+                }
+            ),
             _ => format!("{} ({runs})", self.describe_changes()),
         }
     }
@@ -86,7 +85,7 @@ impl History {
 
     /// Leads with the metric that changed last. Prefers the overall latency if it changed at about the same time,
     /// because it locates a change point most reliably.
-    pub fn changes(&self) -> Conclusion<'_> {
+    fn changes(&self) -> Conclusion<'_> {
         let mut trends: Vec<&Trend> = self.trends.iter().collect();
         trends.sort_by_key(|trend| {
             let lead = usize::from(trend.last.measure == Measure::OverallLatency) * RECENT_RUNS;
@@ -99,19 +98,17 @@ impl History {
     /// values of the overall latency and of the metrics that changed.
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
         let rows: Vec<&Row> = self.trends.iter().map(|trend| &trend.last).collect();
-        let mut report = report_from_rows(&rows, self.findings.clone(), run_id, start);
+        let reason = self
+            .changes()
+            .result_reason(self.outcome(), self.has_enough_runs());
+        let mut report = report_from_rows(&rows, self.findings.clone(), reason, run_id, start);
         let notable = self.trends.iter().filter(|trend| trend.is_notable());
         report
             .metrics
             .extend(notable.flat_map(|trend| self.trend(trend)));
-        Report {
-            answer: Answer::new(
-                self.outcome(),
-                result_message(&self.summary(), &self.findings),
-            ),
-            description: self.summary(),
-            ..report
-        }
+        report.answer = result(self.outcome(), &self.summary(), &self.findings);
+        report.description = self.summary();
+        report
     }
 
     /// Returns one report metric per run. The first run after a change point is labelled with the verdict.

@@ -1,52 +1,25 @@
 //! Finds the change points in the series of one metric.
 
 use kperf_report::Report;
-use run_result::experiment::Bound;
 
 use super::{Change, RECENT_RUNS, Trend};
 use crate::compare::{
-    Measure, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict, alpha_per_row,
+    Cause, OVERALL_LATENCY_ALPHA, Row, Tolerance, Verdict, alpha_per_row,
     change_points::{MIN_SEGMENT_LEN, find_candidates},
-    effect::Criteria,
-    metric_extraction::observations,
-    metric_samples::MetricSamples,
+    effect::{Criteria, MIN_OUTLIER_CHANGE},
+    metric_samples::{self, MetricSamples, collect_samples},
     outliers::find_outliers,
     samples::{Sample, Samples},
     significance::{Sampling, SplitTest},
     tolerance,
 };
 
-/// A run that differs from its neighbours by a smaller fraction is no outlier.
-const MIN_OUTLIER_CHANGE: f64 = 0.25;
-
 /// Collects the series of all metrics that occur in enough runs.
 pub(super) fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
-    let mut series: Vec<MetricSeries> = Vec::new();
-    for (run, report) in runs.iter().enumerate() {
-        for observation in observations(report) {
-            let value = DataPoint {
-                run,
-                sample: observation.sample(report),
-                bound: observation.bound,
-            };
-            let is_same_metric = |metric: &&mut MetricSeries| {
-                metric.measure == observation.measure && metric.name == observation.name
-            };
-            match series.iter_mut().find(is_same_metric) {
-                Some(metric) => metric.values.push(value),
-                None => series.push(MetricSeries {
-                    name: observation.name,
-                    measure: observation.measure,
-                    unit: observation.unit,
-                    is_primary: observation.is_primary,
-                    values: vec![value],
-                }),
-            }
-        }
-    }
+    let mut metrics = collect_samples(runs, &[]);
     // A change point needs at least two runs on each side.
-    series.retain(|metric| metric.values.len() >= 2 * MIN_SEGMENT_LEN);
-    series
+    metrics.retain(|metric| metric.before.len() >= 2 * MIN_SEGMENT_LEN);
+    metrics.into_iter().map(MetricSeries::new).collect()
 }
 
 /// Returns the trends of all evaluated metrics, and whether send lag may have masked a change in any of them.
@@ -60,7 +33,7 @@ pub(super) fn trends(
         .filter(|metric| metric.is_evaluated(runs))
         .collect();
     let overall = overall_latency(&series);
-    let measures = series.iter().map(|metric| metric.measure);
+    let measures = series.iter().map(|series| series.metric.measure);
     let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
     let overall = overall
         .iter()
@@ -80,95 +53,76 @@ pub(super) fn trends(
 /// One metric in all runs that have it.
 #[derive(Clone)]
 pub(super) struct MetricSeries {
-    pub(super) name: String,
-    measure: Measure,
-    unit: String,
-    pub(super) is_primary: bool,
-    values: Vec<DataPoint>,
-}
-
-#[derive(Clone)]
-struct DataPoint {
-    run: usize,
-    sample: Sample,
-    bound: Option<Bound>,
+    /// Describes the metric, and has no samples.
+    pub(super) metric: MetricSamples,
+    values: Vec<Sample>,
 }
 
 /// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
 /// same set of runs, choosing the set that extends to the most recent run.
 fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
-    let latencies: Vec<(Vec<usize>, &MetricSeries)> = series
+    let latencies = series
         .iter()
-        .filter(|metric| {
-            let is_latency = matches!(metric.measure, Measure::P50 | Measure::P99);
-            metric.is_primary && is_latency
-        })
-        .map(|metric| (metric.runs(), *metric))
-        .collect();
-    let (runs, _) = latencies
-        .iter()
-        .max_by_key(|(runs, _)| (runs.last().copied(), runs.len()))?;
-    let latencies: Vec<&MetricSeries> = latencies
-        .iter()
-        .filter(|(other_runs, _)| other_runs == runs)
-        .map(|(_, metric)| *metric)
-        .collect();
-    let mean = |index: usize| {
-        let points = latencies
-            .iter()
-            .filter_map(|metric| metric.values.get(index));
-        Sample::mean(&Vec::from_iter(points.map(|point| point.sample)))
-    };
-    let values = runs.iter().enumerate().map(|(index, run)| DataPoint {
-        run: *run,
-        sample: mean(index),
-        bound: None,
-    });
-    Some(MetricSeries {
-        name: OVERALL_LATENCY_NAME.to_owned(),
-        measure: Measure::OverallLatency,
-        unit: Measure::OverallLatency.unit().to_owned(),
-        is_primary: true,
-        values: values.collect(),
-    })
+        .filter(|series| series.metric.is_primary_latency());
+    let runs = latencies.clone().map(|series| series.runs());
+    let runs = runs.max_by_key(|runs| (runs.last().copied(), runs.len()))?;
+    let latencies = latencies.filter(|series| series.runs() == runs);
+    let metrics = latencies
+        .map(|series| series.with_samples(Samples(series.values.clone()), Samples::default()));
+    metric_samples::overall_latency(&Vec::from_iter(metrics), (runs.len(), 0))
+        .map(MetricSeries::new)
 }
 
 impl MetricSeries {
+    fn new(mut metric: MetricSamples) -> Self {
+        // One run with a bound must not disable a long history. A finding reports a change of the sampling.
+        metric.is_mixed = false;
+        let Samples(mut values) = std::mem::take(&mut metric.before);
+        // The runs of different segments are no pairs.
+        for sample in &mut values {
+            sample.repetition = None;
+        }
+        Self { metric, values }
+    }
+
+    fn with_samples(&self, before: Samples, after: Samples) -> MetricSamples {
+        let mut metric = self.metric.clone();
+        (metric.before, metric.after) = (before, after);
+        metric
+    }
+
     fn runs(&self) -> Vec<usize> {
-        self.values.iter().map(|value| value.run).collect()
+        self.values.iter().map(|sample| sample.run).collect()
     }
 
     /// True if one of the most recent runs has the metric, or if the metric counts as missing.
     pub(super) fn is_evaluated(&self, runs: usize) -> bool {
         let last = self.values.last();
-        let is_current = last.is_some_and(|value| value.run + RECENT_RUNS >= runs);
+        let is_current = last.is_some_and(|sample| sample.run + RECENT_RUNS >= runs);
         is_current || self.missing_since(runs).is_some()
     }
 
-    /// For a primary metric that all runs had until it disappeared for good, returns the first run without it.
+    /// For an expected metric that all runs had until it disappeared for good, returns the first run without it.
     fn missing_since(&self, runs: usize) -> Option<usize> {
         let since = self.values.last()?.run + 1;
-        let is_missing =
-            self.is_primary && since == self.values.len() && since + MIN_SEGMENT_LEN <= runs;
+        let is_missing = self.metric.is_expected
+            && since == self.values.len()
+            && since + MIN_SEGMENT_LEN <= runs;
         is_missing.then_some(since)
     }
 
     pub(super) fn outlier_runs(&self) -> Vec<usize> {
-        let scaled = Vec::from_iter(self.values.iter().map(|value| value.sample.value));
-        let outliers = find_outliers(&scaled, self.measure.scaled_margin(MIN_OUTLIER_CHANGE));
-        outliers
-            .iter()
-            .map(|index| self.values[*index].run)
-            .collect()
+        let scaled = Vec::from_iter(self.values.iter().map(|sample| sample.value));
+        let min_difference = self.metric.measure.scaled_margin(MIN_OUTLIER_CHANGE);
+        let outliers = find_outliers(&scaled, min_difference).into_iter();
+        outliers.map(|index| self.values[index].run).collect()
     }
 
     /// Returns the trend, and whether send lag may have masked a change. Outliers are shown, but not tested.
     fn trend(&self, runs: usize, alpha: f64, tolerances: &[Tolerance]) -> Option<(Trend, bool)> {
         let mut values = vec![None; runs];
-        for value in &self.values {
-            if let Some(slot) = values.get_mut(value.run) {
-                *slot = Some(self.measure.unscaled(value.sample.value));
-            }
+        for sample in &self.values {
+            values[sample.run] = Some(self.metric.measure.unscaled(sample.value));
         }
         let (outliers, mut tested) = (self.outlier_runs(), self.clone());
         tested.values.retain(|value| !outliers.contains(&value.run));
@@ -183,39 +137,19 @@ impl MetricSeries {
         alpha: f64,
         tolerances: &[Tolerance],
     ) -> Option<(Trend, bool)> {
-        let tolerance = tolerance(tolerances, self.measure);
+        let tolerance = tolerance(tolerances, self.metric.measure);
         let count = self.values.len();
         // Every position is a possible change point, so correct for multiple comparisons.
         let alpha = alpha / count as f64;
         let (mut splits, is_masked) = self.significant_splits(alpha, tolerance);
         let row = |before: Samples, after: Samples| {
-            let samples = MetricSamples {
-                name: self.name.clone(),
-                measure: self.measure,
-                unit: self.unit.clone(),
-                is_primary: self.is_primary,
-                bound: self
-                    .values
-                    .iter()
-                    .map(|value| value.bound)
-                    .fold(None, Bound::combine),
-                // One such run must not disable a long history. A finding reports a change of the sampling.
-                is_mixed: false,
-                may_overstate: false,
-                has_exact_baseline: false,
-                before,
-                after,
-            };
-            samples.row(Sampling::AdjacentSegments, alpha, tolerances)
+            let metric = self.with_samples(before, after);
+            metric.row(Sampling::AdjacentSegments, alpha, tolerances)
         };
         let recent_start = count - RECENT_RUNS.min(count / 2);
-        let recent_row = || {
-            row(
-                self.segment(0, recent_start),
-                self.segment(recent_start, count),
-            )
-        };
-        let recent_row = splits.is_empty().then(recent_row);
+        let split_row =
+            |start, split, end| row(self.segment(start, split), self.segment(split, end));
+        let recent_row = splits.is_empty().then(|| split_row(0, recent_start, count));
         let is_change = |row: &Row| {
             matches!(
                 row.verdict,
@@ -231,14 +165,9 @@ impl MetricSeries {
         let bounds = segment_bounds(&splits, count);
         let mut changes: Vec<Change> = bounds
             .windows(3)
-            .filter_map(|bounds| {
-                let [start, split, end] = *bounds else {
-                    return None;
-                };
-                Some(Change {
-                    run: self.values.get(split)?.run,
-                    row: row(self.segment(start, split), self.segment(split, end)),
-                })
+            .map(|bounds| Change {
+                run: self.values[bounds[1]].run,
+                row: split_row(bounds[0], bounds[1], bounds[2]),
             })
             .collect();
         // After a partial recovery, the metric is still worse than before the regression.
@@ -261,10 +190,21 @@ impl MetricSeries {
             let row = row(self.segment(last_segment_start, count), Samples::default());
             changes.push(Change { run, row });
         }
-        let last = changes
+        let mut last = changes
             .last()
             .map(|change| change.row.clone())
             .or(recent_row)?;
+        // A single run is no change, but a mean with the earlier runs would describe none of them.
+        let mut newest = split_row(last_segment_start, count - 1, count);
+        let (run, measure) = (self.values.last()?.run, self.metric.measure);
+        let difference = measure.scaled(newest.after) - measure.scaled(newest.before);
+        let is_far = difference.abs() > measure.scaled_margin(MIN_OUTLIER_CHANGE);
+        if is_far && newest.is_regression() && !is_worse(&last) && run + 1 == values.len() {
+            newest.verdict = Verdict::Widened(Cause::NewestRun);
+            newest.may_hide_regression = last.may_hide_regression;
+            last = newest.clone();
+            changes.push(Change { run, row: newest });
+        }
         let trend = Trend {
             values,
             changes,
@@ -277,7 +217,7 @@ impl MetricSeries {
     /// Starts with all candidates, and repeatedly removes the weakest insignificant candidate until only significant
     /// ones remain.
     fn significant_splits(&self, alpha: f64, tolerance: Option<f64>) -> (Vec<usize>, bool) {
-        let scaled: Vec<f64> = self.values.iter().map(|value| value.sample.value).collect();
+        let scaled: Vec<f64> = self.values.iter().map(|sample| sample.value).collect();
         let mut bounds = segment_bounds(&find_candidates(&scaled), self.values.len());
         let test_split = |bounds: &[usize]| match *bounds {
             [start, split, end] => {
@@ -285,7 +225,7 @@ impl MetricSeries {
                 Some(SplitTest::new(
                     &before,
                     &after,
-                    Criteria::new(self.measure, alpha, tolerance),
+                    Criteria::new(self.metric.measure, alpha, tolerance),
                 ))
             }
             _ => None,
@@ -320,8 +260,7 @@ impl MetricSeries {
     }
 
     fn segment(&self, start: usize, end: usize) -> Samples {
-        let points = self.values.get(start..end).unwrap_or_default();
-        Samples(points.iter().map(|point| point.sample).collect())
+        Samples(self.values.get(start..end).unwrap_or_default().to_vec())
     }
 }
 

@@ -2,12 +2,9 @@
 
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
-use run_result::{
-    comparison::{RowKind, apf_queue_row},
-    names::metric::{COMPONENT_CPU_PER_OBJECT, COMPONENT_MEMORY_PER_OBJECT},
-};
+use run_result::comparison::{RowKind, apf_queue_row};
 
-use super::{Collector, Observation, incomplete_share};
+use super::{Collector, Observation, incomplete_share_of_cost};
 use crate::{
     compare::{Measure, component_rows, own_traffic::OwnTraffic},
     lower_bound::bound_of,
@@ -17,15 +14,7 @@ use crate::{
 impl Observation {
     fn set_bounds(&mut self, metric: &Metric, report: &Report) {
         self.bound = bound_of(metric, report);
-        if matches!(
-            &MetricName(&metric.name),
-            metric::CONTROLLER_CPU_PER_OBJECT
-                | metric::CONTROLLER_REQUESTS_PER_OBJECT
-                | COMPONENT_CPU_PER_OBJECT
-                | COMPONENT_MEMORY_PER_OBJECT
-        ) {
-            self.incomplete_share = incomplete_share(report);
-        }
+        self.incomplete_share = incomplete_share_of_cost(|name| metric.name == name, report);
     }
 }
 

@@ -18,6 +18,7 @@ fn sparkline_marks_change_points_and_downsamples() {
         may_hide_regression: false,
         is_informational: false,
         bound: None,
+        outliers: Vec::new(),
     };
     let render = |values: &[f64], run: usize| {
         sparkline(&Trend {
