@@ -9,9 +9,8 @@
 //! Pushgateway rejects a name that any group, however old, uses with another type.
 
 use kperf_sdk::Failure;
-use kperf_sdk::report::{LoadGeneratorStatus, Severity};
-
-use kperf_sdk::report;
+use kperf_sdk::report::{self, LoadGeneratorStatus, Severity};
+use run_result::{ThresholdRow, ThresholdStatus};
 
 use crate::{
     config::{Config, LatencyType},
@@ -47,8 +46,9 @@ pub(crate) fn finished(
     for distribution in &report.distributions {
         add_object_latency(&mut exposition, distribution, latency_type, bounds)?;
     }
-    for threshold in &report.thresholds {
-        add_threshold(&mut exposition, threshold);
+    // Of several thresholds with the same name, the worst comes last and sets the gauge.
+    for row in ThresholdRow::by_status(report).iter().rev() {
+        add_threshold(&mut exposition, row);
     }
     Ok(exposition)
 }
@@ -76,22 +76,21 @@ fn add_object_latency(
     Ok(())
 }
 
-fn add_threshold(exposition: &mut Exposition, threshold: &report::Threshold) {
-    let labels = Labels::new().with("threshold", &threshold.expression);
+fn add_threshold(exposition: &mut Exposition, row: &ThresholdRow<'_>) {
+    let labels = Labels::new().with("threshold", &row.name);
     exposition.gauge(
         "kperf_threshold_passed",
         "Whether the threshold passed (1) or not (0).",
         labels.clone(),
-        if threshold.passed { 1.0 } else { 0.0 },
+        f64::from(row.status == ThresholdStatus::Passed),
     );
+    let Some(threshold) = row.threshold else {
+        return;
+    };
     let labels = labels.with("unit", &threshold.unit);
     let help = "Configured value of the threshold, in the unit given by the unit label.";
-    exposition.gauge(
-        "kperf_threshold_limit",
-        help,
-        labels.clone(),
-        threshold.limit,
-    );
+    let limit = threshold.limit;
+    exposition.gauge("kperf_threshold_limit", help, labels.clone(), limit);
     if let Some(measured) = threshold.measured {
         let help = "Measured value that the threshold was evaluated on, in the unit given by the unit label.";
         exposition.gauge("kperf_threshold_measured", help, labels, measured);

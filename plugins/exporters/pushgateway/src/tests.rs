@@ -223,6 +223,18 @@ fn check_format(text: &str) {
 }
 
 #[test]
+fn push_contains_the_thresholds_of_a_benchmark() {
+    let mut report = build_report();
+    report.plugins[0].world = "benchmark".to_owned();
+    report.findings = vec![Finding::error("threshold-exceeded", "too slow")];
+    testing::reset();
+    start_exporter("http", &json!({})).finish(report).unwrap();
+    let text = String::from_utf8(testing::deliveries("gateway").remove(0).body).unwrap();
+    let line = "kperf_threshold_passed{threshold=\"benchmark threshold\"} 0";
+    assert_has_line(&text, line);
+}
+
+#[test]
 fn push_contains_all_metrics_in_valid_exposition_format() {
     let text = pushed_text(&json!({}));
     check_format(&text);
