@@ -154,9 +154,9 @@
   metrics:
     - {name: server_requests, unit: requests, labels: [verb, resource], meaning: "Requests that the server completed."}
     - {name: server_requests_failed, unit: requests, labels: [verb, resource, code], meaning: "Responses with status 400 or higher."}
-    - {name: server_latency, unit: seconds, labels: [verb, resource, quantile, bound], meaning: "Request latency, as the server measures it."}
+    - {name: server_latency, unit: seconds, labels: [verb, resource, quantile, bound], meaning: "Request latency, as the server measures it. A threshold skips the verbs `WATCH` and `CONNECT` unless it names them."}
     - {name: server_bucket_boundary, unit: seconds, labels: [metric, le], meaning: "A boundary of a bucket from which a quantile of `metric` was interpolated."}
-    - {name: server_answered, unit: requests, labels: [instance], meaning: "Requests that an instance completed."}
+    - {name: server_answered, unit: requests, labels: [instance, bound], meaning: "Requests that an instance completed."}
     - {name: server_observed_time, unit: seconds, labels: [instance], meaning: "Time between the scrapes."}
     - {name: server_cores, unit: cores, labels: [instance], meaning: "Available CPU cores."}
     - {name: server_cores_used, unit: cores, labels: [instance], meaning: "Average number of cores used."}
@@ -189,7 +189,7 @@
     - {name: server_objects, unit: objects, labels: [resource], meaning: "Stored objects, which the server counts once a minute."}
     - {name: server_storage_size, unit: bytes, meaning: "Size of etcd's database files; the largest if there are several etcd clusters."}
     - {name: server_observed_since, unit: seconds, meaning: "Unix time from which the label `at` of the periodic scrapes counts."}
-    - {name: server_interval_cores_used, unit: cores, labels: [instance, at, length], meaning: "Cores used between two periodic scrapes. `at` and `length` are in seconds."}
+    - {name: server_interval_cores_used, unit: cores, labels: [instance, at, length, bound], meaning: "Cores used between two periodic scrapes. `at` and `length` are in seconds."}
     - {name: server_interval_memory, unit: bytes, labels: [instance, at, length, bound], meaning: "Resident memory at a periodic scrape."}
     - {name: server_interval_rate, unit: requests-per-second, labels: [instance, at, length], meaning: "Throughput between two periodic scrapes."}
     - {name: server_interval_latency_p99, unit: seconds, labels: [instance, at, length, bound], meaning: "p99 of the request latency between two periodic scrapes."}

@@ -52,6 +52,7 @@ mod options;
 mod parse;
 mod selector;
 mod selector_inspection;
+mod server_bounds;
 mod server_errors;
 mod server_events;
 mod server_metric_names;

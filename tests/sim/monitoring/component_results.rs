@@ -167,6 +167,27 @@ fn dead_component_is_inconclusive_also_after_a_merge() {
 }
 
 #[test]
+fn merged_run_without_scrapes_prevents_a_pass_unless_it_is_a_runner() {
+    let (kperf, endpoint) = (kperf!(), start_endpoint(0.0));
+    write_loads(&kperf, 3);
+    let flags = [&*observe("a", &endpoint), "--output=json=scraped.json"];
+    run(&kperf, RUN, &flags).assert_exit_code(0);
+    let mut report = kperf.json("scraped.json");
+    report["run_id"] = json!("other");
+    kperf.write("copy.json", &report.to_string());
+    report["metrics"] = json!([]);
+    kperf.write("off.json", &report.to_string());
+    report["environment"]["runner-group"] = json!("group");
+    kperf.write("runner.json", &report.to_string());
+    for threshold in ["component_memory max < 1Gi", "server_requests_failed == 0"] {
+        for (other, code) in [("copy", 0), ("off", 3), ("runner", 0)] {
+            let command = format!("merge scraped.json {other}.json --threshold");
+            run(&kperf, &command, &[threshold]).assert_exit_code(code);
+        }
+    }
+}
+
+#[test]
 fn compare_shows_components_version_and_feature_gates() {
     let kperf = kperf!();
     write_loads(&kperf, 6);

@@ -463,6 +463,38 @@ fn unreliable_series_leave_bounds_and_warnings() {
 }
 
 #[test]
+fn counter_reset_and_stale_gauge_leave_bounds() {
+    let counter = |later: u32| {
+        MetricsEndpoint::start(move |request| {
+            let count = if request.index == 0 { 500 } else { later };
+            format!("errors_total {count}\n")
+        })
+    };
+    let (reset, steady) = (counter(0), counter(500));
+    let stale = MetricsEndpoint::start(|_| {
+        let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis();
+        format!("depth 1 {}\n", now_ms - 2500)
+    });
+    let components = json!([
+        {"name": "reset", "url": reset.url(), "metrics": ["errors_total"]},
+        {"name": "steady", "url": steady.url(), "metrics": ["errors_total"]},
+        {"name": "stale", "url": stale.url(), "metrics": ["depth"]},
+    ]);
+    let run = Run::with_sim(&kperf!(), &components);
+    let at_least = ("bound", "at-least");
+    assert_eq!(run.value("reset", "component_restarts", &[at_least]), 0.0);
+    let bounded = [("component", "steady"), at_least];
+    assert_eq!(metric(&run.report, "component_restarts", &bounded), None);
+    for gauge in metrics(&run.report, "component_metric") {
+        let labels = &gauge["labels"];
+        assert!(
+            labels["component"] != "stale" || labels["bound"].is_string(),
+            "{gauge}"
+        );
+    }
+}
+
+#[test]
 fn deleted_pod_leaves_a_warning() {
     let scraped = OnceLock::new();
     let components = json!([{"name": "app", "pod": "shop/front:8080"}]);

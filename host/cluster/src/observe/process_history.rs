@@ -79,7 +79,13 @@ impl ProcessHistory {
                 self.counters.insert(*key, value.clone());
             }
             let before = self.counters.get(key).or(is_baseline.then_some(value));
-            let value = increase(before, value).unwrap_or_else(|| value.clone());
+            let increase = increase(before, value);
+            // Without the metrics of the process, a reset is the only sign of a restart, which loses counts.
+            let was_reset = increase.is_none() && self.counters.contains_key(key);
+            if was_reset && scrape.start_time.or(scrape.cpu_seconds()).is_none() {
+                incomplete.insert(key.0);
+            }
+            let value = increase.unwrap_or_else(|| value.clone());
             match (sums.get_mut(&key.0), value) {
                 (Some(Value::Gauge(sum)), Value::Gauge(value))
                 | (Some(Value::Increase(sum)), Value::Increase(value)) => *sum += value,

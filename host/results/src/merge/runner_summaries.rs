@@ -3,9 +3,14 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use kperf_report::{EndState, Metric, Report, labels};
+use run_result::names::metric::COMPONENT_INSTANCES;
 use run_result::rates::{Rates, total_length_ns};
 
-use crate::names::metric;
+use crate::{
+    component_metrics::components,
+    lower_bound::{AT_LEAST, BOUND_LABEL},
+    names::metric,
+};
 
 /// Default maximum number of runners with their own metrics in a report: enough for any realistic group, while the
 /// report stays small.
@@ -28,12 +33,18 @@ pub struct RunnerSummary {
     /// p99 of the response time; `None` if no request succeeded.
     pub p99_ns: Option<u64>,
     pub ended: Option<EndState>,
+    /// The names of the observed components, and `None` for the API servers. Unset if a launcher scrapes instead.
+    scraped: Option<BTreeSet<Option<String>>>,
 }
 
 impl RunnerSummary {
     /// The start offset stays 0 until all reports have been read.
     pub(super) fn new(name: &str, report: &Report) -> Self {
         let first = report.phases.first();
+        let servers = run_result::named(report, metric::SERVER_ANSWERED).map(|_| None);
+        let components = components(&report.metrics).map(|name| Some(name.to_owned()));
+        let scraped: BTreeSet<_> = servers.chain(components).collect();
+        let is_runner = scraped.is_empty() && report.environment.contains_key(GROUP_KEY);
         Self {
             name: name.to_owned(),
             run_id: report.run_id.clone(),
@@ -45,6 +56,7 @@ impl RunnerSummary {
             failed: report.overall.failed,
             p99_ns: report.overall.response_time.quantile_ns(0.99),
             ended: report.end_state(),
+            scraped: (!is_runner).then_some(scraped),
         }
     }
 
@@ -74,6 +86,22 @@ impl RunnerSummary {
             Some(metric)
         })
     }
+}
+
+/// Marks the targets that only some of the runs have scraped, as if the scrapes of the other runs had failed.
+pub(super) fn unscraped_metrics(runs: &[RunnerSummary]) -> impl Iterator<Item = Metric> {
+    let scraped = runs.iter().filter_map(|run| run.scraped.as_ref());
+    let mut targets: BTreeSet<_> = scraped.clone().flatten().collect();
+    targets.retain(|target| scraped.clone().any(|run| !run.contains(*target)));
+    targets.into_iter().map(|component| {
+        let mut metric = match component {
+            Some(_) => Metric::new(COMPONENT_INSTANCES, 0.0, "count"),
+            None => Metric::new(metric::SERVER_ANSWERED, 0.0, "requests"),
+        };
+        let component = component.as_deref().map(|name| ("component", name));
+        metric.labels = labels(component.into_iter().chain([(BOUND_LABEL, AT_LEAST)]));
+        metric
+    })
 }
 
 /// The IDs of the runs that a report was merged from.

@@ -23,6 +23,8 @@ impl Merged {
     pub fn evaluate(self, thresholds: &[ThresholdSpec], max_runners: usize) -> EvaluatedReport {
         let mut report = self.report;
         let count = self.runners.len();
+        let unscraped = runner_summaries::unscraped_metrics(&self.runners);
+        report.metrics.extend(unscraped);
         let selected = runner_summaries::select_worst(self.runners, max_runners);
         let metrics = selected.iter().flat_map(RunnerSummary::metrics);
         report.metrics.extend(metrics);

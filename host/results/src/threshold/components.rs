@@ -11,6 +11,9 @@ use crate::{
     estimate::{Decision, GeneratorEffect},
 };
 
+/// The labels that do not come from an entry of `metrics`.
+const HOST_LABELS: [&str; 5] = ["component", "statistic", "bound", "part", "runner"];
+
 impl Subject {
     /// Includes misspelt names, for which the validation of a run has better messages than the parser.
     pub(super) fn has_component_prefix(&self) -> bool {
@@ -116,10 +119,22 @@ impl ThresholdSpec {
 
     pub(super) fn component_measurements(&self, report: &Report) -> Vec<Measurement> {
         let (metrics, statistic) = (&report.metrics, self.statistic_label());
-        metrics
+        let selected = metrics
             .iter()
             .filter(|metric| self.selector().matches_metric(metric))
-            .filter(|metric| metric.label("statistic").unwrap_or_default() == statistic)
+            .filter(|metric| metric.label("statistic").unwrap_or_default() == statistic);
+        let is_exact = |metric: &Metric| {
+            let mut keys = metric.labels.keys();
+            keys.all(|key| HOST_LABELS.contains(&key.as_str()) || self.label(key).is_some())
+        };
+        let exact = selected.clone().filter(|metric| is_exact(metric));
+        let exact: Vec<_> = exact.map(|metric| metric.label("component")).collect();
+        // A narrower entry is only a part of the exact entry, but its peak or its latency can still exceed a limit.
+        let includes_parts = self.is_upper_bound();
+        selected
+            .filter(|row| {
+                includes_parts || is_exact(row) || !exact.contains(&row.label("component"))
+            })
             .filter_map(|metric| {
                 Some(Measurement {
                     component: Some(component_of(metric, metrics)?.to_owned()),

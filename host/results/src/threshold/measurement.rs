@@ -110,6 +110,9 @@ impl ThresholdSpec {
             if failures == Failures::CountAsSlow {
                 estimate = self.bound_by_failures(estimate, report);
             }
+            if self.is_server_threshold() {
+                estimate = self.bound_by_scrapes(estimate, report);
+            }
             estimate = self.bound_by_abandoned(estimate, report);
             estimate = self.bound_by_last_response(estimate, report);
             measurement.estimate = self.count_unfinished_as_failed(estimate, report);

@@ -59,10 +59,16 @@ impl Selector {
 
     /// The matching metrics of the run or, if there are none, those of its phases. Excludes observed components.
     pub(super) fn metrics(&self, report: &Report) -> Vec<Measurement> {
+        // The duration of a long-running request is no latency.
+        let is_skipped = |metric: &Metric| {
+            metric.name == metric::SERVER_LATENCY
+                && matches!(metric.label("verb"), Some("WATCH" | "CONNECT"))
+                && self.labels.iter().all(|(key, _)| key != "verb")
+        };
         let matching = |metrics: &[Metric]| -> Vec<Measurement> {
             metrics
                 .iter()
-                .filter(|metric| self.matches_metric(metric))
+                .filter(|metric| self.matches_metric(metric) && !is_skipped(metric))
                 .filter(|metric| component_of(metric, metrics).is_none())
                 .map(|metric| Measurement::from_metric(metric, report))
                 .collect()

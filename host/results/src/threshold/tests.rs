@@ -1,4 +1,5 @@
 mod missing_work;
+mod server_bounds;
 mod uncertainty;
 
 use kperf_report::{Distribution, Metric, Phase, Quantiles, counts, labels};

@@ -154,9 +154,6 @@ impl Diagnosis<'_> {
             .any(|(instance, mean)| is_slow(instance, *mean));
         let is_relevant =
             is_any_slow || own_seconds >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE;
-        if affected.len() == serving.len() || !self.has_grown() || !is_relevant {
-            return Vec::new();
-        }
         let failures = self.measured.window.failures.iter();
         let timeouts = failures.filter(|failure| matches!(failure.error, ScrapeError::Timeout(_)));
         let silent = timeouts
@@ -170,6 +167,11 @@ impl Diagnosis<'_> {
                 .into_iter()
                 .map(|name| (name, "did not serve its metrics".to_owned())),
         );
+        let is_affected = |name: &str| affected.iter().any(|(other, _)| *other == name);
+        let has_healthy = (serving.iter()).any(|(instance, _)| !is_affected(&instance.instance));
+        if !has_healthy || !self.has_grown() || !is_relevant {
+            return Vec::new();
+        }
         affected
     }
 

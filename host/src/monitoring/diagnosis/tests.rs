@@ -482,6 +482,26 @@ fn names_the_affected_instance() {
 }
 
 #[test]
+fn instance_without_a_last_scrape_is_named_only_if_another_is_healthy() {
+    let (before, slow) = (phase("GET", |_| 5.0, 0.0), phase("GET", |_| 405.0, 0.0));
+    let (before_load, before_window) = (load(&before), window(&[gets(HEALTHY)], &[&before]));
+    let baseline = Breakdown::new(&before_load, &before_window, None);
+    let server = gets(Planted {
+        own: 402.0,
+        ..HEALTHY
+    });
+    let (load, mut window) = (load(&slow), window(&[server], &[&slow]));
+    for (name, affected) in [("server-0", 0), ("server-1", 1)] {
+        window.servers.disappeared = vec![name.to_owned()];
+        let measured = Breakdown::new(&load, &window, Some(&baseline));
+        assert_eq!(
+            Diagnosis::new(&measured).affected_instances().len(),
+            affected
+        );
+    }
+}
+
+#[test]
 fn fast_requests_of_other_clients_do_not_turn_into_network() {
     let server = gets(Planted {
         own: 402.0,

@@ -96,6 +96,13 @@ impl Recorder {
         (self.gaps.start_skew > tolerance, excess > tolerance)
     }
 
+    /// Without the metrics of the process, only a counter that was reset or has disappeared hints at a restart.
+    pub(super) fn may_hide_restart(&self) -> bool {
+        let totals = (self.gaps.missing.iter()).filter_map(|quantity| self.totals.get(quantity));
+        let mut counters = totals.filter(|total| total.is_counter || total.histogram.is_some());
+        !self.totals.contains_key(&Quantity::Cpu) && counters.next().is_some()
+    }
+
     pub(super) fn bounds(&self, quantity: Quantity) -> Bounds {
         let gaps = &self.gaps;
         let (is_late, has_excess) = self.skew();
@@ -107,8 +114,10 @@ impl Recorder {
         let has_lost_counts =
             (self.restarts > 0 && !self.reads_kubelets()) || (has_long_gaps && !bridges_gaps);
         let lacks_counts = is_cut || is_late || has_lost_counts || self.is_stale(&quantity);
+        let lacks_end = self.is_stale(&quantity) && gaps.max_age[&quantity] > MAX_DELAY_SECONDS;
         // A component often stops responding, or is killed, at its peak.
         let lacks_peak = is_cut
+            || lacks_end
             || gaps.may_hide_peak
             || self.oom_kills > 0
             || gaps.start_skew > MAX_DELAY_SECONDS;
@@ -126,7 +135,7 @@ impl Recorder {
             count,
             rate: has_other_period.then_some(PARTIAL).or(count),
             distribution: lacks_counts.then_some(PARTIAL),
-            gauge_mean: (is_cut || is_late || has_long_gaps).then_some(PARTIAL),
+            gauge_mean: (is_cut || is_late || lacks_end || has_long_gaps).then_some(PARTIAL),
             instance_peak: lacks_peak.then_some(AT_LEAST),
             peak: lacks_total_peak.then_some(AT_LEAST),
             growth: bound(lacks_total_peak, has_early_growth),

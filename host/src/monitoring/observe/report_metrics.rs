@@ -156,7 +156,7 @@ impl Recorder {
         let oom_kills = (has_data && self.reads_kubelets()).then_some(self.oom_kills as f64);
         let sum = self.bounds(Quantity::Cpu).count;
         let growth_bound = self.bounds(Quantity::Memory).growth;
-        let events = self.gaps.is_at_boundary.then_some(AT_LEAST);
+        let events = (self.gaps.is_at_boundary || self.may_hide_restart()).then_some(AT_LEAST);
         let (per_request, per_object) = (per(cpu, work.requests), per(cpu, work.objects));
         let (cores, bytes) = (limit(Quantity::Cpu), limit(Quantity::Memory));
         let growth = per(self.memory_growth(), work.objects);

@@ -11,6 +11,7 @@ use kperf_results::{
     lower_bound::{AT_LEAST, BOUND_LABEL},
     names::{OTHERS, metric},
 };
+use run_result::time_series::MIN_RATE_SECONDS;
 
 use super::Observations;
 
@@ -104,26 +105,16 @@ pub(crate) fn build(observations: &Observations) -> Vec<report::Metric> {
 }
 
 fn add_instances(observations: &Observations, metrics: &mut MetricsBuilder) {
-    for change in &observations.changes.instances {
+    let changes = &observations.changes;
+    for change in &changes.instances {
         let instance = [("instance", change.instance.as_str())];
-        metrics.add_optional(
-            metric::SERVER_CORES,
-            change.cores.map(f64::from),
-            "cores",
-            &instance,
-        );
-        metrics.add_optional(
-            metric::SERVER_CPU,
-            change.counters.cpu_seconds,
-            "seconds",
-            &instance,
-        );
-        metrics.add_optional(
-            metric::SERVER_CORES_USED,
-            change.cores_used(),
-            "cores",
-            &instance,
-        );
+        for (name, value, unit) in [
+            (metric::SERVER_CORES, change.cores.map(f64::from), "cores"),
+            (metric::SERVER_CPU, change.counters.cpu_seconds, "seconds"),
+            (metric::SERVER_CORES_USED, change.cores_used(), "cores"),
+        ] {
+            metrics.add_optional(name, value, unit, &instance);
+        }
         add_cpu_waits(change, &instance, metrics);
         for (name, occurred) in [
             (
@@ -136,18 +127,12 @@ fn add_instances(observations: &Observations, metrics: &mut MetricsBuilder) {
                 metrics.add(name, 1.0, "count", &instance);
             }
         }
-        metrics.add(
-            metric::SERVER_OBSERVED_TIME,
-            change.elapsed.as_secs_f64(),
-            "seconds",
-            &instance,
-        );
-        metrics.add(
-            metric::SERVER_ANSWERED,
-            change.counters.completed_requests(),
-            "requests",
-            &instance,
-        );
+        let seconds = change.elapsed.as_secs_f64();
+        metrics.add(metric::SERVER_OBSERVED_TIME, seconds, "seconds", &instance);
+        if !changes.disappeared.contains(&change.instance) {
+            let requests = change.counters.completed_requests();
+            metrics.add(metric::SERVER_ANSWERED, requests, "requests", &instance);
+        }
         // For a simulator, this would be the memory of this process.
         if !observations.in_process {
             for (when, bytes) in [
@@ -160,6 +145,13 @@ fn add_instances(observations: &Observations, metrics: &mut MetricsBuilder) {
                 metrics.add_optional(metric::SERVER_MEMORY, bytes, "bytes", &labels);
             }
         }
+    }
+    // Thresholds recognise an instance without a last scrape by this bound.
+    for name in (changes.disappeared.iter()).filter(|_| !changes.instances.is_empty()) {
+        let own = (changes.instances.iter()).filter(|change| change.instance == *name);
+        let requests = own.fold(0.0, |sum, own| sum + own.counters.completed_requests());
+        let labels = [("instance", name.as_str()), (BOUND_LABEL, AT_LEAST)];
+        metrics.add(metric::SERVER_ANSWERED, requests, "requests", &labels);
     }
 }
 
@@ -218,12 +210,8 @@ fn add_requests(counters: &Counters, metrics: &mut MetricsBuilder) {
     for (key, requests) in &rows {
         let resource = key.qualified_resource();
         let labels = [("verb", key.verb.as_str()), ("resource", resource.as_str())];
-        metrics.add(
-            metric::SERVER_REQUESTS,
-            requests.count(),
-            "requests",
-            &labels,
-        );
+        let total = requests.count();
+        metrics.add(metric::SERVER_REQUESTS, total, "requests", &labels);
         for (code, count) in &requests.by_code {
             let is_error = code.parse::<u16>().is_ok_and(|code| code >= 400);
             if is_error && *count > 0.0 {
@@ -304,12 +292,8 @@ fn add_priority_levels(
         let waits = counters.waits.iter();
         let level_waits = waits.filter(|(key, _)| key.priority_level == *level);
         let waited = level_waits.fold(0.0, |sum, (_, waits)| sum + waits.sum());
-        metrics.add(
-            metric::SERVER_QUEUE_LENGTH,
-            waited / seconds,
-            "requests",
-            &labels,
-        );
+        let length = waited / seconds;
+        metrics.add(metric::SERVER_QUEUE_LENGTH, length, "requests", &labels);
     }
 }
 
@@ -349,12 +333,8 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
     );
     for ((webhook, kind), times) in &rows {
         let labels = [("webhook", webhook.as_str()), ("type", kind.as_str())];
-        metrics.add(
-            metric::SERVER_WEBHOOK_CALLS,
-            times.count(),
-            "requests",
-            &labels,
-        );
+        let calls = times.count();
+        metrics.add(metric::SERVER_WEBHOOK_CALLS, calls, "requests", &labels);
         metrics.add(metric::SERVER_WEBHOOK_TIME, times.sum(), "seconds", &labels);
         metrics.add_latency(metric::SERVER_WEBHOOK_LATENCY, times, &labels);
     }
@@ -416,12 +396,8 @@ fn add_etcd(counters: &Counters, metrics: &mut MetricsBuilder) {
     );
     for ((operation, kind), times) in &rows {
         let labels = [("operation", operation.as_str()), ("type", kind.as_str())];
-        metrics.add(
-            metric::SERVER_ETCD_REQUESTS,
-            times.count(),
-            "requests",
-            &labels,
-        );
+        let requests = times.count();
+        metrics.add(metric::SERVER_ETCD_REQUESTS, requests, "requests", &labels);
         metrics.add_latency(metric::SERVER_ETCD_LATENCY, times, &labels);
     }
 }
@@ -454,6 +430,7 @@ fn add_intervals(observations: &Observations, metrics: &mut MetricsBuilder) {
         .filter(|_| !observations.points.is_empty());
     let since = since.and_then(|since| Some(since.duration_since(UNIX_EPOCH).ok()?.as_secs_f64()));
     metrics.add_optional(metric::SERVER_OBSERVED_SINCE, since, "seconds", &[]);
+    let last = observations.points.iter().flatten().last();
     for point in observations.points.iter().flatten() {
         let at = format!("{:.3}", point.offset.as_secs_f64());
         let length = format!("{:.3}", point.elapsed.as_secs_f64());
@@ -463,11 +440,12 @@ fn add_intervals(observations: &Observations, metrics: &mut MetricsBuilder) {
             ("length", length.as_str()),
         ];
         let seconds = point.elapsed.as_secs_f64().max(1e-9);
+        let bound = point.has_gap.then_some((BOUND_LABEL, AT_LEAST));
         metrics.add_optional(
             metric::SERVER_INTERVAL_CORES_USED,
             point.cpu_seconds.map(|cpu| cpu / seconds),
             "cores",
-            &labels,
+            &[&labels[..], bound.as_slice()].concat(),
         );
         if !observations.in_process {
             metrics.add_optional(
@@ -477,9 +455,16 @@ fn add_intervals(observations: &Observations, metrics: &mut MetricsBuilder) {
                 &[&labels[..], peak_bound(observations).as_slice()].concat(),
             );
         }
-        metrics.add(
+        // The load has ended before the last scrape. The rest of that interval may be too short for a rate.
+        let loaded_seconds = if last.is_some_and(|last| last.offset == point.offset) {
+            Some(seconds - observations.settle_delay.as_secs_f64())
+                .filter(|seconds| *seconds >= MIN_RATE_SECONDS)
+        } else {
+            Some(seconds)
+        };
+        metrics.add_optional(
             metric::SERVER_INTERVAL_RATE,
-            point.requests / seconds,
+            loaded_seconds.map(|seconds| point.requests / seconds),
             "requests-per-second",
             &labels,
         );

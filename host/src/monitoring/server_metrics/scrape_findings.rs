@@ -39,23 +39,14 @@ const MAX_WEBHOOK_FINDINGS: usize = 10;
 pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = failure_findings(observations);
     let scrapes = [&observations.before, &observations.after];
-    if scrapes
-        .iter()
-        .flat_map(|scrape| &scrape.samples)
-        .any(|sample| sample.truncated)
-    {
+    let mut samples = scrapes.iter().flat_map(|scrape| &scrape.samples);
+    if samples.any(|sample| sample.truncated) {
         let message = "the API server's metrics have too many time series, so some request types are missing from the server-side metrics";
-        findings.push(Finding::warning(
-            code::SERVER_METRICS_CUT,
-            message.to_owned(),
-        ));
+        findings.push(Finding::warning(code::SERVER_METRICS_CUT, message));
     }
     if observations.includes_setup && !observations.before.samples.is_empty() {
         let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent during the warm-up or while the runners were starting";
-        findings.push(Finding::info(
-            code::SERVER_WINDOW_BEGINS_EARLY,
-            message.to_owned(),
-        ));
+        findings.push(Finding::info(code::SERVER_WINDOW_BEGINS_EARLY, message));
     }
     let mut samples = observations.after.samples.iter();
     if samples.any(|sample| sample.is_shared_process) {
@@ -77,13 +68,13 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
 
 fn failure_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let severity_if_missing = if observations.mode.is_explicit() {
+    let scrapes = [&observations.before, &observations.after];
+    let has_samples = scrapes.iter().any(|scrape| !scrape.samples.is_empty());
+    let severity = if has_samples || observations.mode.is_explicit() {
         Severity::Warning
     } else {
         Severity::Info
     };
-    let scrapes = [&observations.before, &observations.after];
-    let has_samples = scrapes.iter().any(|scrape| !scrape.samples.is_empty());
     let mut reported: Vec<String> = Vec::new();
     for failure in scrapes.iter().flat_map(|scrape| &scrape.failures) {
         // The cluster may list addresses that are only reachable from inside it.
@@ -110,21 +101,13 @@ fn failure_findings(observations: &Observations) -> Vec<Finding> {
             "cannot scrape the metrics of the API server at {}: {text}",
             failure.instance
         );
-        findings.push(Finding::with_severity(
-            if has_samples {
-                Severity::Warning
-            } else {
-                severity_if_missing
-            },
-            code,
-            message,
-        ));
+        findings.push(Finding::with_severity(severity, code, message));
         reported.push(text);
     }
     findings
 }
 
-/// Returns findings for restarts, for instances that appeared or disappeared, and for CPU saturation.
+/// Returns findings for restarts, for gaps, for instances that appeared or disappeared, and for CPU saturation.
 fn instance_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     let scrapes = [&observations.before, &observations.after];
@@ -135,6 +118,13 @@ fn instance_findings(observations: &Observations) -> Vec<Finding> {
             change.instance
         );
         findings.push(Finding::warning(code::SERVER_INSTANCE_RESTARTED, message));
+    }
+    for change in (changes.instances.iter()).filter(|change| observations.has_gap(change)) {
+        let (name, gap) = (&change.instance, seconds(change.longest_gap.as_secs_f64()));
+        let message = format!(
+            "the scrapes of the API server at {name} failed or were late for {gap}, so its peaks in that time are unknown"
+        );
+        findings.push(Finding::warning(code::SERVER_METRICS_MISSING, message));
     }
     // An instance whose scrape failed already has a finding.
     let failed = |instance: &String| {
@@ -190,17 +180,12 @@ pub(super) fn compare_with_client(
         .all(|scrape| {
             scrape.failures.is_empty() && scrape.samples.iter().all(|sample| !sample.truncated)
         });
-    let rows = || {
-        observations
-            .after
-            .samples
-            .iter()
-            .flat_map(|sample| sample.counters.requests.keys())
-    };
+    let samples = observations.after.samples.iter();
+    let rows = samples.flat_map(|sample| sample.counters.requests.keys());
     for (key, client) in &client_requests.0 {
         let is_same_resource =
             |row: &RequestKey| (&row.group, &row.resource) == (&key.group, &key.resource);
-        if key.verb == "WATCH" || !rows().any(is_same_resource) {
+        if key.verb == "WATCH" || !rows.clone().any(is_same_resource) {
             continue;
         }
         let label = format!("{} {}", key.verb, key.qualified_resource());

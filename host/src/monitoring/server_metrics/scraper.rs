@@ -1,6 +1,7 @@
 //! Scrapes the API servers' metrics from a dedicated thread, off the measured path.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -47,34 +48,20 @@ pub struct Point {
     /// Resource requests, excluding watches.
     pub requests: f64,
     pub latency: Buckets,
+    /// Whether failed or late scrapes have extended the interval, so that its mean may hide a peak.
+    pub has_gap: bool,
 }
 
 impl Point {
-    fn from_change(change: &InstanceDelta, offset: Duration) -> Self {
-        Self {
-            instance: change.instance.clone(),
-            offset,
-            elapsed: change.elapsed,
-            cpu_seconds: change.counters.cpu_seconds,
-            resident_bytes: change.resident_after,
-            requests: change.counters.completed_requests(),
-            latency: change.counters.latency(),
-        }
-    }
-
     fn merge(&mut self, next: &Self) {
+        let both = |a: Option<f64>, b: Option<f64>| a.into_iter().chain(b);
         self.offset = next.offset;
         self.elapsed += next.elapsed;
         self.requests += next.requests;
         self.latency.add(&next.latency);
-        self.cpu_seconds = match (self.cpu_seconds, next.cpu_seconds) {
-            (Some(a), Some(b)) => Some(a + b),
-            (a, b) => a.or(b),
-        };
-        self.resident_bytes = match (self.resident_bytes, next.resident_bytes) {
-            (Some(a), Some(b)) => Some(a.max(b)),
-            (a, b) => a.or(b),
-        };
+        self.cpu_seconds = both(self.cpu_seconds, next.cpu_seconds).reduce(|a, b| a + b);
+        self.resident_bytes = both(self.resident_bytes, next.resident_bytes).reduce(f64::max);
+        self.has_gap |= next.has_gap;
     }
 }
 
@@ -93,6 +80,8 @@ pub struct Observations {
     pub mode: ServerMetrics,
     /// Whether [`ObserverHandle::reset_baseline`] failed, so that the metrics include the setup of the runners.
     pub includes_setup: bool,
+    /// The idle time at the end of the last interval.
+    pub settle_delay: Duration,
 }
 
 impl Observations {
@@ -100,10 +89,17 @@ impl Observations {
     /// extended instead.
     pub(crate) fn add_interval(&mut self, changes: &ScrapeDelta, offset: Duration) -> Vec<Point> {
         self.changes.add(changes);
-        let instances = changes.instances.iter();
-        let points: Vec<Point> = instances
-            .map(|change| Point::from_change(change, offset))
-            .collect();
+        let to_point = |change: &InstanceDelta| Point {
+            instance: change.instance.clone(),
+            offset,
+            elapsed: change.elapsed,
+            cpu_seconds: change.counters.cpu_seconds,
+            resident_bytes: change.resident_after,
+            requests: change.counters.completed_requests(),
+            latency: change.counters.latency(),
+            has_gap: self.has_gap(change),
+        };
+        let points: Vec<Point> = changes.instances.iter().map(to_point).collect();
         if !points.is_empty() {
             push_interval(&mut self.points, points.clone());
         }
@@ -124,23 +120,21 @@ impl Observations {
     /// Returns whether every instance was scraped often and on schedule from the start to the end. Otherwise the peak of a
     /// gauge is only a lower bound.
     pub(super) fn is_sampled_throughout(&self) -> bool {
-        // The scrapes of a large cluster are slow even without load.
-        let scrape_durations = self
-            .before
-            .samples
-            .iter()
-            .map(|sample| sample.scrape_duration);
-        let max_delay = MAX_SAMPLE_DELAY + 2 * scrape_durations.max().unwrap_or_default();
-        let is_on_schedule = |change: &InstanceDelta| {
-            let interval = self.mode.interval(change.elapsed);
-            interval
-                .is_some_and(|interval| change.longest_gap.saturating_sub(interval) <= max_delay)
-        };
         !self.points.is_empty()
             && self.mode != ServerMetrics::WithComponents
             && !self.after.samples.is_empty()
             && self.changes.is_complete()
-            && self.changes.instances.iter().all(is_on_schedule)
+            && !self.points.iter().flatten().any(|point| point.has_gap)
+    }
+
+    /// Returns whether a successful scrape of the instance came much later than scheduled.
+    pub(super) fn has_gap(&self, change: &InstanceDelta) -> bool {
+        // The scrapes of a large cluster are slow even without load.
+        let samples = self.before.samples.iter();
+        let slowest = samples.map(|sample| sample.scrape_duration).max();
+        let max_delay = MAX_SAMPLE_DELAY + 2 * slowest.unwrap_or_default();
+        let interval = self.mode.interval(change.elapsed);
+        interval.is_some_and(|interval| change.longest_gap.saturating_sub(interval) > max_delay)
     }
 
     /// Replaces the first scrape. Returns `false`, and keeps the first scrape, if the new one is late or covers fewer
@@ -150,10 +144,8 @@ impl Observations {
         let has_fewer_instances = scrape.failures.len() > before.failures.len()
             || scrape.samples.len() < before.samples.len();
         // Compare the timestamps of the samples, because unresponsive instances delay the scrape as a whole.
-        let is_late = scrape
-            .samples
-            .iter()
-            .any(|sample| sample.scraped_at > deadline);
+        let mut samples = scrape.samples.iter();
+        let is_late = samples.any(|sample| sample.scraped_at > deadline);
         self.includes_setup = has_fewer_instances || is_late;
         if !self.includes_setup {
             self.before = scrape.clone();
@@ -234,22 +226,18 @@ impl Observer {
         };
         let thread = std::thread::Builder::new()
             .name("server-metrics".to_owned())
-            .spawn(run);
-        match thread {
-            Ok(thread) => Some(Self {
-                ready: Some(ready),
-                handle: ObserverHandle {
-                    points: Arc::new(Mutex::new(points)),
-                    commands,
-                    has_reset: Arc::default(),
-                },
-                thread,
-            }),
-            Err(error) => {
-                tracing::warn!("cannot scrape server metrics: {error}");
-                None
-            }
-        }
+            .spawn(run)
+            .inspect_err(|error| tracing::warn!("cannot scrape server metrics: {error}"))
+            .ok()?;
+        Some(Self {
+            ready: Some(ready),
+            handle: ObserverHandle {
+                points: Arc::new(Mutex::new(points)),
+                commands,
+                has_reset: Arc::default(),
+            },
+            thread,
+        })
     }
 
     /// Waits for the first scrape, which has a timeout. After that, the observer sends only the periodic scrapes, if
@@ -415,18 +403,22 @@ async fn add_last_scrape(
     let Some(after) = scrape.await else {
         return;
     };
+    observations.settle_delay = SETTLE_DELAY;
     observations.finish(last, after, started.elapsed());
 }
 
-/// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered.
+/// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered. The
+/// newest interval and those with an extreme value are never merged, because they may decide a threshold.
 fn push_interval(points: &mut Vec<Vec<Point>>, next: Vec<Point>) {
+    let mut unmerged = offsets_of_extremes(points);
+    unmerged.extend(next.first().map(|point| point.offset));
     points.push(next);
-    let span = |interval: &Vec<Point>| {
-        let point = interval.first();
-        let (end, length) = point.map_or((0.0, 0.0), |point| {
-            (point.offset.as_secs_f64(), point.elapsed.as_secs_f64())
-        });
-        (end - length, end)
+    let span = |interval: &Vec<Point>| match interval.first() {
+        Some(point) if !unmerged.contains(&point.offset) => {
+            let end = point.offset.as_secs_f64();
+            (end - point.elapsed.as_secs_f64(), end)
+        }
+        _ => (f64::NEG_INFINITY, f64::INFINITY),
     };
     time_series::limit_points(points, span, |previous, interval| {
         for point in interval {
@@ -439,6 +431,24 @@ fn push_interval(points: &mut Vec<Vec<Point>>, next: Vec<Point>) {
             }
         }
     });
+}
+
+/// Finds the highest CPU usage, the highest p99, and the highest and the lowest request rate of each instance.
+fn offsets_of_extremes(points: &[Vec<Point>]) -> Vec<Duration> {
+    let mut extremes = BTreeMap::new();
+    for point in points.iter().flatten() {
+        let seconds = point.elapsed.as_secs_f64();
+        let cores = point.cpu_seconds.unwrap_or(0.0) / seconds;
+        let p99 = point.latency.quantile(0.99).map_or(0.0, |p99| p99.value);
+        let rate = point.requests / seconds;
+        for (index, value) in [cores, p99, rate, -rate].into_iter().enumerate() {
+            let key = (&point.instance, index);
+            if extremes.get(&key).is_none_or(|(max, _)| value > *max) {
+                extremes.insert(key, (value, point.offset));
+            }
+        }
+    }
+    extremes.into_values().map(|(_, offset)| offset).collect()
 }
 
 #[cfg(test)]

@@ -71,6 +71,23 @@ fn statistic_selects_its_label() {
 }
 
 #[test]
+fn narrower_entry_can_fail_only_an_upper_limit_of_the_exact_entry() {
+    assert_statuses(
+        "component_metric 0 per-second component=a statistic=rate metric=jobs result=error
+        component_metric 5 seconds component=a statistic=p90 metric=time result=error",
+        &[
+            (r#"component_metric{metric="jobs"} rate > 20"#, Passed),
+            (r#"component_metric{metric="jobs"} rate > 40"#, Failed),
+            (
+                r#"component_metric{metric="jobs",result="error"} rate > 20"#,
+                Failed,
+            ),
+            (r#"component_metric{metric="time"} p90 < 2s"#, Failed),
+        ],
+    );
+}
+
+#[test]
 fn bounds_decide_only_in_one_direction() {
     let gap = "component_instances 1 count component=b
         component_cpu 0.1 cores component=b statistic=max bound=at-least";

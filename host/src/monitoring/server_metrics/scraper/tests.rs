@@ -8,6 +8,7 @@ use std::{
 };
 
 use super::*;
+use crate::monitoring::server_metrics::{report_metrics, scrape_findings::scrape_findings};
 
 fn target(addresses: Vec<SocketAddr>) -> Target {
     Target {
@@ -156,23 +157,105 @@ fn skips_last_scrape_if_first_scrape_failed() {
 fn merging_intervals_preserves_totals() {
     let mut points = Vec::new();
     for second in 1..=1000_u64 {
-        let point = Point {
-            instance: "a".to_owned(),
-            offset: Duration::from_secs(second),
-            elapsed: Duration::from_secs(1),
-            cpu_seconds: Some(0.5),
-            resident_bytes: Some(second as f64),
-            requests: 3.0,
-            latency: Buckets::default(),
-        };
-        push_interval(&mut points, vec![point]);
+        push_interval(&mut points, vec![steady_point(second * 1000, 1000)]);
     }
     assert!(points.len() <= time_series::MAX_POINTS, "{}", points.len());
     let all: Vec<&Point> = points.iter().flatten().collect();
     let sum = |field: fn(&Point) -> f64| all.iter().map(|point| field(point)).sum::<f64>();
-    assert_eq!(sum(|point| point.requests), 3000.0);
+    assert_eq!(sum(|point| point.requests), 20_000.0);
     assert_eq!(sum(|point| point.cpu_seconds.unwrap()), 500.0);
     assert_eq!(sum(|point| point.elapsed.as_secs_f64()), 1000.0);
     assert!(all.is_sorted_by_key(|point| point.offset));
     assert_eq!(all.last().unwrap().offset, Duration::from_secs(1000));
+}
+
+/// Scrapes two instances at the start and at the end. The second instance fails scrape number `failing`.
+fn observe_two_instances(failing: u64) -> Observations {
+    let addresses = vec![fake_instance(10, 0).0, fake_instance(20, failing).0];
+    let mode = ServerMetrics::BeforeAndAfter { explicit: false };
+    let observer = Observer::start(&target(addresses), false, mode, &[]).unwrap();
+    observer.finish(&StopSignal::new())
+}
+
+fn count_bounds(observations: &Observations, name: &str) -> usize {
+    let metrics = report_metrics::build(observations).into_iter();
+    metrics
+        .filter(|metric| metric.name == name && metric.label("bound") == Some("at-least"))
+        .count()
+}
+
+#[test]
+fn instance_without_a_last_scrape_has_a_bound() {
+    for (failing, bounds) in [(0, 0), (2, 1)] {
+        let observations = observe_two_instances(failing);
+        assert_eq!(count_bounds(&observations, "server_answered"), bounds);
+    }
+}
+
+#[test]
+fn gap_between_periodic_scrapes_has_a_bound_and_a_warning() {
+    let mut observations = observe_two_instances(0);
+    observations.mode = ServerMetrics::Periodic(Duration::from_secs(1));
+    let mut changes = observations.changes.clone();
+    changes.instances.truncate(1);
+    changes.instances[0].counters.cpu_seconds = Some(1.0);
+    for (seconds, gaps) in [(2, 0), (3600, 1)] {
+        let length = Duration::from_secs(seconds);
+        changes.instances[0].elapsed = length;
+        changes.instances[0].longest_gap = length;
+        observations.changes = ScrapeDelta::default();
+        observations.add_interval(&changes, length);
+        let bounds = count_bounds(&observations, "server_interval_cores_used");
+        assert_eq!((bounds, scrape_findings(&observations).len()), (gaps, gaps));
+    }
+}
+
+/// An interval with 20 req/s and half a core.
+fn steady_point(end_ms: u64, length_ms: u64) -> Point {
+    Point {
+        instance: "a".to_owned(),
+        offset: Duration::from_millis(end_ms),
+        elapsed: Duration::from_millis(length_ms),
+        cpu_seconds: Some(length_ms as f64 / 2000.0),
+        resident_bytes: None,
+        requests: length_ms as f64 / 50.0,
+        latency: Buckets::default(),
+        has_gap: false,
+    }
+}
+
+#[test]
+fn merging_intervals_preserves_extremes() {
+    let mut points = Vec::new();
+    for second in 1..=1000 {
+        let mut point = steady_point(second * 1000, 1000);
+        match second {
+            30 => point.cpu_seconds = Some(3.0),
+            500 => point.requests = 1.0,
+            _ => {}
+        }
+        push_interval(&mut points, vec![point]);
+    }
+    assert_eq!(points.len(), time_series::MAX_POINTS);
+    let mut unmerged = points.concat();
+    unmerged.retain(|point| point.elapsed == Duration::from_secs(1));
+    assert!(unmerged.iter().any(|point| point.cpu_seconds == Some(3.0)));
+    assert!(unmerged.iter().any(|point| point.requests == 1.0));
+}
+
+#[test]
+fn rate_of_the_last_interval_excludes_the_settle_delay() {
+    for (loaded_ms, expected) in [(100, &[20.0][..]), (600, &[20.0, 20.0][..])] {
+        let mut last = steady_point(1000 + loaded_ms, loaded_ms);
+        last.elapsed += SETTLE_DELAY;
+        let observations = Observations {
+            points: vec![vec![steady_point(1000, 1000)], vec![last]],
+            settle_delay: SETTLE_DELAY,
+            ..Observations::default()
+        };
+        let metrics = report_metrics::build(&observations).into_iter();
+        let rates = metrics.filter(|metric| metric.name == "server_interval_rate");
+        let rates: Vec<f64> = rates.map(|rate| rate.value.round()).collect();
+        assert_eq!(rates, expected);
+    }
 }

@@ -1,0 +1,40 @@
+//! Extends the bounds of server-side metrics by the time and the requests that the scrapes have missed.
+
+use kperf_report::{Metric, Report};
+
+use super::ThresholdSpec;
+use crate::{
+    estimate::{Estimate, MissingCause, Uncertainty},
+    lower_bound::BOUND_LABEL,
+    names::metric,
+};
+
+impl ThresholdSpec {
+    pub(super) fn bound_by_scrapes(&self, mut estimate: Estimate, report: &Report) -> Estimate {
+        let is_selected_bound = |row: &Metric| {
+            let differs = |key| (self.label(key).zip(row.label(key))).is_some_and(|(a, b)| a != b);
+            row.label(BOUND_LABEL).is_some() && !["instance", "part"].into_iter().any(differs)
+        };
+        let has_bound = |name| run_result::named(report, name).any(is_selected_bound);
+        let (value, worst) = (estimate.value, self.worst_value());
+        let precedes_run = self.label("when") == Some("before") || self.is_on(metric::SERVER_CORES);
+        // An instance has no last scrape, or one of the merged runs has no scrapes.
+        if !precedes_run && has_bound(metric::SERVER_ANSWERED) {
+            estimate = estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap);
+        }
+        if self.is_on_server_intervals() && has_bound(metric::SERVER_INTERVAL_CORES_USED) {
+            estimate = estimate.widen(value.min(worst), value.max(worst), Uncertainty::ScrapeGap);
+        }
+        // A server counts a request only when it ends. Of the failed requests, only timeouts have a sample.
+        let requests = &report.overall;
+        let timeouts = (requests.service_time.count).saturating_sub(requests.succeeded);
+        let ratio = timeouts.min(requests.failed) as f64 / requests.sent.max(1) as f64;
+        let quantile = self.label("quantile").and_then(|q| q.parse::<f64>().ok());
+        if self.is_on_server_latency() && 1.0 - ratio < quantile.unwrap_or(0.99) {
+            let (noun, cause) = ("requests", MissingCause::TimedOut);
+            let reason = Uncertainty::MissingSamples { ratio, noun, cause };
+            estimate = estimate.widen(value, f64::INFINITY, reason);
+        }
+        estimate
+    }
+}
