@@ -467,11 +467,7 @@ fn preset_has_no_samples_of_expected_rejections() {
     assert!(evaluate_calls("status_404", 100).passed);
     let rejected = evaluate_calls("status_429", 100);
     assert_eq!((rejected.passed, rejected.measured), (false, None));
-    assert!(
-        rejected
-            .reason
-            .contains("100 % of the requests failed or were rejected")
-    );
+    assert!(rejected.reason.contains("all of the work failed"));
     // The slow call is more than 1 % of the served calls.
     let diluted = evaluate_calls("status_503", 40);
     assert!(

@@ -2,7 +2,7 @@ use std::{iter, time::UNIX_EPOCH};
 
 use kperf_engine::phase_result::{Counters, Series, counter};
 use kperf_report::EndState;
-use run_result::GENERATOR_SATURATED;
+use run_result::{GENERATOR_SATURATED, ThresholdStatus};
 
 use super::{
     window::{Rounding, Slice, Window},
@@ -315,7 +315,7 @@ fn window_of_expected_rejections_does_not_pass_the_preset() {
         &[healthy(3), rejected, healthy(3)],
     );
     assert!(
-        !preset.passed && preset.reason.contains("rejected"),
+        !preset.passed && preset.reason.contains("all of the work failed"),
         "{preset:?}"
     );
 }
@@ -341,7 +341,8 @@ fn idle_windows_and_held_watches_do_not_fail() {
 fn window_in_which_every_request_fails_does_not_pass() {
     let load = [healthy(3), seconds(1, 0, 100, 0), healthy(3)];
     let latency = result("response p99 < 1s over 1s", &load);
-    assert!(!latency.passed && latency.reason.contains("every request failed"));
+    let status = ThresholdStatus::of(&latency, &Report::default());
+    assert_eq!(status, ThresholdStatus::Failed, "{latency:?}");
 }
 
 #[test]

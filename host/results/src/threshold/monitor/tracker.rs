@@ -89,21 +89,14 @@ impl WindowResult {
             }
             _ => {}
         }
+        // Without a value, only the unchanged reason shows that the threshold has failed.
+        let Some(value) = threshold.measured else {
+            return (threshold, Some(note(worst_window)));
+        };
         let bound = if self.stalled > 0 { "at least " } else { "" };
-        let value = threshold.measured.map_or_else(
-            || "every request failed".to_owned(),
-            |value| {
-                format!(
-                    "measured {bound}{}",
-                    number_format::amount(&Amount::distinct_from(
-                        value,
-                        threshold.limit,
-                        &threshold.unit
-                    ))
-                )
-            },
-        );
-        let mut parts = vec![format!("{value} {period}")];
+        let value = Amount::distinct_from(value, threshold.limit, &threshold.unit);
+        let value = number_format::amount(&value);
+        let mut parts = vec![format!("measured {bound}{value} {period}")];
         if self.stalled > 0 {
             let requests = kperf_text::count(self.stalled, "request");
             parts.push(format!(
