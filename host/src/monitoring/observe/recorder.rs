@@ -1,5 +1,7 @@
 //! Records the rounds of one component during one period. Times are seconds since the start of the period.
 
+mod totals;
+
 use std::{
     collections::BTreeMap,
     ops::Range,
@@ -7,15 +9,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_cluster::{
-    observe::{ComponentSpec, Instance, InstanceEvent, Quantity, Reading, Round, Source, Value},
-    server_metrics::Buckets,
+use kperf_cluster::observe::{
+    ComponentSpec, Instance, InstanceEvent, Quantity, Reading, Round, Source, Value,
 };
 
+pub(super) use self::totals::Total;
 use super::{
-    accumulator::{Counter, Increase, Samples},
+    accumulator::{Counter, Increase},
     gaps::{Gaps, LATE_BASELINE, MAX_SKEW_SECONDS},
-    instance_record::{self, InstanceRecord},
+    instance_record::InstanceRecord,
 };
 
 /// The first sample is early, so that a short period has a sample too.
@@ -60,34 +62,6 @@ pub(super) struct Recorder {
     pub(super) restarts: u64,
     pub(super) oom_kills: u64,
     pub(super) events: Vec<(f64, InstanceEvent, String)>,
-}
-
-/// The sum of a quantity over the instances, or the highest value of a quantile.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Total {
-    /// For a histogram, the mean of each round.
-    pub(super) samples: Samples,
-    pub(super) is_counter: bool,
-    pub(super) histogram: Option<Buckets>,
-    /// The sum of a gauge in the first round.
-    baseline: Option<f64>,
-    /// How much a gauge rose between its values before the period and its first values within the period.
-    pub(super) early_rise: f64,
-    /// The increases of the former instances that are no longer stored.
-    evicted: Option<Increase>,
-    /// The time that the new values of the current round cover.
-    round_span: Option<(f64, f64)>,
-    round_histogram: Buckets,
-}
-
-impl Total {
-    /// Keeps the lower value in the baseline, because the work may have caused a rise.
-    fn replace_early_value(&mut self, early: f64, first: f64) {
-        self.early_rise += (first - early).max(0.0);
-        self.baseline = self
-            .baseline
-            .map(|baseline| baseline + (first - early).min(0.0));
-    }
 }
 
 impl Recorder {
@@ -452,102 +426,5 @@ impl Recorder {
         } else {
             at
         }
-    }
-
-    /// Sums the latest values of the current instances. A sum that lacks an instance can only raise the peak.
-    fn add_totals(&mut self, has_all_instances: bool) {
-        let current: Vec<_> = self
-            .instances
-            .values()
-            .filter(|record| record.last_round == self.rounds)
-            .collect();
-        for (quantity, total) in &mut self.totals {
-            let latest = current.iter().filter_map(|record| record.latest(quantity));
-            let is_quantile = self.spec.is_quantile(*quantity);
-            let sum = latest
-                .reduce(|a, b| if is_quantile { a.max(b) } else { a + b })
-                .or(std::mem::take(&mut total.round_histogram).mean());
-            let is_complete =
-                has_all_instances && !current.iter().any(|record| record.awaits_value(quantity));
-            match (sum.filter(|_| is_complete), total.round_span.take()) {
-                (Some(sum), Some((since, at))) => total.samples.add(since, at, sum),
-                (Some(_), None) => {}
-                (None, _) => total.samples.latest = None,
-            }
-            if let Some(sum) = sum {
-                total.samples.raise_peak(sum);
-            }
-            if self.rounds == 1 && has_all_instances {
-                let first_value = |record: &&InstanceRecord| {
-                    record
-                        .latest(quantity)
-                        .or(record.early_values.get(quantity).copied())
-                };
-                total.baseline = current.iter().map(first_value).sum();
-            }
-        }
-    }
-
-    /// The total has a limit only if every instance has one.
-    fn set_limits(&mut self, instances: &[Instance]) {
-        for quantity in [Quantity::Cpu, Quantity::Memory] {
-            let limit = |instance: &Instance| match quantity {
-                Quantity::Cpu => instance.cpu_limit,
-                _ => instance.memory_limit,
-            };
-            for instance in instances {
-                let record = self.instances.get_mut(&instance.name);
-                if let Some(samples) = record.and_then(|record| record.samples.get_mut(&quantity)) {
-                    samples.series.limit = limit(instance);
-                }
-            }
-            if instances.len() == self.max_instances
-                && let Some(total) = self.totals.get_mut(&quantity)
-            {
-                total.samples.series.limit = instances.iter().map(limit).sum();
-            }
-        }
-    }
-
-    fn evict_former_instances(&mut self) {
-        let end = self.end_offset();
-        let largest = instance_record::largest(&self.instances, end);
-        self.instances.retain(|name, record| {
-            if record.last_round == self.rounds {
-                return true;
-            }
-            record.interrupt();
-            if record.last_round + 1 == self.rounds {
-                let measured_until = record.last_reading.unwrap_or(0.0).max(0.0);
-                self.gaps
-                    .miss_pod_end(self.elapsed.min(end) - measured_until, self.max_instances);
-            }
-            if record.appeared.is_some() && record.last_reading.is_none() {
-                self.gaps
-                    .miss_boundary(&format!("{name} ended before its first reading"));
-            }
-            if largest.contains(name) {
-                return true;
-            }
-            for (quantity, counter) in &record.counters {
-                let evicted = &mut self.totals.entry(*quantity).or_default().evicted;
-                *evicted = Increase::sum(counter.total(end).into_iter().chain(*evicted));
-            }
-            false
-        });
-    }
-
-    pub(super) fn memory_growth(&self) -> Option<f64> {
-        let total = self.totals.get(&Quantity::Memory)?;
-        Some((total.samples.peak? - total.baseline?).max(0.0))
-    }
-
-    /// Returns the increase of a counter over all instances.
-    pub(super) fn increase(&self, quantity: Quantity) -> Option<Increase> {
-        let increases = self
-            .instances
-            .values()
-            .filter_map(|record| record.counters.get(&quantity)?.total(self.end_offset()));
-        Increase::sum(increases.chain(self.totals.get(&quantity)?.evicted))
     }
 }
