@@ -243,7 +243,10 @@ fn search_with_pod_manifest_measures_startup_latency_per_creation_rate() {
     let report = kperf.json("r.json");
     let startup = report["distributions"].as_array().unwrap();
     assert_eq!(startup[0]["labels"]["part"], "20/s", "{startup:#?}");
-    assert_eq!(startup[0]["times"]["count"], 20);
+    // A pod has no sample if its events arrive together.
+    let [timed, untimed] = [&startup[0]["times"]["count"], &startup[0]["missing"]]
+        .map(|count| count.as_u64().unwrap_or_default());
+    assert!(timed > 0 && timed + untimed == 20, "{startup:#?}");
 }
 
 /// The pod capacity of the single node is the upper bound.

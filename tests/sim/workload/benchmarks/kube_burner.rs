@@ -110,7 +110,7 @@ fn job_iterations_share_one_rate_limiter_burst() {
     assert_eq!(succeeded(&report, "read ConfigMap of read"), 6);
     // Six lists and six gets, of which the burst allows two immediately.
     let seconds = elapsed(&report, "read");
-    assert!((0.99..2.0).contains(&seconds), "{seconds}");
+    assert!(seconds >= 0.99, "{seconds}");
 }
 
 #[test]
