@@ -79,7 +79,7 @@ pub struct GeneratorEffect {
 }
 
 impl GeneratorEffect {
-    /// Returns `None` if the load generator has kept its schedule in all measured phases.
+    /// Returns `None` if the load generator was on schedule in all measured phases.
     pub fn of(report: &Report) -> Option<Self> {
         Self::in_phases(report, &Vec::from_iter(measured::phases(&report.phases)))
     }
@@ -110,7 +110,7 @@ impl GeneratorEffect {
         })
     }
 
-    /// Returns `None` if the load generator has kept its schedule in these phases of the report.
+    /// Returns `None` if the load generator was on schedule in these phases of the report.
     pub fn in_phases(report: &Report, phases: &[&Phase]) -> Option<Self> {
         let lag = SendLag::of(phases);
         let is_saturated = report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
@@ -150,7 +150,7 @@ impl GeneratorEffect {
         self.may_have_lost(wait.unwrap_or(self.length) * MIN_TIMEOUT_RATIO)
     }
 
-    /// Whether the load generator may have kept this fraction of the scheduled requests from being sent.
+    /// Whether the load generator may have prevented this fraction of the scheduled requests from being sent.
     pub(crate) fn explains_unsent(&self, ratio: f64) -> bool {
         self.may_have_lost(self.length * ratio)
     }
