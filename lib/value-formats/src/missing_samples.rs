@@ -29,10 +29,6 @@ const OWNERS: [&str; 9] = [
     "virtualmachines",
 ];
 
-pub fn leads_to(created: &str, measured: &str) -> bool {
-    created == measured || CHILDREN.contains(&measured) && OWNERS.contains(&created)
-}
-
 /// True for the API groups of Kubernetes itself, which have no dot or end in `.k8s.io`.
 pub fn is_built_in_group(group: &str) -> bool {
     !group.contains('.') || group.ends_with(".k8s.io")

@@ -289,11 +289,6 @@ impl Readiness {
         }
     }
 
-    /// True if an object is ready as soon as it is created.
-    pub fn is_ready_on_creation(&self) -> bool {
-        self.running == "created"
-    }
-
     /// Returns the index of a milestone, which is also the index of its stamp in a tracked object.
     pub(crate) fn position(&self, name: &str) -> Option<usize> {
         let mut milestones = self.milestones.iter();

@@ -25,7 +25,7 @@ fn waits_only_for_kinds_known_to_kube_burner() {
             .unwrap()
             .object_readiness
             .unwrap();
-        assert!(!readiness.is_ready_on_creation(), "{kind}");
+        assert_ne!(readiness.running, "created", "{kind}");
     }
 }
 
