@@ -23,7 +23,7 @@
       meaning: "A threshold of a kube-burner file, a ClusterLoader2 file or an incident's load failed. It is a warning if the file does not enforce it."
     - code: threshold-passed
       severity: [info]
-      meaning: "A latency threshold of a kube-burner file, or a threshold of an incident's load, passed."
+      meaning: "A threshold of a kube-burner file, a ClusterLoader2 file or an incident's load passed."
     - code: creation-failed
       severity: [error]
       meaning: "Objects could not be created."
