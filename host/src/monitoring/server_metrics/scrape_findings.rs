@@ -127,12 +127,8 @@ fn instance_findings(observations: &Observations) -> Vec<Finding> {
         findings.push(Finding::warning(code::SERVER_METRICS_MISSING, message));
     }
     // An instance whose scrape failed already has a finding.
-    let failed = |instance: &String| {
-        scrapes
-            .iter()
-            .flat_map(|scrape| &scrape.failures)
-            .any(|failure| failure.instance == *instance)
-    };
+    let failures = scrapes.iter().flat_map(|scrape| &scrape.failures);
+    let failed = |name: &String| failures.clone().any(|failure| failure.instance == *name);
     let both_have_samples = scrapes.iter().all(|scrape| !scrape.samples.is_empty());
     for (instances, presence) in [
         (&changes.appeared, "responded only after the run"),
