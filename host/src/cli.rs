@@ -214,9 +214,11 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
         Command::Completions(args) => completions_and_man::completions(&args),
         Command::Man(args) => completions_and_man::man(&args),
     };
-    // Invalid input and a plugin that cannot be loaded leave the files of an earlier run unchanged.
-    if matches!(&result, Err(error) if !matches!(error.exit, Exit::Usage | Exit::Plugin)) {
-        earlier_reports::replace();
+    match result.as_ref().map_err(|error| error.exit) {
+        Ok(Exit::Interrupted) | Err(Exit::Interrupted) => earlier_reports::record_interruption(),
+        // Invalid input and a plugin that cannot be loaded leave the files of an earlier run unchanged.
+        Ok(_) | Err(Exit::Usage | Exit::Plugin) => {}
+        Err(_) => earlier_reports::replace(),
     }
     result
 }

@@ -28,7 +28,7 @@ use kperf_runtime::{Plugin, World};
 
 use self::input_file::{PluginInput, Source};
 pub use self::{
-    benchmark::{DEFAULT_MAX_OUTAGE, declared_grants},
+    benchmark::declared_grants,
     load::Load,
     outline::Outline,
     request::{Input, LoadOptions, RunRequest, TargetRequest},

@@ -17,9 +17,10 @@ use crate::{
         profile::{ClientCount, ContentType, LoadSpec},
         units::parse_rate,
     },
-    plan::DEFAULT_MAX_OUTAGE,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
+
+const DEFAULT_MAX_OUTAGE: Duration = Duration::from_secs(5 * 60);
 
 /// kperf's load flags. Each overrides the value in the profile.
 #[derive(Clone, Debug, Default, Args)]
@@ -151,18 +152,8 @@ pub struct EngineArgs {
     /// [default: each request has until its --deadline].
     #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration, hide_short_help = true)]
     pub drain: Option<Duration>,
-    /// Stop a load that has no duration after the server has been unreachable for this long, 0 = never. The default
-    /// allows for a server restart.
-    ///
-    /// A shorter time also ends the retries of a set-up and of a benchmark's requests, which otherwise take up to 50 s.
-    #[arg(
-        long,
-        value_name = "TIME",
-        default_value = DEFAULT_MAX_OUTAGE,
-        value_parser = parse_seconds_or_duration,
-        hide_short_help = true
-    )]
-    pub max_outage: Duration,
+    #[command(flatten)]
+    outage: Option<OutageArgs>,
     /// Pacing granularity: arrivals within one tick are released together.
     #[arg(long, value_name = "TIME", default_value = "100us", value_parser = parse_duration, hide_short_help = true)]
     pub tick: Duration,
@@ -196,7 +187,24 @@ pub struct EngineArgs {
     pub interval: Duration,
 }
 
+// A separate group, which is empty unless the user passes the flag. An argument alone would have its default value.
+#[derive(Clone, Copy, Debug, Args)]
+struct OutageArgs {
+    /// Stop a load that has no duration after the server has been unreachable for this long, 0 = never. The default
+    /// allows for a server restart.
+    ///
+    /// If you pass the flag, it also stops a benchmark or a search. A shorter time also ends the retries of a set-up,
+    /// which otherwise take up to 50 s.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_seconds_or_duration, hide_short_help = true)]
+    max_outage: Option<Duration>,
+}
+
 impl EngineArgs {
+    /// Returns `--max-outage` if the user has set a limit.
+    pub fn explicit_max_outage(&self) -> Option<Duration> {
+        self.outage?.max_outage.filter(|limit| !limit.is_zero())
+    }
+
     /// Returns the default flags, for a command that does not expose them.
     pub(super) fn defaults(seed: Option<u64>) -> Result<Self, ExitError> {
         Ok(Self {
@@ -241,7 +249,10 @@ impl EngineArgs {
             shards: self.shards,
             deadline: (!self.deadline.is_zero()).then_some(self.deadline),
             drain: self.drain,
-            max_outage: (!self.max_outage.is_zero()).then_some(self.max_outage),
+            max_outage: match self.outage.and_then(|outage| outage.max_outage) {
+                Some(_) => self.explicit_max_outage(),
+                None => Some(DEFAULT_MAX_OUTAGE),
+            },
             tick: self.tick,
             coalescing_window: self.pile_up,
             kernel_timestamps: SUPPORTS_KERNEL_TIMESTAMPS && !self.no_kernel_timestamps,

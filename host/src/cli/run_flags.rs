@@ -86,6 +86,7 @@ impl CommonArgs {
                 ..LoadOptions::default()
             },
             engine,
+            explicit_max_outage: engine_flags.explicit_max_outage(),
             seed: engine_flags.seed()?,
             timeout: self.timeout,
             thresholds: self.thresholds.parse()?,

@@ -28,6 +28,9 @@ use crate::{
 /// How long a run waits for a checkpoint. The exporters' thread may be waiting for a server.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The modification time and the size of a file.
+pub type FileVersion = (std::time::SystemTime, u64);
+
 /// One `--output`: an exporter, its configuration and its destination.
 #[derive(Clone)]
 pub struct ExportTarget {
@@ -45,7 +48,7 @@ impl ExportTarget {
     }
 
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
-    fn supports_checkpoints(&self) -> bool {
+    pub fn supports_checkpoints(&self) -> bool {
         self.is_builtin
             && matches!(&self.destination, Destination::File(path) if is_replaceable(path))
     }
@@ -58,10 +61,13 @@ impl ExportTarget {
         }
     }
 
-    /// Returns whether a provisional report would replace the file of an earlier run.
-    pub fn has_earlier_file(&self) -> bool {
-        self.supports_checkpoints()
-            && matches!(&self.destination, Destination::File(path) if path.exists())
+    /// Returns `None` unless the destination is an existing file.
+    pub fn version(&self) -> Option<FileVersion> {
+        let Destination::File(path) = &self.destination else {
+            return None;
+        };
+        let metadata = path.metadata().ok()?;
+        Some((metadata.modified().ok()?, metadata.len()))
     }
 
     pub fn check(&self) -> Result<(), ExitError> {

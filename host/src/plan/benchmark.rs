@@ -7,18 +7,13 @@ use kperf_cluster::access::grant::Grant;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use super::{Resolver, RunPlan, Warning, Workload, input_file::PluginInput};
+use super::{Resolver, RunPlan, Workload, input_file::PluginInput};
 use crate::{
-    input::{
-        benchmark_file::{self, BenchmarkFile},
-        duration::parse_duration,
-    },
+    input::benchmark_file::{self, BenchmarkFile},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{job::Job, setup::Setup},
     workload::benchmark::Benchmark,
 };
-
-pub const DEFAULT_MAX_OUTAGE: &str = "5m";
 
 impl Resolver<'_> {
     pub(super) fn benchmark(
@@ -78,23 +73,19 @@ impl Resolver<'_> {
     }
 
     pub(super) fn new_benchmark(
-        &mut self,
+        &self,
         plugin: Arc<Plugin>,
         config: Value,
         input: &PluginInput,
     ) -> Benchmark {
         let request = self.request;
-        let max_outage = request.engine.max_outage;
-        if max_outage.is_some_and(|limit| Ok(limit) != parse_duration(DEFAULT_MAX_OUTAGE)) {
-            let message = "--max-outage does not end a benchmark's waits, or its loads that have a duration; use --timeout to limit them";
-            (self.warn)(Warning::General(message.to_owned()));
-        }
         let is_builtin = self.plugins.is_builtin(&plugin);
         Benchmark {
             allowed_programs: request.allowed_programs.clone(),
             allowed_urls: request.allowed_urls.clone(),
             allowed_tokens: request.allowed_tokens.clone(),
             mode: request.mode,
+            max_outage: request.explicit_max_outage,
             pools: request.pools.clone(),
             runners: request.placement.clone(),
             ..Benchmark::new(

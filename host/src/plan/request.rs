@@ -36,6 +36,7 @@ pub struct RunRequest {
     pub namespace: Option<String>,
     pub load: LoadOptions,
     pub engine: EngineConfig,
+    pub explicit_max_outage: Option<Duration>,
     pub seed: Option<u64>,
     pub timeout: Option<Duration>,
     /// `None` means that this process sends the loads.

@@ -33,7 +33,11 @@ pub fn run<W: Preflight + Workload>(
     if mode != Mode::Execute {
         return preview::dry_run(plans, &live);
     }
-    earlier_reports::track(plans.iter().flat_map(|(job, _)| &job.outputs));
+    // An experiment stores no report for a run without results.
+    earlier_reports::track(plans.iter().flat_map(|(job, _)| {
+        let outputs = job.outputs.iter();
+        outputs.filter(move |output| job.supervisor.is_none() || output.version().is_some())
+    }));
     let stop = signals::new_stop();
     let _early_exit = EarlyExit::allow();
     let target = check(&mut plans, &choice, &stop, &live);

@@ -1,30 +1,36 @@
-//! Ensures that a command that ends without a report does not leave the report of an earlier run in its files.
+//! Writes the output files of a command that ends without a report, so that they do not show an earlier run.
 //!
 //! A command tracks its outputs before it contacts the target, and replaces the reports once its input is known to be
 //! valid. The list belongs to the process, because a signal may end the command in between.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     time::SystemTime,
 };
 
+use kperf_engine::phase_result::EndReason;
+use kperf_report::{Answer, Outcome};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
 use parking_lot::Mutex;
 
 use super::{conclusion::to_provisional, run_id};
 use crate::output::{
-    run_exporters::{ExportTarget, Exporters},
+    run_exporters::{ExportTarget, Exporters, FileVersion},
     sink::is_replaceable,
 };
 
 static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
+/// The outputs after [`replace`], by destination. A file that still has this version has received no report.
+static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
+    Mutex::new(BTreeMap::new());
 static RESULT_FILE: Mutex<Option<PathBuf>> = Mutex::new(None);
 
 /// Sets the outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
 pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
     let outputs = outputs.into_iter();
     *TRACKED.lock() = outputs
-        .filter(|output| output.has_earlier_file())
+        .filter(|output| output.supports_checkpoints())
         .cloned()
         .collect();
 }
@@ -40,21 +46,50 @@ pub fn keep() {
     track_result_file(None);
 }
 
-/// Writes an empty provisional report to the tracked files.
+/// Writes an empty provisional report to the tracked files that exist.
 pub fn replace() {
     // The lock keeps a signal from ending the process before the files are written.
     let mut tracked = TRACKED.lock();
     if let Some(file) = RESULT_FILE.lock().take() {
         std::fs::remove_file(file).ok();
     }
-    let outputs = std::mem::take(&mut *tracked);
+    let existing = tracked.iter().filter(|output| output.version().is_some());
+    write_empty_report(existing.cloned().collect(), None);
+    for output in tracked.drain(..) {
+        let destination = output.destination.to_string();
+        REPLACED
+            .lock()
+            .insert(destination, (output.version(), output));
+    }
+}
+
+/// Writes the result of an interrupted command to the files that have received no report.
+pub fn record_interruption() {
+    replace();
+    let mut replaced = REPLACED.lock();
+    let outputs = std::mem::take(&mut *replaced)
+        .into_values()
+        .filter_map(|(version, output)| (version == output.version()).then_some(output))
+        .collect();
+    let message = "the run was interrupted before it had any results".to_owned();
+    write_empty_report(outputs, Some(Answer::new(Outcome::Interrupted, message)));
+}
+
+/// The report is provisional unless it has a `result`.
+fn write_empty_report(outputs: Vec<ExportTarget>, result: Option<Answer>) {
     if outputs.is_empty() {
         return;
     }
     let metadata = RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()));
-    let report = report_builder::build(&metadata, &[], ExtraResults::default());
+    let results = ExtraResults {
+        ended: Some(EndReason::Interrupted),
+        ..ExtraResults::default()
+    };
+    let report = report_builder::build(&metadata, &[], results);
+    let mut report = to_provisional(report, &[], "the measurement");
+    report.answer = result.unwrap_or(report.answer);
     // The run reports the same errors when it opens and writes its outputs.
     if let Ok(exporters) = Exporters::start(outputs, &metadata.run_id) {
-        drop(exporters.finish(to_provisional(report, &[], "the measurement")));
+        drop(exporters.finish(report));
     }
 }

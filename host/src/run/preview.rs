@@ -11,16 +11,12 @@
 mod components;
 pub mod countdown;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::mpsc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::mpsc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     TargetSource,
-    access::rbac_preflight::Permission,
+    access::{grant::Grant, rbac_preflight::Permission},
     api::{Code, json_accessors::full_name},
     observe::ComponentSpec,
     run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
@@ -89,10 +85,10 @@ impl Plan {
     pub fn add_runner_pods(
         &mut self,
         namespace: &str,
-        scopes: &BTreeSet<String>,
+        grants: &[Grant],
         accepts_commands: bool,
     ) -> Result<(), ExitError> {
-        runner_group::add_intents(&mut self.intents, namespace, scopes, accepts_commands);
+        runner_group::add_intents(&mut self.intents, namespace, grants, accepts_commands);
         let path = format!("/api/v1/namespaces/{namespace}");
         if let Some(cluster) = &self.cluster
             && inspect(cluster, shutdown::signal(), async |inspector| {

@@ -19,6 +19,7 @@ mod kperf_bench_output;
 mod measured_work;
 mod measurement;
 mod object_tracking;
+mod outage;
 mod part_results;
 mod pause_detector;
 mod plugin_execution;
@@ -35,7 +36,7 @@ mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
@@ -78,6 +79,8 @@ pub struct Benchmark {
     /// The values of `--allow-token`.
     pub allowed_tokens: Vec<String>,
     pub mode: Mode,
+    /// Has no default, because a benchmark may measure an outage.
+    pub max_outage: Option<Duration>,
     pub pools: PoolPlacement,
     /// Where runner groups run. `None` means that this process sends the loads.
     pub runners: Option<Placement>,
@@ -101,6 +104,7 @@ impl Benchmark {
             allowed_urls: Vec::new(),
             allowed_tokens: Vec::new(),
             mode: Mode::Execute,
+            max_outage: None,
             pools: PoolPlacement::default(),
             runners: None,
             split_between: None,

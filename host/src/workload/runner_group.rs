@@ -38,7 +38,7 @@ pub use load_split::check_split;
 pub use local_processes::{LocalTarget, start_locally};
 pub use lookup::{connect, find_groups};
 pub use placement::Placement;
-pub use prepare_group::{Group, GroupOptions, KindSource, prepare};
+pub use prepare_group::{Group, GroupOptions, KindSource, prepare, service_account_grants};
 pub use resources::{ResourceList, ResourceOverrides};
 pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, start_in_cluster};

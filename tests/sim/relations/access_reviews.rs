@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 pub(crate) struct ReviewProxy {
     server: TcpServer,
     reviews: Arc<Mutex<Vec<Value>>>,
+    request_lines: Arc<Mutex<Vec<String>>>,
 }
 
 impl ReviewProxy {
@@ -23,14 +24,25 @@ impl ReviewProxy {
     pub(crate) fn start(kubeconfig: &Path, tenant: Option<&'static str>) -> Self {
         let client = Client::from_kubeconfig(kubeconfig).unwrap();
         let reviews = Arc::new(Mutex::new(Vec::new()));
-        let shared = Arc::clone(&reviews);
+        let request_lines = Arc::new(Mutex::new(Vec::new()));
+        let (shared, lines) = (Arc::clone(&reviews), Arc::clone(&request_lines));
         let server =
-            TcpServer::start(move |stream, _| serve(&stream, &client, &shared, tenant)).unwrap();
-        Self { server, reviews }
+            TcpServer::start(move |stream, _| serve(&stream, &client, &shared, &lines, tenant))
+                .unwrap();
+        Self {
+            server,
+            reviews,
+            request_lines,
+        }
     }
 
     pub(crate) fn url(&self) -> String {
         format!("http://127.0.0.1:{}", self.server.port())
+    }
+
+    pub(crate) fn count_requests(&self, prefix: &str) -> usize {
+        let lines = self.request_lines.lock().unwrap();
+        lines.iter().filter(|line| line.starts_with(prefix)).count()
     }
 
     /// Returns the permission of each review, such as `patch pods/status` or `list jobs.batch`.
@@ -66,6 +78,7 @@ fn serve(
     mut stream: &TcpStream,
     client: &Client,
     reviews: &Mutex<Vec<Value>>,
+    request_lines: &Mutex<Vec<String>>,
     tenant: Option<&str>,
 ) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
@@ -75,6 +88,7 @@ fn serve(
         .take_while(|line| !line.is_empty())
         .collect();
     let request_line = head.first().map_or("", String::as_str);
+    request_lines.lock().unwrap().push(request_line.to_owned());
     let [method, path, _] = request_line.split(' ').collect::<Vec<_>>()[..] else {
         return Ok(());
     };

@@ -146,7 +146,9 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     let exit = expected_exit(scenario, outcome);
     let code = (!scenario.has(KillInCleanup)).then_some(exit as i32);
     violations.require_eq("exit code", outcome.output.code, code);
-    if outcome.report.is_null() && !scenario.reaches_measurement() {
+    // An experiment stores no report for a run without results. Its output is the table.
+    let needs_report = scenario.has(SignalInSetup) && scenario.kind != Kind::Experiment;
+    if outcome.report.is_null() && !scenario.reaches_measurement() && !needs_report {
         return;
     }
     let results: &[&str] = match exit {
@@ -180,7 +182,9 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     // The summary of an experiment is its table.
     let has_summary = outcome.output.text().contains("RESULT: ");
     violations.require(
-        has_summary || scenario.has(KillInCleanup) || scenario.kind == Kind::Experiment,
+        has_summary
+            || scenario.has_any(&[KillInCleanup, SignalInSetup])
+            || scenario.kind == Kind::Experiment,
         "no summary was printed",
     );
 }

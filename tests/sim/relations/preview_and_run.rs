@@ -11,7 +11,7 @@ use super::{
     access_reviews::{ReviewProxy, describe_permission},
     audit_log::{AuditLog, Request},
     check_rows, differences,
-    execution::{Counts, Execution, Outcome},
+    execution::{Counts, Execution, Outcome, items},
     input_files::{DELETED, GENERATOR_PATHS, MODIFIED},
     scenario::{Kind, Requests, Scenario},
 };
@@ -210,11 +210,83 @@ fn dry_run_reviews_the_documented_roles_of_runner_pods_and_node_pools() {
     assert!(problems.is_empty(), "{problems:#?}");
 }
 
+/// RBAC lets a user create only Roles whose permissions the user holds. Each row has a command, and permissions that
+/// only the Roles of its runners need.
+#[test]
+fn dry_run_reviews_the_roles_that_the_run_creates() {
+    let rows = [
+        (
+            "run load.yaml --grant=patch:deployments/scale.apps@ns-0",
+            "patch deployments/scale.apps",
+        ),
+        ("run user.yaml", "impersonate groups"),
+        (
+            "search user.yaml --from=5 --to=5 --step=1s",
+            "impersonate groups",
+        ),
+        (
+            "search load.yaml --from=5 --to=5 --step=1s --threshold=errors ratio<1% abort",
+            "watch configmaps",
+        ),
+    ];
+    check_rows(&rows, &rows, |(command, permission), violations| {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&[]);
+        let mut spec =
+            json!({"rate": 20, "total": 5, "requests": [{"request": {"path": "/api/v1/nodes"}}]});
+        kperf.write(
+            "load.yaml",
+            &json!({"version": 1, "specs": [spec]}).to_string(),
+        );
+        spec["as"] = json!("alice");
+        kperf.write(
+            "user.yaml",
+            &json!({"version": 1, "specs": [spec]}).to_string(),
+        );
+        let mut arguments = Vec::from_iter(command.splitn(6, ' '));
+        arguments.push("--runner-image=image");
+        let proxy = ReviewProxy::start(&sim.kubeconfig, None);
+        violations.record(
+            &kperf.run(&[&arguments[..], &["--dry-run", "--server", &proxy.url()]].concat()),
+        );
+
+        // The Job is the last object of a group.
+        let mut run = kperf.start(&[&arguments[..], &["--kubeconfig", sim.kubeconfig()]].concat());
+        let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+        let list = |path: &str| {
+            client
+                .get(&format!("/apis/{path}?labelSelector=kperf-host.io/run"))
+                .unwrap()
+                .json()
+        };
+        run.wait_until("the runners' Job", || {
+            list("batch/v1/jobs")["items"]
+                .get(0)
+                .map(drop)
+                .ok_or_else(String::new)
+        });
+        let roles = ["roles", "clusterroles"]
+            .map(|kind| list(&format!("rbac.authorization.k8s.io/v1/{kind}")));
+        let roles = roles.iter().flat_map(|list| items(&list["items"]));
+        let granted = rule_permissions(roles.flat_map(|role| items(&role["rules"])));
+        violations.require(
+            granted.contains(*permission),
+            format_args!("no Role has {permission}"),
+        );
+        let unreviewed = &granted - &proxy.reviewed_permissions();
+        violations.require_eq("rules without a review", unreviewed, BTreeSet::new());
+    });
+}
+
 fn documented_permissions(names: &[&str]) -> BTreeSet<String> {
     let mut roles = rbac::roles();
     roles.retain(|role| names.contains(&&*role.name));
+    rule_permissions(&rbac::Roles(roles).cluster_rules())
+}
+
+fn rule_permissions<'a>(rules: impl IntoIterator<Item = &'a Value>) -> BTreeSet<String> {
     let mut permissions = BTreeSet::new();
-    for rule in rbac::Roles(roles).cluster_rules() {
+    for rule in rules {
         let texts = |key: &str| {
             rule[key]
                 .as_array()

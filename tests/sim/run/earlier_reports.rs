@@ -14,6 +14,14 @@ fn assert_is_provisional(kperf: &Kperf, file: &str) {
     assert_eq!(report["overall"]["sent"], 0);
 }
 
+#[track_caller]
+fn assert_is_interrupted(kperf: &Kperf) {
+    let report = kperf.json("r.json");
+    assert_eq!(report["answer"]["outcome"], "interrupted");
+    assert_eq!(report["ended"], "interrupted");
+    assert_eq!(report["overall"]["sent"], 0);
+}
+
 #[test]
 fn failed_setup_replaces_the_reports_of_its_run_and_of_skipped_runs() {
     let kperf = kperf!();
@@ -130,6 +138,34 @@ fn signal_during_the_first_request_replaces_the_report() {
         });
         send_signal(run.id(), "TERM");
         let _ = run.wait().assert_exit_code(130);
-        assert_is_provisional(&kperf, "r.json");
+        assert_is_interrupted(&kperf);
+    }
+}
+
+/// Runners agree on their start only after their warm-up.
+#[test]
+fn signal_before_the_load_starts_is_recorded_in_new_and_in_existing_files() {
+    for flags in ["", "--runners=2 --local"] {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+        let load = LOAD.replace("total: 1", "rate: 10, total: 10");
+        kperf.write("a.yaml", &format!("{load}warmUp: 600\n"));
+        kperf.write("r.xml", "an earlier result");
+        let command = format!("run a.yaml -o r.json -o r.xml {flags} --kubeconfig");
+        let mut run = kperf.start(&Vec::from_iter(
+            command.split_whitespace().chain([sim.kubeconfig()]),
+        ));
+        let read = |file| std::fs::read_to_string(kperf.path(file)).unwrap();
+        run.wait_until("the warm-up", || {
+            let has_started = read("audit.log").matches("/api/v1/nodes").count() > 5;
+            has_started.then_some(()).ok_or_else(String::new)
+        });
+        send_signal(run.id(), "TERM");
+        run.wait()
+            .assert_exit_code(130)
+            .assert_stderr_contains(&["nothing was measured"]);
+        assert_is_interrupted(&kperf);
+        assert!(read("r.xml").contains("interrupted before it had any results"));
+        let _ = kperf.run(&["report", "r.json"]).assert_exit_code(130);
     }
 }

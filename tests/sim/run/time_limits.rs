@@ -6,10 +6,17 @@ use std::sync::{
 };
 
 use kperf_control_plane::Client;
-use kperf_tests::{ChildProcess, Kperf, SimServer, fault_injection::tcp_server::TcpServer, kperf};
+use kperf_tests::{
+    ChildProcess, Kperf, SimServer, fault_injection::tcp_server::TcpServer, kperf,
+    report_assertions::finding,
+};
 
-/// Starts a run, and interrupts it once the list at `path` has `count` objects.
-fn interrupt_after_creation(
+use crate::relations::access_reviews::ReviewProxy;
+
+const TEST_OBJECTS: &str = "/api/v1/configmaps?labelSelector=app%3Dtest";
+
+/// Starts a run, and waits until the list at `path` has `count` objects.
+fn start_until_created(
     kperf: &Kperf,
     sim: &SimServer,
     command: &str,
@@ -26,7 +33,6 @@ fn interrupt_after_creation(
             .map(drop)
             .ok_or_else(|| list.to_string())
     });
-    run.interrupt();
     run
 }
 
@@ -57,24 +63,53 @@ specs: [{total: 1, requests: [{request: {path: /version}}]}]
     assert!((2..DEFAULT_ATTEMPTS).contains(&count), "{count}");
 }
 
+/// The first benchmark only waits for objects, and the requests of the second fail during the outage.
 #[test]
-fn benchmark_warns_about_what_max_outage_does_not_end() {
-    let kperf = kperf!();
-    for (command, expected) in [
-        ("run --plugin=pod_startup_latency", 0),
-        ("run --plugin=pod_startup_latency --max-outage=0", 0),
-        ("run --plugin=pod_startup_latency --max-outage=2s", 1),
-        (
-            "run --plugin=pod_startup_latency --max-outage=2s --repeat=2",
-            1,
-        ),
-        ("search --plugin=stale_list --max-outage=2s", 1),
-    ] {
-        let arguments = Vec::from_iter(command.split(' ').chain(["--sim", "--dry-run"]));
-        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
-        let warnings = stderr.matches("--max-outage does not end").count();
-        assert_eq!(warnings, expected, "{command}: {stderr}");
+fn max_outage_stops_a_benchmark_like_a_load() {
+    for (count, rate) in [(2, 100), (1000, 5)] {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&[]);
+        kperf.write("operator.yaml", &never_ready(count, rate));
+        let command =
+            "run operator.yaml --max-outage=1s --cleanup-timeout=1s --server-metrics=off -o r.json";
+        let mut run = start_until_created(&kperf, &sim, command, TEST_OBJECTS, 2);
+        drop(sim);
+        let _ = run.wait().assert_exit_code(4);
+        let report = kperf.json("r.json");
+        assert_eq!(report["answer"]["outcome"], "unreachable");
+        assert_eq!(report["ended"], "interrupted");
+        assert!(finding(&report, "target/away").is_some());
     }
+}
+
+/// A benchmark may measure an outage, so only an explicit limit applies, even if it equals the default.
+#[test]
+fn benchmark_probes_the_server_only_with_an_explicit_max_outage() {
+    for (flag, is_probed) in [("--seed=1", false), ("--max-outage=5m", true)] {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&[]);
+        let proxy = ReviewProxy::start(&sim.kubeconfig, None);
+        kperf.write("operator.yaml", &never_ready(2, 100));
+        let mut run = kperf.start(&["run", "operator.yaml", flag, "--server", &proxy.url()]);
+        run.wait_until("the objects, and a probe if one is expected", || {
+            let has_objects = proxy.count_requests("POST /api/v1/namespaces/") >= 2;
+            // Every run requests this path once before it starts.
+            let has_probe = proxy.count_requests("GET /livez") > 1;
+            let is_expected = has_objects && has_probe == is_probed;
+            is_expected.then_some(()).ok_or_else(String::new)
+        });
+    }
+}
+
+fn never_ready(count: u32, rate: u32) -> String {
+    format!(
+        "operator: test
+manifest: {{apiVersion: v1, kind: ConfigMap, metadata: {{name: c-$index, labels: {{app: test}}}}}}
+ready: {{field: /data/a, equals: b}}
+count: {count}
+rate: {rate}
+"
+    )
 }
 
 #[test]
@@ -85,9 +120,9 @@ fn cleanup_timeout_ends_the_retries_for_a_node_pool() {
         "--faults=respond=429:deletecollection:nodes",
     ]);
     let command = "bench node10_job1_pod100 --cleanup-timeout=1s";
-    let output = interrupt_after_creation(&kperf, &sim, command, "/api/v1/nodes", 1)
-        .wait()
-        .assert_exit_code(130);
+    let mut run = start_until_created(&kperf, &sim, command, "/api/v1/nodes", 1);
+    run.interrupt();
+    let output = run.wait().assert_exit_code(130);
     let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
     assert!(
         text.contains("timed out after 1 s waiting for the deletion"),
@@ -109,9 +144,9 @@ rate: 2
 thresholds: ['create_to_ready p99 < 5s']
 ",
     );
-    let path = "/api/v1/configmaps?labelSelector=app%3Dtest";
     // The threshold needs a sample, and the signal could overtake the watch event of the newest object.
-    let mut run = interrupt_after_creation(&kperf, &sim, "run operator.yaml -o r.json", path, 3);
+    let mut run = start_until_created(&kperf, &sim, "run operator.yaml -o r.json", TEST_OBJECTS, 3);
+    run.interrupt();
     let _ = run.wait().assert_exit_code(130);
     let report = kperf.json("r.json");
     assert_eq!(report["thresholds"][0]["passed"], false);

@@ -263,22 +263,6 @@ disruptions: [{name: maps, count: 4, manifest: {apiVersion: v1, kind: ConfigMap,
 }
 
 #[test]
-fn signal_in_the_warm_up_measures_nothing() {
-    let kperf = kperf!();
-    kperf.write(
-        "load.yaml",
-        "version: 1\nwarmUp: 600\nspecs: [{rate: 10, total: 5, requests: [{request: {path: /api/v1/nodes}}]}]\n",
-    );
-    let mut run = kperf.start(&["run", "load.yaml", "--sim", "-o", "r.json"]);
-    run.wait_for_stderr("warming up");
-    run.interrupt();
-    run.wait()
-        .assert_exit_code(130)
-        .assert_stderr_contains(&["nothing was measured"]);
-    assert!(!kperf.path("r.json").exists());
-}
-
-#[test]
 fn warns_if_the_warm_up_deletes_the_objects_of_the_load() {
     let kperf = kperf!();
     let object = "{apiVersion: v1, kind: ConfigMap, metadata: {name: m-$index}}";

@@ -96,6 +96,7 @@ impl Inspector {
             let scopes = required.entry(permission).or_default();
             let names = scopes.entry(namespace).or_default();
             names.extend(targets.names.keys().map(String::as_str));
+            names.extend(targets.rule_names.iter().map(String::as_str));
         }
         Ok(required)
     }

@@ -115,6 +115,8 @@ pub(super) struct TargetObjects {
     pub(super) names: BTreeMap<String, u64>,
     /// Label and field selectors of `deletecollection` requests.
     pub(super) selectors: BTreeSet<(String, String)>,
+    /// The names for which a Role or the host needs the permission. An empty name stands for all objects.
+    pub(super) rule_names: BTreeSet<String>,
     /// True if the run probably addresses more names than these.
     pub(super) is_partial: bool,
     /// True if all requests impersonate other users, whose permissions are not checked.
@@ -262,17 +264,24 @@ impl Intents {
     pub fn add_host_permissions(&mut self, permissions: &[Permission], namespace: &str) {
         // An invalid namespace cannot contain objects.
         let grants = to_grants(permissions, namespace).unwrap_or_default();
-        for request in grants.iter().flat_map(Grant::requests) {
-            let intent = Intent::from_request(&request, "v1");
-            if let Some(targets) = self.entry(intent, |new| new.is_dry_run = true) {
-                targets.is_impersonated = false;
-            }
-        }
+        grants.iter().for_each(|grant| self.add_role_rule(grant));
     }
 
-    /// Returns the namespace of each request, which is empty for a cluster-wide request.
-    pub fn scopes(&self) -> impl Iterator<Item = &str> {
-        self.groups.keys().map(|intent| intent.namespace.as_str())
+    /// Adds the permissions of the grant's RBAC rule. Only a user who holds them may create a Role with that rule.
+    pub fn add_role_rule(&mut self, grant: &Grant) {
+        let resources = grant.to_rbac_rule().and_then(|rule| rule.resources);
+        for path in resources.iter().flatten() {
+            for mut request in grant.requests() {
+                (request.resource, request.subresource) =
+                    path.split_once('/').unwrap_or((path, ""));
+                let intent = Intent::from_request(&request, "v1");
+                if let Some(targets) = self.entry(intent, |new| new.is_dry_run = true) {
+                    targets.is_impersonated = false;
+                    let name = request.name.unwrap_or_default();
+                    targets.rule_names.insert(name.to_owned());
+                }
+            }
+        }
     }
 
     /// Returns the namespaces that the requests address, or in which they address objects.
@@ -381,6 +390,7 @@ impl Intents {
             let Some(merged) = merged else {
                 continue;
             };
+            merged.rule_names.extend(targets.rule_names.iter().cloned());
             merged.is_partial |= targets.is_partial;
             merged.is_impersonated &= targets.is_impersonated;
             merged.is_dry_run &= targets.is_dry_run;

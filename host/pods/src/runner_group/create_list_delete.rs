@@ -18,7 +18,7 @@ use kperf_engine::StopSignal;
 use super::{
     job_creation::create_job,
     manifests::{self, GROUP_LABEL, NAMESPACE_LABEL, PART_LABEL, PLAN_PART},
-    permissions::{check_load_namespaces, check_watch},
+    permissions::check_roles,
     plan_file::{PermissionScope, Plan},
     runner_files::PLAN_FILE,
     spec::GroupSpec,
@@ -78,18 +78,7 @@ pub async fn create(
     check_service_account(cluster, spec, stop)
         .await
         .map_err(without_cleanup)?;
-    check_load_namespaces(
-        cluster,
-        &spec.namespace,
-        &PermissionScope::from_grants(&spec.grants),
-    )
-    .await
-    .map_err(without_cleanup)?;
-    if spec.bundle.plan.accepts_commands() {
-        check_watch(cluster, &spec.namespace)
-            .await
-            .map_err(without_cleanup)?;
-    }
+    check_roles(cluster, spec).await.map_err(without_cleanup)?;
     let ensure = || ensure_namespace(cluster, &spec.namespace, stop);
     ensure().await.map_err(without_cleanup)?;
     let result = create_or_clean_up(cluster, spec, stop).await;

@@ -1,11 +1,13 @@
 //! The RBAC permissions that the user needs to create and delete a runner group. The user must also hold every
 //! permission that is granted to the runners.
 
-use std::collections::BTreeSet;
+use kperf_cluster::{
+    access::{grant::Grant, rbac_preflight::Permission},
+    api::Cluster,
+    run_preview::Intents,
+};
 
-use kperf_cluster::{access::rbac_preflight::Permission, api::Cluster, run_preview::Intents};
-
-use super::plan_file::PermissionScope;
+use super::{plan_file::PermissionScope, spec::GroupSpec};
 use crate::{
     error::LaunchError,
     manifest_fragments::RBAC,
@@ -19,6 +21,7 @@ const FOR_COMMANDS: &[Permission] = &[Permission::new(&["watch"], "", "configmap
 /// Returns the required permissions. `cluster_wide` is true if the load also uses namespaces other than the group's.
 pub fn required_permissions(cluster_wide: bool) -> Vec<Permission> {
     let job_verbs = &["create", "get", "list", "deletecollection"];
+    let cluster_scoped = |group, resource| Permission::new(LIFECYCLE_VERBS, group, resource, false);
     let mut permissions = vec![
         CONFIG_MAPS,
         Permission::new(job_verbs, "batch", "jobs", true),
@@ -26,42 +29,28 @@ pub fn required_permissions(cluster_wide: bool) -> Vec<Permission> {
         SERVICE_ACCOUNTS,
         ROLES,
         ROLE_BINDINGS,
-        Permission::new(
-            LIFECYCLE_VERBS,
-            "flowcontrol.apiserver.k8s.io",
-            "flowschemas",
-            false,
-        ),
+        cluster_scoped("flowcontrol.apiserver.k8s.io", "flowschemas"),
     ];
     if cluster_wide {
-        permissions.push(Permission::new(
-            LIFECYCLE_VERBS,
-            RBAC,
-            "clusterroles",
-            false,
-        ));
-        permissions.push(Permission::new(
-            LIFECYCLE_VERBS,
-            RBAC,
-            "clusterrolebindings",
-            false,
-        ));
+        permissions.push(cluster_scoped(RBAC, "clusterroles"));
+        permissions.push(cluster_scoped(RBAC, "clusterrolebindings"));
     }
     permissions
 }
 
-/// Adds the permissions for a group to a preview. `scopes` has the namespaces of the load, and an empty name if the load
-/// is cluster-wide.
+/// Adds the permissions for a group to a preview. `grants` are those of the runners' service account.
 pub fn add_intents(
     intents: &mut Intents,
     namespace: &str,
-    scopes: &BTreeSet<String>,
+    grants: &[Grant],
     accepts_commands: bool,
 ) {
-    intents.add_host_permissions(&required_permissions(scopes.contains("")), namespace);
-    for scope in scopes.iter().filter(|scope| !scope.is_empty()) {
-        intents.add_host_permissions(IN_LOAD_NAMESPACE, scope);
+    let scope = PermissionScope::from_grants(grants);
+    intents.add_host_permissions(&required_permissions(scope.cluster_wide), namespace);
+    for name in &scope.namespaces {
+        intents.add_host_permissions(IN_LOAD_NAMESPACE, name);
     }
+    grants.iter().for_each(|grant| intents.add_role_rule(grant));
     if accepts_commands {
         intents.add_host_permissions(FOR_COMMANDS, namespace);
     }
@@ -69,22 +58,20 @@ pub fn add_intents(
     intents.optional_mut().add_host_permissions(&[removal], "");
 }
 
-/// Checks the user's permissions in the load's namespaces, other than the group's own namespace.
-pub(crate) async fn check_load_namespaces(
-    cluster: &Cluster,
-    namespace: &str,
-    scope: &PermissionScope,
-) -> Result<(), LaunchError> {
-    let other_namespaces = scope.namespaces.iter().filter(|name| *name != namespace);
-    let required: Vec<(&[Permission], &str)> = other_namespaces
+/// Checks the user's permissions to create the Roles that depend on the group's load.
+pub(crate) async fn check_roles(cluster: &Cluster, spec: &GroupSpec) -> Result<(), LaunchError> {
+    let scope = PermissionScope::from_grants(&spec.grants);
+    let other_namespaces = scope
+        .namespaces
+        .iter()
+        .filter(|name| **name != spec.namespace);
+    let mut required: Vec<(&[Permission], &str)> = other_namespaces
         .map(|name| (IN_LOAD_NAMESPACE, name.as_str()))
         .collect();
+    if spec.bundle.plan.accepts_commands() {
+        required.push((FOR_COMMANDS, &spec.namespace));
+    }
     permissions::check(cluster, PURPOSE, &required).await
-}
-
-/// Checks that the user can let the runners watch for commands.
-pub(crate) async fn check_watch(cluster: &Cluster, namespace: &str) -> Result<(), LaunchError> {
-    permissions::check(cluster, PURPOSE, &[(FOR_COMMANDS, namespace)]).await
 }
 
 pub async fn check_permissions(

@@ -71,6 +71,10 @@ impl ThresholdSpec {
         self.options
     }
 
+    pub fn can_abort(&self) -> bool {
+        self.options().abort_after.is_some()
+    }
+
     /// True if the threshold is on a distribution that only a benchmark can have, such as `create_to_ready`.
     pub fn is_on_objects(&self) -> bool {
         self.has_statistic() && self.unknown_load_metric().is_some()
@@ -127,7 +131,7 @@ impl ThresholdSpec {
 
     /// Returns the reason why the threshold cannot be evaluated on reports that are merged after their runs.
     pub fn merged_reports_problem(&self) -> Option<&'static str> {
-        if self.options.abort_after.is_some() {
+        if self.can_abort() {
             return Some(
                 "thresholds on stored reports are evaluated after the load, so they cannot abort it; \
                  remove the abort",

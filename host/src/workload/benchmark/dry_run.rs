@@ -4,7 +4,12 @@
 //! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
 //! changes too, so that their grants are checked in time.
 
-use std::{collections::BTreeSet, rc::Rc, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    rc::Rc,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use kperf_cluster::{
     Operation, RunId,
@@ -18,6 +23,7 @@ use kperf_cluster::{
     provisioning::nodepool,
     run_preview::Intents,
 };
+use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{
     Failure,
     benchmark::{BenchmarkHost, Kind},
@@ -56,7 +62,7 @@ use crate::{
             kind_discovery::{self, UnknownKind},
             phases::{PreparedPhase, planned_seconds},
         },
-        runner_group::Placement,
+        runner_group::{Placement, service_account_grants},
     },
 };
 
@@ -76,6 +82,7 @@ pub(super) struct Declarations {
     /// The phases are scaled to the load of all runners together.
     loads: Vec<(String, Vec<PreparedPhase>)>,
     has_node_pool: bool,
+    can_abort: bool,
     /// Whether the plugin passed a silent dry run.
     has_passed: bool,
     /// The error of a plugin that rejected its configuration in a silent dry run.
@@ -135,7 +142,9 @@ impl Host {
     }
 
     pub(super) fn take_declared(&self) -> Declarations {
-        std::mem::take(&mut *self.declared.lock())
+        let mut declared = std::mem::take(&mut *self.declared.lock());
+        declared.can_abort = self.thresholds.can_abort.load(Relaxed);
+        declared
     }
 }
 
@@ -205,11 +214,8 @@ pub(super) fn run(
         ..
     } = &workload.benchmark;
     let (runners, removes_eks_tolerations) = (runners.clone(), pools.removes_eks_tolerations);
-    let accepts_commands = split_between.is_some()
-        || job
-            .thresholds
-            .iter()
-            .any(|spec| spec.options().abort_after.is_some());
+    let accepts_commands =
+        split_between.is_some() || job.thresholds.iter().any(ThresholdSpec::can_abort);
     // A dry run has no samples to evaluate.
     job.thresholds.clear();
     job.server = ServerMetrics::Off;
@@ -256,7 +262,6 @@ pub(super) fn run(
             intents.add_cleanup(|namespace| !existing.contains(namespace));
         }
     }
-    let mut load_scopes = BTreeSet::new();
     for (name, specs) in &declared.loads {
         if let Some(cluster) = &cluster {
             discover_kinds(specs, cluster, &setup);
@@ -264,7 +269,6 @@ pub(super) fn run(
         let heading = format!("plan of load {name}:");
         let (text, load_intents) = load::preview::describe(&heading, specs, 1, cluster.is_some());
         description.push(text);
-        load_scopes.extend(load_intents.scopes().map(str::to_owned));
         intents.merge(&load_intents);
     }
     if intents.is_empty() && cluster.is_some() {
@@ -285,7 +289,18 @@ pub(super) fn run(
         components,
     };
     if let Some(Placement::Cluster { namespace, .. }) = &runners {
-        plan.add_runner_pods(namespace, &load_scopes, accepts_commands)?;
+        let policy = Policy {
+            run_namespace: plan.setup.namespace().map(str::to_owned),
+            ..Policy::default()
+        };
+        // The preview of the load has reported a generator that fails.
+        let grants: Vec<Grant> = declared
+            .loads
+            .iter()
+            .filter_map(|(_, specs)| service_account_grants(Vec::new(), &policy, specs, true).ok())
+            .flat_map(|(grants, _)| grants)
+            .collect();
+        plan.add_runner_pods(namespace, &grants, accepts_commands || declared.can_abort)?;
     }
     Ok(DryRun {
         exit,

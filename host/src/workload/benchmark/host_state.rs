@@ -121,6 +121,7 @@ impl Host {
         let loads = BackgroundLoads::new(run, plugins);
         let thresholds = PluginThresholds {
             parts: Arc::default(),
+            can_abort: Arc::default(),
             planned: PlannedBenchmark::new(&benchmark.plugin, &run.job),
             live: loads.thresholds.clone(),
             recorder: Arc::clone(&recorder),

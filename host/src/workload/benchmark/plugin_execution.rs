@@ -46,10 +46,19 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
         &benchmark.config,
         Arc::clone(host) as Arc<dyn BenchmarkHost>,
     );
+    let plugin = async {
+        let result = plugin.await;
+        // If an outage has failed the plugin and goes on to exceed its limit, the result names the outage.
+        if !result.as_ref().is_ok_and(|verdict| verdict.passed) {
+            host.wait_for_server().await;
+        }
+        result
+    };
     let outcome = tokio::select! {
         outcome = wait_for_plugin(plugin, &run.job.stop) => outcome,
         () = host.progress.show() => PluginOutcome::Interrupted,
         () = host.warn_if_unschedulable() => PluginOutcome::Interrupted,
+        () = host.monitor_outages() => PluginOutcome::Interrupted,
         () = host.monitor_stalled_waits() => PluginOutcome::Interrupted,
     };
     let outcome = match (outcome, run.stop_reason()) {

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use kperf_cluster::{api::Cluster, session::cleanup::CleanupReport};
 use kperf_pods::runner_group::{self, GroupRef};
+use tokio::task::JoinSet;
 
 use super::{
-    lookup::{find_groups, join_ordered, select_groups},
+    lookup::{find_groups, select_groups},
     tombstone::Tombstone,
 };
 use crate::{
@@ -51,12 +52,13 @@ pub fn delete_groups(
         let cluster = cluster.clone();
         async move {
             let report = delete_group(&cluster, &runner_group, timeout).await;
-            (runner_group.run, report)
+            (runner_group, report)
         }
     });
-    let reports = runtime.block_on(join_ordered(deletions));
-    for (run, report) in &reports {
-        print_cleanup_report(report, run, live);
+    let mut reports = runtime.block_on(async { JoinSet::from_iter(deletions).join_all().await });
+    reports.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
+    for (group, report) in &reports {
+        print_cleanup_report(report, &group.run, live);
     }
     if !reports.iter().all(|(_, report)| report.is_complete()) {
         return Ok(Exit::Leftovers);

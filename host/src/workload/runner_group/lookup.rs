@@ -1,7 +1,6 @@
 //! Finds runner groups in a cluster.
 
 use kperf_pods::runner_group::{GroupRef, list_groups};
-use tokio::task::JoinSet;
 
 use crate::{
     process::{
@@ -64,17 +63,4 @@ pub(super) fn select_groups(
         groups.push(group.clone());
     }
     Ok(groups)
-}
-
-/// Runs all futures concurrently and returns their outputs in the original order.
-pub(super) async fn join_ordered<T: Send + 'static>(
-    futures: impl IntoIterator<Item = impl Future<Output = T> + Send + 'static>,
-) -> Vec<T> {
-    let mut tasks = JoinSet::new();
-    for (index, future) in futures.into_iter().enumerate() {
-        tasks.spawn(async move { (index, future.await) });
-    }
-    let mut outputs = tasks.join_all().await;
-    outputs.sort_by_key(|(index, _)| *index);
-    outputs.into_iter().map(|(_, value)| value).collect()
 }

@@ -73,7 +73,7 @@ impl GroupWorkload {
 }
 
 impl Preflight for GroupWorkload {
-    fn dry_run(self, mut job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
+    fn dry_run(mut self, mut job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
         let group_plan = &self.group.bundle.plan;
         job.access.clone_from(&group_plan.access);
         let heading = match group_plan.total_load {
@@ -82,6 +82,8 @@ impl Preflight for GroupWorkload {
         };
         let remains = self.launcher.supervision != Supervision::Owned && !self.group.cleanup;
         let mut plan = load::preview::plan(job, self.group.phases(), self.load_copies(), heading)?;
+        self.group.update_grants();
+        let group_plan = &self.group.bundle.plan;
         let mut runners = format!(
             "runner group {}: {}",
             self.group.name,
@@ -99,10 +101,7 @@ impl Preflight for GroupWorkload {
                     runners.push_str("; the group remains until `kperf-host rg delete`");
                 }
                 let grants = self.group.account_grants();
-                let scopes = grants
-                    .iter()
-                    .map(|grant| grant.namespace().unwrap_or_default().to_owned());
-                plan.add_runner_pods(namespace, &scopes.collect(), group_plan.accepts_commands())?;
+                plan.add_runner_pods(namespace, &grants, group_plan.accepts_commands())?;
             }
         }
         plan.description.insert(0, kperf_text::line(&runners));

@@ -199,7 +199,9 @@ pub fn prepare(
     if options.access.is_none() && !access.targets_simulator {
         required_grants::check_grants(&phases, &access)?;
     }
-    let grants = service_account_grants(&file, &options, &access, &phases, &mut warnings)?;
+    let (given, in_benchmark) = (user_grants(&file, &options), options.access.is_some());
+    let (grants, gaps) = service_account_grants(given, &access.policy, &phases, in_benchmark)?;
+    warnings.extend(gaps.into_iter().filter(|_| file.service_account.is_none()));
 
     let count = options.count.unwrap_or(file.count);
     let mut plan = Plan::new(&name, run.as_str(), count, seed);
@@ -357,25 +359,25 @@ fn expand_run_scope(grants: Vec<Grant>, policy: &Policy) -> Vec<Grant> {
 
 /// The permissions for the runners' service account: the user's grants, plus those that built-in generators need. The
 /// declared grants of a third-party generator are added only in a benchmark's group, whose host authorises each of
-/// them. In the user's group, the user's grants already cover them.
-fn service_account_grants(
-    file: &GroupFile,
-    options: &GroupOptions,
-    access: &Access,
+/// them. In the user's group, the user's grants already cover them. Also returns a warning for each generator whose
+/// permissions cannot be derived.
+pub fn service_account_grants(
+    user_grants: Vec<Grant>,
+    policy: &Policy,
     phases: &[PreparedPhase],
-    warnings: &mut Vec<String>,
-) -> Result<Vec<Grant>, ExitError> {
-    let mut grants = expand_run_scope(user_grants(file, options), &access.policy);
-    let mut others = Vec::new();
+    in_benchmark: bool,
+) -> Result<(Vec<Grant>, Vec<String>), ExitError> {
+    let mut grants = expand_run_scope(user_grants, policy);
+    let (mut others, mut warnings) = (Vec::new(), Vec::new());
     let entries = phases.iter().flat_map(|phase| &phase.generators);
     if entries.clone().any(|entry| entry.user.is_some()) {
         grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
     }
-    for entry in entries.filter(|entry| entry.is_builtin || options.access.is_some()) {
+    for entry in entries.filter(|entry| entry.is_builtin || in_benchmark) {
         match required_grants::declared_by(entry)? {
             Some(mut declared) => {
                 declared.retain(|grant| entry.is_builtin || grant.to_rbac_rule().is_some());
-                grants.extend(expand_run_scope(declared, &access.policy));
+                grants.extend(expand_run_scope(declared, policy));
             }
             None if entry.is_builtin => others.push(entry),
             None => {}
@@ -391,7 +393,7 @@ fn service_account_grants(
         };
         let missing = required_grants::missing_grants(entry, &current_access)?;
         grants.extend(missing.grants);
-        if let (Some(request), None) = (missing.paths.first(), &file.service_account) {
+        if let Some(request) = missing.paths.first() {
             warnings.push(format!(
                 "{}: no RBAC permission can be derived for `{}`; for runners in a cluster, set `serviceAccount` to an account that may send this request",
                 entry.location,
@@ -401,7 +403,7 @@ fn service_account_grants(
     }
     grants.sort();
     grants.dedup();
-    Ok(grants)
+    Ok((grants, warnings))
 }
 
 impl Group {
@@ -421,6 +423,18 @@ impl Group {
         }
     }
 
+    /// Derives the grants again, after a preview has resolved the kinds. Keeps the guessed grants if that fails.
+    pub(super) fn update_grants(&mut self) {
+        let (given, access) = (
+            user_grants(&self.file, &self.options),
+            &self.bundle.plan.access,
+        );
+        if let Ok((grants, _)) = service_account_grants(given, &access.policy, &self.phases, false)
+        {
+            self.grants = grants;
+        }
+    }
+
     /// The load as the profile describes it.
     pub fn phases(&self) -> &[PreparedPhase] {
         &self.phases
@@ -428,9 +442,8 @@ impl Group {
 
     /// Makes the runners send their intervals to a [`Supervisor`](super::Supervisor), for these thresholds.
     pub fn stream_intervals(&mut self, thresholds: &[ThresholdSpec]) {
-        let can_abort = |spec: &ThresholdSpec| spec.options().abort_after.is_some();
         // An error threshold decides whether failures abort a latency threshold, so the runners need the others too.
-        if thresholds.iter().any(can_abort) {
+        if thresholds.iter().any(ThresholdSpec::can_abort) {
             let expressions = thresholds.iter().map(|spec| spec.expression().to_owned());
             self.bundle.plan.abort_thresholds = expressions.collect();
         }

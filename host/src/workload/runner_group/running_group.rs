@@ -92,14 +92,9 @@ impl RunningGroup {
                 collect_reports(&Store::Cluster(store), plan, is_finished, reasons).await
             }
             Self::Local(local) => {
-                let reasons = local.exit_reasons();
-                collect_reports(
-                    &local.store(),
-                    local.plan().clone(),
-                    is_finished,
-                    || async { Ok(reasons) },
-                )
-                .await
+                let (store, plan, reasons) =
+                    (local.store(), local.plan().clone(), local.exit_reasons());
+                collect_reports(&store, plan, is_finished, || async { Ok(reasons) }).await
             }
         }
     }
