@@ -8,10 +8,7 @@ mod totals;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use kperf_engine::{
-    histogram::TimeHistogram,
-    phase_result::{Counters, EndReason, Interval, Series},
-};
+use kperf_engine::phase_result::{Counters, EndReason, Interval, Series};
 use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
 pub(crate) use run_result::rates::per_second;
@@ -24,7 +21,10 @@ pub(crate) use self::{
     totals::Totals,
 };
 use crate::{
-    histogram::histogram, names::metric, series_aggregation, user_results, workflow_results,
+    histogram::{DecodeCache, histogram},
+    ordered_map::OrderedMap,
+    series_aggregation::{self, HistogramSum},
+    user_results, workflow_results,
 };
 
 /// Prefix of the finding codes for a failed request source.
@@ -133,13 +133,12 @@ pub fn build(
     });
     metrics.extend(results.metrics);
     metrics.extend(workflow_results::run_metrics(&phase_reports));
-    let mut distributions = results.distributions;
-    distributions.extend(watch_delivery(phases));
-    let workflows = phases.iter().flat_map(|phase| &phase.workflows);
-    distributions.extend(workflow_results::sum_distributions(workflows));
     let users = series_aggregation::sum_by_name(phases.iter().flat_map(|phase| &phase.users));
     metrics.extend(users.iter().flat_map(user_results::metrics));
-    distributions.extend(users.iter().map(user_results::distribution));
+    let of_phases = phases.iter().flat_map(|phase| &phase.distributions);
+    let of_users = Vec::from_iter(users.iter().map(user_results::distribution));
+    let mut distributions = results.distributions;
+    distributions.extend(sum_distributions(of_phases.chain(&of_users)));
     let first_phase_us = phase_reports.iter().map(|phase| phase.start_unix_us).min();
     let (start_unix_us, length_ns) = match (results.length, first_phase_us) {
         (None, Some(start_us)) => (start_us, total_length_ns(phase_reports.iter().copied())),
@@ -184,18 +183,27 @@ pub fn build_part(phases: &[MeasuredPhase], results: ExtraResults) -> report::Re
     build(&metadata, phases, results)
 }
 
-/// The latency from a write to its watch events, for loads that both write and watch a resource.
-fn watch_delivery(phases: &[MeasuredPhase]) -> Option<report::Distribution> {
-    let mut times = TimeHistogram::default();
-    for phase in phases {
-        times.add(&phase.watch_delivery);
+/// Adds up the distributions that have the same name and labels.
+fn sum_distributions<'a>(
+    parts: impl IntoIterator<Item = &'a report::Distribution>,
+) -> Vec<report::Distribution> {
+    let mut sums: OrderedMap<(String, report::Labels), (HistogramSum, u64)> = OrderedMap::default();
+    for part in parts {
+        if let Some((times, missing)) =
+            sums.entry((part.name.clone(), part.labels.clone()), usize::MAX)
+        {
+            times.add(&part.times, &DecodeCache::default());
+            *missing = missing.saturating_add(part.missing);
+        }
     }
-    (!times.is_empty()).then(|| report::Distribution {
-        name: metric::WATCH_DELIVERY.to_string(),
-        labels: report::Labels::new(),
-        times: histogram(&times),
-        missing: 0,
+    let sums = sums.entries.into_iter();
+    sums.map(|((name, labels), (times, missing))| report::Distribution {
+        name,
+        labels,
+        times: times.finish(),
+        missing,
     })
+    .collect()
 }
 
 /// Builds a latency distribution with exact quantiles (nearest-rank method).

@@ -10,10 +10,8 @@ use run_result::rates;
 use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
 
 use crate::{
-    histogram::{DecodeCache, histogram},
+    histogram::histogram,
     names::{code, metric},
-    ordered_map::OrderedMap,
-    series_aggregation::HistogramSum,
     terminal_summary::number_format,
 };
 
@@ -117,27 +115,6 @@ pub(crate) fn error_ratio(workflow: &Workflow) -> Option<Metric> {
         labels: name_label(&workflow.name),
         ..Metric::new(metric::WORKFLOW_ERROR_RATIO, ratio, "ratio")
     })
-}
-
-/// Adds up the distributions of each workflow.
-pub(crate) fn sum_distributions<'a>(
-    parts: impl IntoIterator<Item = &'a Distribution>,
-) -> Vec<Distribution> {
-    let mut sums: OrderedMap<report::Labels, (HistogramSum, u64)> = OrderedMap::default();
-    for part in parts {
-        if let Some((times, missing)) = sums.entry(part.labels.clone(), usize::MAX) {
-            times.add(&part.times, &DecodeCache::default());
-            *missing = missing.saturating_add(part.missing);
-        }
-    }
-    let sums = sums.entries.into_iter();
-    sums.map(|(labels, (times, missing))| Distribution {
-        name: metric::WORKFLOW.to_string(),
-        labels,
-        times: times.finish(),
-        missing,
-    })
-    .collect()
 }
 
 /// Records that a benchmark stopped the load. The phase is still complete if it had started all its iterations.

@@ -15,7 +15,12 @@ use super::{
     phase_metrics::{add_rates, phase_metrics},
     series, snake_case_labels, unix_us,
 };
-use crate::{names::code, series_aggregation::SeriesSum, workflow_results};
+use crate::{
+    histogram::histogram,
+    names::{code, metric},
+    series_aggregation::SeriesSum,
+    workflow_results,
+};
 
 /// A phase in the report's format, with its findings.
 #[derive(Clone, Debug)]
@@ -25,12 +30,10 @@ pub struct MeasuredPhase {
     pub generator_status: LoadGeneratorStatus,
     /// The reasons for the status, and the reason why the phase ended early.
     pub findings: Vec<report::Finding>,
-    /// Latency from each write to its event on each watch.
-    pub watch_delivery: TimeHistogram,
     /// The sums of the requests by user, each named after its user.
     pub users: Vec<report::Series>,
-    /// The latency of each workflow. The counts of its iterations are metrics of the phase.
-    pub workflows: Vec<report::Distribution>,
+    /// The latencies of watch events and of each workflow. The counts of a workflow's iterations are metrics of the phase.
+    pub distributions: Vec<report::Distribution>,
 }
 
 impl MeasuredPhase {
@@ -83,9 +86,11 @@ impl MeasuredPhase {
                 SelfCheckStatus::Saturated => LoadGeneratorStatus::Saturated,
             },
             findings,
-            watch_delivery: result.watch_delivery.clone(),
             users: result.users.iter().map(series).collect(),
-            workflows: workflow_results::distributions(&result.workflows),
+            distributions: watch_delivery(&result.watch_delivery)
+                .into_iter()
+                .chain(workflow_results::distributions(&result.workflows))
+                .collect(),
         }
     }
 
@@ -145,6 +150,16 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
             kperf_text::count_as(ended, "watch", "watches")
         );
         report::Finding::info(code::TARGET_WATCHES_ENDED, message)
+    })
+}
+
+/// The latency from a write to its watch events, for loads that both write and watch a resource.
+fn watch_delivery(times: &TimeHistogram) -> Option<report::Distribution> {
+    (!times.is_empty()).then(|| report::Distribution {
+        name: metric::WATCH_DELIVERY.to_string(),
+        labels: report::Labels::new(),
+        times: histogram(times),
+        missing: 0,
     })
 }
 

@@ -203,7 +203,11 @@ impl Host {
             load: self.load_of(phases),
             medians,
             p99s,
-            workflows: phases.iter().flat_map(|phase| &phase.workflows).collect(),
+            workflows: phases
+                .iter()
+                .flat_map(|phase| &phase.distributions)
+                .filter(|distribution| distribution.name == metric::WORKFLOW)
+                .collect(),
             is_generator_saturated: GeneratorEffect::of(&report)
                 .is_some_and(Period::is_disturbed_by),
         }

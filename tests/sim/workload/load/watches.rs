@@ -1,6 +1,6 @@
 //! Watches as load: event delivery latency, slow clients, and kubelet watches.
 
-use kperf_tests::kperf;
+use kperf_tests::{kperf, report_assertions::distribution};
 use serde_json::{Value, json};
 
 /// ConfigMap patches, ten watches of those ConfigMaps, and one slow watch that reads 2000 bytes per second.
@@ -28,6 +28,19 @@ fn series<'a>(report: &'a Value, name: &str) -> &'a Value {
         .iter()
         .find(|series| series["name"].as_str().unwrap().starts_with(name))
         .unwrap_or_else(|| panic!("no {name}"))
+}
+
+#[test]
+fn benchmark_keeps_the_watch_delivery_of_its_runners() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", PROFILE);
+    let search = "search p.yaml --sim --runners 2 --local --from 100 --to 100 --step 2s -o r.json";
+    let mut args = Vec::from_iter(search.split(' '));
+    args.extend(["--threshold", "watch_delivery p50 < 20s"]);
+    let output = kperf.run(&args);
+    let report = kperf.json("r.json");
+    let events = &distribution(&report, "watch_delivery")["times"]["count"];
+    assert!(events.as_u64().unwrap() > 0, "{output:?}");
 }
 
 #[test]

@@ -13,8 +13,12 @@ use std::sync::Arc;
 
 use kperf_cluster::OUTER_RUN_LABEL;
 use kperf_engine::StopSignal;
+use kperf_formats::report_names::MetricName;
 use kperf_report::Severity;
-use kperf_results::{names::code, threshold::ThresholdSpec};
+use kperf_results::{
+    names::{code, metric},
+    threshold::ThresholdSpec,
+};
 use kperf_runtime::{Failure, failure};
 use serde_json::json;
 use tokio::sync::oneshot;
@@ -49,6 +53,12 @@ use crate::{
 const MAX_RAW_EXCHANGES: (u64, u64) = (1_000_000, 100_000);
 /// This many exchanges always fit into one part of a runner's report.
 const EXCHANGES_PER_PART: u64 = 20_000;
+/// The distributions that the run takes from the group's report, for each phase.
+const PHASE_DISTRIBUTIONS: [&MetricName<'_>; 3] = [
+    metric::WATCH_DELIVERY,
+    metric::WORKFLOW,
+    metric::USER_RESPONSE,
+];
 
 /// The task that runs a group and then deletes it.
 pub(super) struct GroupTask {
@@ -227,9 +237,11 @@ impl Host {
         // The run evaluates the thresholds of its loads.
         file.profile.common.thresholds.clear();
         if let phases @ [_, _, ..] = &request.resolved.phases[..] {
-            // These thresholds only make the runners report the latency of the workflows of each phase.
+            // These thresholds only make the runners report the distributions of each phase.
             let by_phase = phases.iter().flat_map(|phase| {
-                ThresholdSpec::parse("workflow count >= 0")?.in_load(&phase.name)
+                PHASE_DISTRIBUTIONS.iter().flat_map(|name| {
+                    ThresholdSpec::parse(&format!("{name} count >= 0"))?.in_load(&phase.name)
+                })
             });
             file.profile.common.thresholds.extend(by_phase);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kperf_cluster::Session;
-use kperf_engine::{StopSignal, histogram::TimeHistogram};
+use kperf_engine::StopSignal;
 use kperf_formats::report_names::MetricName;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
@@ -15,7 +15,7 @@ use kperf_results::{
 use kperf_runtime::{Failure, benchmark::LoadOutcome};
 use tokio::sync::oneshot;
 
-use super::exit_to_failure;
+use super::{PHASE_DISTRIBUTIONS, exit_to_failure};
 use crate::workload::benchmark::background_load::{
     handle::load_outcome, limits::LoadPermit, phase_name, standby::StartHandshake,
 };
@@ -293,14 +293,15 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
                 });
                 phase_findings.cloned().collect()
             },
-            watch_delivery: TimeHistogram::default(),
             users: Vec::new(),
-            workflows: if is_multi_phase {
+            distributions: if is_multi_phase {
                 load_distributions(merged, &phase.name)
             } else {
                 let distributions = merged.distributions.iter();
                 distributions
-                    .filter(|distribution| distribution.name == metric::WORKFLOW)
+                    .filter(|distribution| {
+                        PHASE_DISTRIBUTIONS.contains(&&MetricName(&distribution.name))
+                    })
                     .cloned()
                     .collect()
             },
