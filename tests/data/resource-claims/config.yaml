@@ -12,7 +12,7 @@ steps:
   - {namespaceRange: {min: 1, max: 1}, replicasPerNamespace: 3, tuningSet: q, objectBundle: [{basename: pod, objectTemplatePath: pod.yaml}]}
 - name: Wait
   measurements:
-  - {identifier: Pods, method: WaitForRunningPods, params: {labelSelector: app = claims, desiredPodCount: 3, timeout: 1m}}
+  - {identifier: Pods, method: WaitForRunningPods, params: {labelSelector: app = claims, desiredPodCount: {{DefaultParam .CL2_RUNNING_PODS 3}}, timeout: 1m}}
 # The measurements of one step run concurrently.
 - name: Gather
   measurements:

@@ -68,11 +68,7 @@ impl State {
 
     /// Gives the youngest pod as much time as the thresholds allow, in case no step has waited for it.
     fn wait_until_due(&self) -> Result<(), Failure> {
-        let limits_ns = self.thresholds.by_percentile().map(|(_, ns)| ns);
-        let due_ns = limits_ns
-            .into_iter()
-            .fold(0, u64::max)
-            .min(planned_objects::MAX_WAIT_NS);
+        let due_ns = self.thresholds.wait_ns();
         planned_objects::wait(due_ns, || self.count_uncreated())?;
         self.pods.catch_up("run")?;
         let (now_ns, mut youngest_ns) = (run::now_ns(), u64::MAX);

@@ -82,7 +82,10 @@ impl Task {
 
 fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepError> {
     let state = execution.state.claims.take()?;
+    let thresholds = state.thresholds.resolve(5 * MINUTE);
     state.claims.catch_up("allocate")?;
+    // A claim that is not allocated counts as slow, so it first gets the time of the threshold.
+    state.claims.wait("allocate", thresholds.wait_ns())?;
     state.claims.stop();
     state.pods.stop();
     let mut pods = BTreeMap::new();
@@ -93,7 +96,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         );
     });
     // Timestamps of each claim: pod creation, claim creation, allocation.
-    let (mut stamps, mut pod_owned_count) = (Vec::new(), 0);
+    let (mut stamps, mut pod_owned_count, mut unallocated) = (Vec::new(), 0, 0);
     let mut description = state
         .claims
         .missing_samples("resourceclaims", execution.shared.context);
@@ -101,6 +104,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     state.claims.for_each(|claim| {
         if let Some(age_ns) = pending_age_ns(claim, 1, end_ns) {
             description.add_pending(age_ns);
+            unallocated += 1;
         }
         let owner: Option<String> = claim
             .captures
@@ -117,9 +121,10 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let missing = stamps.len() - allocation.len();
     workload::describe_missing_samples(&description);
     workload::report_latencies(metric::CLAIM_ALLOCATION, &labels, &allocation, missing);
-    if missing > 0 {
+    let untimed = missing - unallocated;
+    if untimed > 0 {
         let message = format!(
-            "{identifier}: {missing} of {} ResourceClaims are excluded from the percentiles because a timestamp is missing, \
+            "{identifier}: {untimed} of {} ResourceClaims are excluded from the percentiles because a timestamp is missing, \
              or their creation and allocation watch events arrived too close together to be timed",
             stamps.len()
         );
@@ -140,11 +145,14 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let latencies = Latencies {
         transition: metric::CLAIM_ALLOCATION,
         // Some claims may be allocated too quickly to be timed. They count as missing only if no claim could be timed.
-        missing: if sorted.is_empty() { missing } else { 0 },
+        missing: if sorted.is_empty() {
+            missing
+        } else {
+            unallocated
+        },
         sorted,
         missing_upper_bounds_ns: Vec::new(),
     };
-    let thresholds = state.thresholds.resolve(5 * MINUTE);
     thresholds.evaluate(&latencies, "", execution);
     Ok(())
 }

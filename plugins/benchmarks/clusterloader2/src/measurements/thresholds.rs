@@ -3,7 +3,7 @@
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 use kperf_text::Amount;
-use workload::finding_subjects;
+use workload::{finding_subjects, planned_objects};
 
 use super::pod_startup::transition_latencies::Latencies;
 use crate::{execute::Execution, names::code, test_config::decode::Fields};
@@ -54,6 +54,15 @@ impl ResolvedThresholds {
             (90, self.perc90_ns),
             (99, self.perc99_ns),
         ]
+    }
+
+    /// How long an object in progress is awaited before it counts as slow.
+    pub(super) fn wait_ns(&self) -> u64 {
+        let limits_ns = self.by_percentile().map(|(_, ns)| ns);
+        limits_ns
+            .into_iter()
+            .fold(0, u64::max)
+            .min(planned_objects::MAX_WAIT_NS)
     }
 
     /// Reports the result of each percentile threshold. `subset` names a subset of the objects, whose thresholds are
