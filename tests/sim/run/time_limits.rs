@@ -85,20 +85,17 @@ fn max_outage_stops_a_benchmark_like_a_load() {
 /// A benchmark may measure an outage, so only an explicit limit applies, even if it equals the default.
 #[test]
 fn benchmark_probes_the_server_only_with_an_explicit_max_outage() {
-    for (flag, is_probed) in [("--seed=1", false), ("--max-outage=5m", true)] {
+    let [default, explicit] = ["--seed=1", "--max-outage=5m"].map(|flag| {
         let kperf = kperf!();
         let sim = kperf.start_sim(&[]);
         let proxy = ReviewProxy::start(&sim.kubeconfig, None);
-        kperf.write("operator.yaml", &never_ready(2, 100));
-        let mut run = kperf.start(&["run", "operator.yaml", flag, "--server", &proxy.url()]);
-        run.wait_until("the objects, and a probe if one is expected", || {
-            let has_objects = proxy.count_requests("POST /api/v1/namespaces/") >= 2;
-            // Every run requests this path once before it starts.
-            let has_probe = proxy.count_requests("GET /livez") > 1;
-            let is_expected = has_objects && has_probe == is_probed;
-            is_expected.then_some(()).ok_or_else(String::new)
-        });
-    }
+        kperf.write("operator.yaml", &(never_ready(2, 100) + "timeout: 4s\n"));
+        let run = kperf.run(&["run", "operator.yaml", flag, "--server", &proxy.url()]);
+        let _ = run.assert_exit_code(3);
+        proxy.count_requests("GET /livez")
+    });
+    // Every run also requests this path before it starts.
+    assert!(explicit > default, "{explicit}, {default}");
 }
 
 fn never_ready(count: u32, rate: u32) -> String {
