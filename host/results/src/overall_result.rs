@@ -99,10 +99,8 @@ fn is_generator_bottleneck(report: &Report) -> bool {
 
 /// Message of the first finding with this code.
 fn finding_message(report: &Report, code: &str) -> Option<String> {
-    let finding = report
-        .findings
-        .iter()
-        .find(|finding| finding.code == code)?;
+    let mut findings = report.findings.iter();
+    let finding = findings.find(|finding| finding.code == code)?;
     Some(finding.message.clone())
 }
 
@@ -260,7 +258,7 @@ pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
 }
 
 /// `None` if any request succeeded, or if none was scheduled.
-fn no_successful_request(report: &Report) -> Option<(Outcome, String)> {
+pub(crate) fn no_successful_request(report: &Report) -> Option<(Outcome, String)> {
     let (mut scheduled, mut http_errors, mut unauthorized) = (0, 0, 0);
     for phase in report.phases.iter().filter(|phase| !phase.is_bulk()) {
         if phase.overall.succeeded > 0 {

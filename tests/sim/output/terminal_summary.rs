@@ -143,6 +143,49 @@ fn result_line_agrees_with_exit_code() {
 }
 
 #[test]
+fn result_line_reports_that_no_request_succeeded() {
+    let args = [&LOAD[..], &["--sim-faults", "5xx=1"]].concat();
+    let output = kperf!().run(&args).assert_exit_code(3);
+    assert_eq!(
+        result_line(&output.stdout),
+        "RESULT: INCONCLUSIVE (no request succeeded, exit code 3)"
+    );
+}
+
+#[test]
+fn threshold_without_samples_describes_what_the_report_has() {
+    let kperf = kperf!();
+    let incident = data_path("summary/incident.json");
+    for (threshold, expected) in [
+        (
+            r#"response{name="reads"} p99 < 1s"#,
+            r#"use `in "reads before"` or `in "reads during"` or `in "reads after"`"#,
+        ),
+        (
+            r#"errors{name="writes"} ratio < 1%"#,
+            r#"the label `name` has only these values: "GET /"#,
+        ),
+        (
+            r#"server_latency{quantile="0.999"} < 1s"#,
+            r#"the label `quantile` has only these values: "0.5", "0.9", "0.99""#,
+        ),
+        (
+            r#"response{zone="a"} p99 < 1s"#,
+            "the metric has no label `zone`",
+        ),
+        (
+            r#"server_memory{when="max"} < 4GiB"#,
+            "the report has no metric `server_memory`; docs/reference/metrics.md",
+        ),
+    ] {
+        let args = ["merge", &incident, "--threshold", threshold];
+        let output = kperf.run(&args).assert_exit_code(3);
+        let unwrapped = Vec::from_iter(output.stdout.split_whitespace()).join(" ");
+        assert!(unwrapped.contains(expected), "{}", output.stdout);
+    }
+}
+
+#[test]
 fn real_benchmarks_fit_80_columns() {
     for file in ["clusterloader2/config.yaml", "kube-burner/density.yml"] {
         let file = repo_root().join("examples/workloads").join(file);

@@ -7,7 +7,7 @@ use super::{
     layout::{Style, Tone},
     number_format,
 };
-use crate::{compare::stored_result_reason, names::code};
+use crate::{compare::stored_result_reason, names::code, overall_result::no_successful_request};
 
 /// The result of a run or a comparison, and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +38,7 @@ impl ResultLine {
         }
         let mut findings = report.findings.iter();
         let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
+        let is_search = !is_comparison && report.plugins.iter().any(|used| used.name == "search");
         let subject = if is_comparison {
             "the comparison"
         } else {
@@ -47,7 +48,9 @@ impl ResultLine {
             RunResult::Pass => search_result(report)
                 .or_else(|| thresholds(ThresholdStatus::Passed, "passed"))
                 .or_else(|| Some(format!("{subject} passed"))),
-            RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated"),
+            RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated")
+                .or_else(|| no_successful_request(report).map(|_| "no request succeeded".into()))
+                .or_else(|| is_search.then(|| "the search did not find the capacity".into())),
             RunResult::Fail => thresholds(ThresholdStatus::Failed, "failed")
                 .or_else(|| Some(format!("{subject} failed"))),
             RunResult::Error if report.answer.outcome() == Some(Outcome::Incomplete) => {

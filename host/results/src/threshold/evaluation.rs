@@ -204,17 +204,18 @@ impl Evaluation {
     }
 
     /// Explains an inconclusive result, or a result that depends on the interpolation within a bucket.
-    pub(super) fn finding(&self) -> Option<Finding> {
+    pub(super) fn finding(&self, report: &Report) -> Option<Finding> {
         let expression = &self.spec.expression;
         let Some(measurement) = &self.measurement else {
+            let mismatch = self.spec.describe_mismatch(report);
             let remedy = match self.spec.selector().server_event() {
                 Some(_) => {
                     "a count is 0 only if the scraped API servers expose it and did not restart, and its labels are \
                      those of a row of `server_requests` or `server_answered`; check the warnings, or remove the labels"
                 }
-                None => {
-                    "check that its work ran and succeeded, and that the JSON report has a metric with these labels"
-                }
+                None => mismatch.as_deref().unwrap_or(
+                    "check that its work ran and succeeded, and that the JSON report has a metric with these labels",
+                ),
             };
             let message = format!("threshold `{expression}` has no samples; {remedy}");
             let finding = Finding::info(code::THRESHOLD_INCONCLUSIVE, message);

@@ -19,7 +19,7 @@ pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) {
         let live = live.iter().find(|live| live.expression == expression);
         results.push(match live.filter(|live| !outweighs(evaluation, live)) {
             Some(live) => review(live.clone(), report),
-            None => (evaluation.to_threshold(), evaluation.finding()),
+            None => (evaluation.to_threshold(), evaluation.finding(report)),
         });
     }
     live.retain(|live| {
@@ -51,8 +51,7 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
         return (live, None);
     };
     if spec.applies_to_components(report) {
-        let finding = spec.evaluate_components(report).finding();
-        return (live, finding);
+        return (live, spec.evaluate_components(report).finding(report));
     }
     let scope = &*spec.scope(report);
     let undelivered = GeneratorEffect::of(scope)

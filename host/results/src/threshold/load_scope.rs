@@ -16,7 +16,7 @@ use crate::{
 /// A report's phases have no distributions. The distribution of one load has this prefix, and the label [`LOAD_LABEL`].
 const DISTRIBUTION_PREFIX: &str = "load_";
 const LOAD_LABEL: &str = "load";
-const MAX_PHASE_LIST_BYTES: usize = 200;
+pub(super) const MAX_LIST_BYTES: usize = 200;
 
 impl ThresholdSpec {
     /// The name of the only phase that the threshold applies to.
@@ -62,13 +62,9 @@ impl ThresholdSpec {
     /// The phases of a benchmark are not known in advance, so only the report shows a wrong name.
     pub(super) fn missing_load_reason(&self, report: &Report) -> Option<String> {
         let load = quote(self.load()?);
-        let names: Vec<String> = report
-            .phases
-            .iter()
-            .map(|phase| quote(&phase.name))
-            .collect();
+        let names = Vec::from_iter(report.phases.iter().map(|phase| quote(&phase.name)));
         (!names.is_empty() && !names.contains(&load)).then(|| {
-            let names = kperf_text::one_line(&names.join(", "), MAX_PHASE_LIST_BYTES);
+            let names = kperf_text::one_line(&names.join(", "), MAX_LIST_BYTES);
             format!("the report has no such phase, only {names}")
         })
     }

@@ -43,7 +43,7 @@ impl Selector {
     pub(super) fn matches_series(&self, name: &str, labels: &Labels) -> bool {
         self.name.as_ref().is_none_or(|wanted| wanted == name)
             && self.labels.iter().all(|(key, expected)| {
-                has_label(labels, key, expected)
+                label_value(labels, key) == expected
                     || (SERIES_LABELS.contains(&key.as_str()) && expected == name)
             })
     }
@@ -187,14 +187,14 @@ impl Selector {
     pub(super) fn has_labels(&self, labels: &Labels) -> bool {
         self.labels
             .iter()
-            .all(|(name, expected)| has_label(labels, name, expected))
+            .all(|(name, expected)| label_value(labels, name) == expected)
     }
 }
 
-/// A missing label matches the empty value.
-fn has_label(labels: &Labels, name: &str, expected: &str) -> bool {
+/// A missing label has the empty value.
+pub(super) fn label_value<'a>(labels: &'a Labels, name: &str) -> &'a str {
     let label = labels.iter().find(|(key, _)| names_match(key, name));
-    label.map_or("", |(_, value)| value) == expected
+    label.map_or("", |(_, value)| value)
 }
 
 /// Compares names, treating `-` and `_` as equal, because formats differ in which they use.

@@ -1,8 +1,14 @@
-//! Checks before a load starts whether the selector of a threshold can match any of its results.
+//! Checks whether the selector of a threshold can match any result, and explains why it has matched none.
+
+use std::collections::BTreeSet;
+
+use kperf_report::{Labels, Report, labels};
 
 use super::{
-    Selector, Statistic, Subject, ThresholdSpec, load_metric_names::is_workflow_result,
-    selector::SERIES_LABELS,
+    Selector, Statistic, Subject, ThresholdSpec, is_series_counter, is_workflow_result,
+    load_scope::MAX_LIST_BYTES,
+    quote,
+    selector::{SERIES_LABELS, label_value},
 };
 
 impl ThresholdSpec {
@@ -52,5 +58,51 @@ impl ThresholdSpec {
         labels
             .filter(|(_, value)| !value.is_empty())
             .map(|(key, _)| key.as_str())
+    }
+
+    /// Describes what the report has instead of the selected metric or label value. Returns `None` if it has both.
+    pub(super) fn describe_mismatch(&self, report: &Report) -> Option<String> {
+        let candidates = self.candidate_labels(&self.scope(report));
+        if candidates.is_empty() {
+            let name = self.metric_name()?;
+            let hint = "docs/reference/metrics.md shows which runs measure it";
+            return Some(format!("the report has no metric `{name}`; {hint}"));
+        }
+        let values_of =
+            |key: &str| BTreeSet::from_iter(candidates.iter().map(|own| label_value(own, key)));
+        let mut selected = self.selector().labels.iter();
+        let (key, wanted) = selected.find(|(key, value)| !values_of(key).contains(&**value))?;
+        let names = report.phases.iter().map(|phase| &phase.name);
+        let phases = names.filter(|name| key == "name" && name.starts_with(wanted));
+        let scopes = Vec::from_iter(phases.map(|name| format!("`in {}`", quote(name))));
+        let values = values_of(key).into_iter().filter(|value| !value.is_empty());
+        let values = Vec::from_iter(values.map(quote)).join(", ");
+        let text = if !scopes.is_empty() && !self.is_server_threshold() {
+            format!("`name` selects no load; use {}", scopes.join(" or "))
+        } else if values.is_empty() {
+            format!("the metric has no label `{key}`")
+        } else {
+            format!("the label `{key}` has only these values: {values}")
+        };
+        Some(kperf_text::one_line(&text, MAX_LIST_BYTES))
+    }
+
+    /// The labels of the results that the threshold would select if it had no labels.
+    fn candidate_labels(&self, report: &Report) -> Vec<Labels> {
+        if self.metric_name().is_none_or(is_series_counter) {
+            let series = report.series.iter().map(|series| {
+                let mut all = labels(SERIES_LABELS.map(|key| (key, series.name.as_str())));
+                all.extend(series.labels.clone());
+                all
+            });
+            return series.collect();
+        }
+        let of_phases = report.phases.iter().flat_map(|phase| &phase.metrics);
+        let metrics = report.metrics.iter().chain(of_phases);
+        (metrics.map(|metric| (&metric.name, &metric.labels)))
+            .chain((report.distributions.iter()).map(|times| (&times.name, &times.labels)))
+            .filter(|(name, _)| self.selector().matches_name(name))
+            .map(|(_, labels)| labels.clone())
+            .collect()
     }
 }

@@ -85,6 +85,8 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
         .assert_exit_code(3);
     let expected = "inconclusive: all thresholds passed up to 50 req/s, which is the upper bound of the search";
     assert!(run.text().contains(expected), "{}", run.stdout);
+    let result = "RESULT: INCONCLUSIVE (the search did not find the capacity, exit code 3)\n";
+    assert!(run.stdout.ends_with(result), "{}", run.stdout);
     assert_inconclusive(&run, "r.json");
     let merged = kperf.run(&["merge", "r.json", "--output=json=merged.json"]);
     assert_inconclusive(&merged.assert_exit_code(3), "merged.json");
