@@ -165,6 +165,27 @@ fn history_names_a_slow_newest_run() {
 }
 
 #[test]
+fn history_names_a_newest_run_with_many_errors() {
+    for (earlier, failed, is_named) in
+        [(3, 100, true), (4, 100, true), (4, 40, true), (4, 1, false)]
+    {
+        let kperf = kperf!();
+        let failures = std::iter::repeat_n(0, earlier).chain([failed]);
+        write_series(
+            &kperf,
+            "nightly",
+            failures.map(|failed| with_failures(load(20.0), failed)),
+        );
+        let text = kperf.run(&["compare", "--history", "nightly"]).text();
+        assert_eq!(
+            text.contains("the newest run is much worse"),
+            is_named,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn zero_tolerance_fails_a_small_but_significant_change() {
     let kperf = write_runs(&["a", "b"], |index, noise| {
         with_phase(load([20.0, 20.16][index] * (1e-4 * deviation(noise)).exp()))

@@ -466,6 +466,21 @@ fn history_locates_change_point_with_few_false_positives() {
 }
 
 #[test]
+fn steady_slowdown_is_a_regression() {
+    let mut rng = NormalRng(13);
+    for (count, first, step, outcome) in [
+        (8, 0.050, 0.005, Outcome::Failed),
+        (30, 0.050, 0.001, Outcome::Failed),
+        (8, 0.085, -0.005, Outcome::Passed),
+        (8, 0.050, 0.0002, Outcome::Passed),
+    ] {
+        let seconds = (0..count).map(|night| first + step * f64::from(night));
+        let result = history(&nightly_runs(&Vec::from_iter(seconds), &mut rng), &[]);
+        assert_eq!(result.outcome(), outcome, "{step}: {}", result.summary());
+    }
+}
+
+#[test]
 fn history_reports_regression_and_recovery() {
     let mut rng = NormalRng(8);
     let levels = [(0.020, 20), (0.030, 6), (0.020, 20)];

@@ -96,13 +96,15 @@ fn omitted_summary(history: &History) -> Vec<String> {
             kperf_text::count(more, "more metric")
         ));
     }
-    let total = kperf_text::count(unchanged.len(), "more metric");
-    match inconclusive {
-        _ if unchanged.is_empty() => {}
-        0 => lines.push(format!("no change in {total}")),
-        _ => lines.push(format!(
-            "no change in {total} ({inconclusive} inconclusive)"
-        )),
+    if let equivalent @ 1.. = unchanged.len() - inconclusive {
+        lines.push(format!(
+            "no change in {}",
+            kperf_text::count(equivalent, "more metric")
+        ));
+    }
+    if inconclusive > 0 {
+        let count = kperf_text::count(inconclusive, "more metric");
+        lines.push(format!("{count} inconclusive; -v shows the reasons"));
     }
     lines
 }

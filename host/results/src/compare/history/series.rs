@@ -4,7 +4,7 @@ use kperf_report::Report;
 
 use super::{Change, RECENT_RUNS, Trend};
 use crate::compare::{
-    Cause, OVERALL_LATENCY_ALPHA, Row, Tolerance, Verdict, alpha_per_row,
+    Cause, Measure, OVERALL_LATENCY_ALPHA, Row, Tolerance, Verdict, alpha_per_row,
     change_points::{MIN_SEGMENT_LEN, find_candidates},
     effect::{Criteria, MIN_OUTLIER_CHANGE},
     metric_samples::{self, MetricSamples, collect_samples},
@@ -13,6 +13,10 @@ use crate::compare::{
     significance::{Sampling, SplitTest},
     tolerance,
 };
+use crate::statistics::line_fit::{Level, LineFit};
+
+/// Machines drift too, so a smaller relative change over the whole history counts as noise.
+const MIN_DRIFT: f64 = 0.1;
 
 /// Collects the series of all metrics that occur in enough runs.
 pub(super) fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
@@ -126,7 +130,53 @@ impl MetricSeries {
         }
         let (outliers, mut tested) = (self.outlier_runs(), self.clone());
         tested.values.retain(|value| !outliers.contains(&value.run));
-        tested.detect_changes(values, self.missing_since(runs), alpha, tolerances)
+        let missing_since = self.missing_since(runs);
+        // Every position is a possible change point, so correct for multiple comparisons.
+        let alpha = alpha / tested.values.len() as f64;
+        let detect =
+            |series: &Self| series.detect_changes(values.clone(), missing_since, alpha, tolerances);
+        let (trend, is_masked) = detect(&tested)?;
+        let is_noisy = matches!(
+            trend.last.verdict,
+            Verdict::Inconclusive(_) | Verdict::Widened(_)
+        );
+        match tested.drift_as_step(alpha).filter(|_| is_noisy) {
+            Some(stepped) => detect(&stepped),
+            None => Some((trend, is_masked)),
+        }
+    }
+
+    /// The index of the first value that counts as recent.
+    fn recent_start(&self) -> usize {
+        self.values.len() - RECENT_RUNS.min(self.values.len() / 2)
+    }
+
+    /// The test of a step mistakes a steady drift for noise. If a primary metric drifts, removes the drift within the
+    /// earlier and within the recent runs, which keeps the mean of each.
+    fn drift_as_step(&self, alpha: f64) -> Option<Self> {
+        let level = |(index, sample): (usize, &Sample)| Level {
+            x: index as f64,
+            values: vec![sample.value],
+            scale: 1.0,
+        };
+        let (count, measure) = (self.values.len(), self.metric.measure);
+        if !self.metric.is_primary || measure == Measure::ErrorRatio || count < 2 * MIN_SEGMENT_LEN
+        {
+            return None;
+        }
+        let fit = LineFit::new(&Vec::from_iter(self.values.iter().enumerate().map(level)))?;
+        let min_drift = (fit.slope.abs() - fit.margin(alpha)) * (count - 1) as f64;
+        if min_drift <= measure.scaled_margin(MIN_DRIFT) {
+            return None;
+        }
+        let mut stepped = self.clone();
+        for segment in <[_; 2]>::from(stepped.values.split_at_mut(self.recent_start())) {
+            let middle = (segment.len() - 1) as f64 / 2.0;
+            for (index, sample) in segment.iter_mut().enumerate() {
+                sample.value -= fit.slope * (index as f64 - middle);
+            }
+        }
+        Some(stepped)
     }
 
     /// Completes the trend that shows `values`.
@@ -139,14 +189,12 @@ impl MetricSeries {
     ) -> Option<(Trend, bool)> {
         let tolerance = tolerance(tolerances, self.metric.measure);
         let count = self.values.len();
-        // Every position is a possible change point, so correct for multiple comparisons.
-        let alpha = alpha / count as f64;
         let (mut splits, is_masked) = self.significant_splits(alpha, tolerance);
         let row = |before: Samples, after: Samples| {
             let metric = self.with_samples(before, after);
             metric.row(Sampling::AdjacentSegments, alpha, tolerances)
         };
-        let recent_start = count - RECENT_RUNS.min(count / 2);
+        let recent_start = self.recent_start();
         let split_row =
             |start, split, end| row(self.segment(start, split), self.segment(split, end));
         let recent_row = splits.is_empty().then(|| split_row(0, recent_start, count));
@@ -199,7 +247,11 @@ impl MetricSeries {
         let (run, measure) = (self.values.last()?.run, self.metric.measure);
         let difference = measure.scaled(newest.after) - measure.scaled(newest.before);
         let is_far = difference.abs() > measure.scaled_margin(MIN_OUTLIER_CHANGE);
-        if is_far && newest.is_regression() && !is_worse(&last) && run + 1 == values.len() {
+        // The test of counts cannot tell one outage from the variation between runs.
+        let has_more_errors = measure == Measure::ErrorRatio
+            && difference > tolerance.unwrap_or(0.0).max(MIN_OUTLIER_CHANGE);
+        let is_newest_worse = is_far && (newest.is_regression() || has_more_errors);
+        if is_newest_worse && !is_worse(&last) && run + 1 == values.len() {
             newest.verdict = Verdict::Widened(Cause::NewestRun);
             newest.may_hide_regression = last.may_hide_regression;
             last = newest.clone();
