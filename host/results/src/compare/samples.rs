@@ -119,7 +119,9 @@ pub(crate) fn is_saturated(report: &Report) -> bool {
 fn is_resolution(estimate: &Estimate) -> bool {
     // The range must be closed on its worse side.
     estimate.reasons.iter().all(|reason| match reason {
-        Uncertainty::HistogramBucket => estimate.upper.is_finite(),
+        Uncertainty::HistogramBucket | Uncertainty::TimestampResolution => {
+            estimate.upper.is_finite()
+        }
         Uncertainty::SearchPrecision => estimate.lower > 0.0,
         _ => false,
     })

@@ -19,6 +19,8 @@ pub enum Uncertainty {
     },
     /// A quantile comes from a histogram of a server or of a component.
     HistogramBucket,
+    /// A latency is the difference of two timestamps in whole seconds.
+    TimestampResolution,
     /// A scrape was late or failed.
     ScrapeGap,
     /// An instance of the server or of the component restarted.
@@ -77,6 +79,9 @@ impl Uncertainty {
             Self::HistogramBucket => {
                 "use the mean, a client-side latency, or a limit with `<=` at a boundary of a bucket"
             }
+            Self::TimestampResolution => {
+                "use a latency between watch events, or leave a margin of 1 s to the limit"
+            }
             Self::ScrapeGap | Self::PartialPeriod => {
                 "check the warnings about the scrapes, or scrape more often during a longer run"
             }
@@ -121,6 +126,9 @@ impl fmt::Display for Uncertainty {
                 }
             }
             Self::HistogramBucket => f.write_str("a histogram shows only the bucket of a quantile"),
+            Self::TimestampResolution => {
+                f.write_str("the objects' timestamps have only whole seconds")
+            }
             Self::ScrapeGap => f.write_str("the metric was not sampled throughout the run"),
             Self::Restart => f.write_str("an instance restarted, which reset its metrics"),
             Self::PartialPeriod => {

@@ -265,6 +265,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         Uncertainty::GeneratorFailed => Some(InvalidMeasurement::GeneratorFailed),
         Uncertainty::MissingSamples { .. } => Some(InvalidMeasurement::MissingSamples),
         Uncertainty::HistogramBucket
+        | Uncertainty::TimestampResolution
         | Uncertainty::ScrapeGap
         | Uncertainty::PartialPeriod
         | Uncertainty::Restart

@@ -153,7 +153,7 @@ impl ThresholdSpec {
         })
     }
 
-    /// The statistic of the samples, with the bounds that the load generator causes.
+    /// The statistic of the samples, with the bounds that the load generator and the resolution of timestamps cause.
     pub(super) fn measured_latency(
         &self,
         population: &Population<'_>,
@@ -168,6 +168,13 @@ impl ThresholdSpec {
                 _ => LatencyStatistic::Mean,
             };
             estimate = generator.bound_latency(estimate, population.latencies, statistic);
+        }
+        if population.has_whole_seconds {
+            let (lower, upper) = (
+                (estimate.value - 1.0).next_up(),
+                (estimate.value + 1.0).next_down(),
+            );
+            estimate = estimate.widen(lower.max(0.0), upper, Uncertainty::TimestampResolution);
         }
         Some(estimate)
     }

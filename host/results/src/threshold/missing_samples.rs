@@ -44,6 +44,8 @@ pub(super) enum Failures {
 pub(crate) struct Population<'a> {
     noun: &'static str,
     pub(super) latencies: Latencies<'a>,
+    /// The samples are differences of timestamps in whole seconds.
+    pub(super) has_whole_seconds: bool,
     /// Samples that are only a lower bound of the latency.
     timed_out: u64,
     /// Failures without a sample.
@@ -99,6 +101,7 @@ impl<'a> Population<'a> {
                 service_times: None,
                 requests: 1.0,
             },
+            has_whole_seconds: false,
             timed_out: 0,
             failed: 0,
             possibly_failed: 0,

@@ -29,6 +29,7 @@ impl<'a> Population<'a> {
         let mut population = Self {
             max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
             was_cut_short,
+            has_whole_seconds: has_whole_seconds(latency),
             ..Self::new("objects", &latency.times)
         };
         let descriptions = descriptions(latency, report);
@@ -65,6 +66,13 @@ impl<'a> Population<'a> {
             }
         }
     }
+}
+
+/// Most timestamps of API objects have whole seconds. The labels are those of trackers and of ClusterLoader2's definitions.
+fn has_whole_seconds(latency: &Distribution) -> bool {
+    let extremes = [latency.times.min_ns, latency.times.max_ns];
+    (latency.label("clock") == Some("api") || latency.label("definition") == Some("api-2024"))
+        && extremes.iter().all(|ns| ns.is_multiple_of(1_000_000_000))
 }
 
 /// Counts the missing samples of a distribution, except for objects that are known to have finished without a timestamp.

@@ -196,6 +196,30 @@ fn object_report(samples: usize, missing: u64, mut description: serde_json::Valu
 }
 
 #[test]
+fn latency_from_whole_seconds_may_be_a_second_off() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let api = [("clock", "api")];
+    let report = Report {
+        distributions: vec![
+            distribution("whole", &api, &[0, 0, 0, 2_000_000_000], 0),
+            distribution("precise", &api, &[30_000_000], 0),
+        ],
+        ..Report::default()
+    };
+    assert_statuses(
+        &report,
+        &[
+            ("whole p50 < 50ms", NotEvaluated),
+            ("whole p50 < 1s", Passed),
+            ("whole max < 1s", Failed),
+            ("whole max < 1900ms", NotEvaluated),
+            ("whole max < 3s", Passed),
+            ("precise max < 50ms", Passed),
+        ],
+    );
+}
+
+#[test]
 fn objects_in_progress_are_slow_only_beyond_their_age() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
     let pending = serde_json::json!({"pending": {"100": 2, "3000": 1}});
