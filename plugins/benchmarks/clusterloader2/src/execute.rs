@@ -61,8 +61,6 @@ pub(crate) struct SharedState<'a> {
     pub(crate) namespaces: DefaultNamespaces,
     /// True once objects may have been changed or deleted, so that some pods may be terminating.
     pub(crate) may_terminate: Cell<bool>,
-    /// True once a request of a phase has failed, so that some planned pods may never be due.
-    pub(crate) has_failed_operations: Cell<bool>,
     /// The locations of the calls that enforce thresholds.
     enforcing_calls: Vec<String>,
     /// Whether the user configured a Prometheus server. Initialised on first use.
@@ -130,7 +128,6 @@ pub(crate) fn run_test(
             None => DefaultNamespaces::only(test.all_namespaces()),
         },
         may_terminate: Cell::default(),
-        has_failed_operations: Cell::default(),
         enforcing_calls,
         has_prometheus: OnceCell::new(),
         last_wait_end_ns: Cell::default(),

@@ -124,6 +124,12 @@ impl MeasurementState {
         }
     }
 
+    pub(crate) fn forget_planned_pods(&mut self) {
+        if let Some(state) = self.pod_startup.get_mut() {
+            state.planned = 0;
+        }
+    }
+
     /// Polls state that must be sampled between calls: controllers with running timeouts, services, and the resource
     /// usage of system pods.
     pub(crate) fn poll(&mut self) {

@@ -61,8 +61,16 @@ impl StepRunner<'_> {
         let result = self.run_plan(name, phases, &plan);
         if !plan.only_creates() {
             self.shared.may_terminate.set(true);
+            self.forget_planned_pods();
         }
         result
+    }
+
+    /// An owner that was rejected, changed or deleted need not create its pods.
+    fn forget_planned_pods(&mut self) {
+        for state in self.states.values_mut() {
+            state.forget_planned_pods();
+        }
     }
 
     fn run_plan(
@@ -102,7 +110,7 @@ impl StepRunner<'_> {
             let outcome = outcome?;
             problems.extend(failure_message(&outcome));
             if outcome.failed > 0 {
-                self.shared.has_failed_operations.set(true);
+                self.forget_planned_pods();
             }
             if outcome.late > 0 {
                 findings::warning(

@@ -40,7 +40,7 @@ pub(crate) struct State {
     /// When the tracker's initial list of pods was complete.
     listed_ns: u64,
     /// The minimum number of pods that the trackers should see, including those of the initial list.
-    planned: u64,
+    pub(super) planned: u64,
     selector: Selector,
     thresholds: ResolvedThresholds,
 }
@@ -155,11 +155,6 @@ fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> Tr
 
 impl Execution<'_> {
     fn gather_startup(&mut self, identifier: &str, scheduler: &str) -> Result<(), StepError> {
-        if let Some(state) = self.state.pod_startup.get_mut()
-            && self.shared.has_failed_operations.get()
-        {
-            state.planned = 0;
-        }
         let state = self.state.pod_startup.get()?;
         state.wait_until_due()?;
         let scheduled_at = match self.shared.config.definition() {

@@ -84,7 +84,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let state = execution.state.claims.take()?;
     let thresholds = state.thresholds.resolve(5 * MINUTE);
     state.claims.catch_up("allocate")?;
-    // A claim that is not allocated counts as slow, so it first gets the time of the threshold.
+    // A claim that is not allocated counts as slow, so it first gets the same wait as a pod.
     state.claims.wait("allocate", thresholds.wait_ns())?;
     state.claims.stop();
     state.pods.stop();
