@@ -58,6 +58,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
             "jobConfig"
                 | "pprof"
                 | "kube-burner-alerts"
+                | "comparison"
                 | kperf_formats::finding_subjects::DOCUMENT
                 | kperf_formats::missing_samples::DOCUMENT
                 | run_result::InvalidMeasurement::DOCUMENT

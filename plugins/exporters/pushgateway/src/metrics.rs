@@ -78,11 +78,17 @@ fn add_object_latency(
 
 fn add_threshold(exposition: &mut Exposition, row: &ThresholdRow<'_>) {
     let labels = Labels::new().with("threshold", &row.name);
+    // The thresholds of a benchmark's own file have only a status.
+    let has_passed = row
+        .threshold
+        .map_or(row.status == ThresholdStatus::Passed, |threshold| {
+            threshold.passed
+        });
     exposition.gauge(
         "kperf_threshold_passed",
         "Whether the threshold passed (1) or not (0).",
         labels.clone(),
-        f64::from(row.status == ThresholdStatus::Passed),
+        f64::from(has_passed),
     );
     let Some(threshold) = row.threshold else {
         return;
