@@ -21,8 +21,8 @@ impl Host {
                 && timeout(limit, self.wait_for_server()).await.is_err();
             if is_exceeded && !self.session.stop().is_stopped() {
                 let message = format!(
-                    "benchmark stopped early: no connection to the server for {:.0} s (--max-outage)",
-                    limit.as_secs_f64()
+                    "benchmark stopped early: no response from the server for {} (--max-outage)",
+                    kperf_text::seconds(limit.as_secs_f64())
                 );
                 self.recorder
                     .add_final_finding(Severity::Error, code::TARGET_AWAY, message);
