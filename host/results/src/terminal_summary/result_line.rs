@@ -38,7 +38,7 @@ impl ResultLine {
         }
         let mut findings = report.findings.iter();
         let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
-        let is_search = !is_comparison && report.plugins.iter().any(|used| used.name == "search");
+        let is_search = run_result::named(report, metric::SEARCH_STEP).count() > 0;
         let subject = if is_comparison {
             "the comparison"
         } else {
