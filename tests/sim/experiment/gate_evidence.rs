@@ -1,11 +1,12 @@
 //! Outages, searches, watches and bounds, which a gate must neither overlook nor take for a regression.
 
 use kperf_report::{Answer, Finding, Outcome};
-use kperf_tests::{Kperf, ProcessOutput};
+use kperf_tests::{Kperf, ProcessOutput, kperf};
 use serde_json::{Value, json};
 
 use super::{
     report_tables::{BASELINE, load, stored, tabulate, with_metric, write_runs},
+    run_variation::write_series,
     table_uncertainty::{assert_gates, edit_run, with_phase},
 };
 
@@ -221,6 +222,58 @@ fn repeated_failures_with_stuck_objects_do_not_pass() {
             assert!(!text.contains("improvement since"), "{text}");
             assert!(!text.contains("improvement controller"), "{text}");
         }
+    }
+}
+
+#[test]
+fn repeated_failures_with_failed_creates_do_not_pass() {
+    for (first_failed, exit_code) in [(8, 3), (9, 0), (0, 0)] {
+        let build = |index| {
+            let has_failed = index >= first_failed;
+            let mut report = with_failures(operator_run(0, 0.015), u64::from(has_failed));
+            report["phases"][0]["settings"]["kind"] = json!("bulk");
+            if has_failed {
+                report["findings"] = json!([Finding::error("benchmark/failed", "planted")]);
+            }
+            report
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+/// A load, and latencies of objects in milliseconds.
+fn with_latencies(latencies: &[(&str, f64)]) -> Value {
+    let mut report = with_phase(load(20.0));
+    let distributions = latencies.iter().map(|(name, ms)| {
+        json!({"name": name, "times": load(*ms)["overall"]["response_time"], "missing": 0})
+    });
+    report["distributions"] = distributions.collect();
+    report
+}
+
+#[test]
+fn only_the_whole_latency_of_an_object_decides() {
+    for (whole_ms, exit_code) in [(150.0, 0), (3000.0, 3)] {
+        let build = |index| match index {
+            0..5 => with_latencies(&[("sent_to_ready", 1000.0), ("created_to_ready", 8.0)]),
+            _ => with_latencies(&[("sent_to_ready", whole_ms), ("created_to_ready", 148.0)]),
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+#[test]
+fn metric_that_only_the_first_runs_have_is_missing() {
+    for (runs_with_metric, exit_code) in [(2, 3), (3, 3), (10, 0)] {
+        let kperf = kperf!();
+        let run = |index| match index < runs_with_metric {
+            true => with_latencies(&[("job_completion", 100.0)]),
+            false => with_latencies(&[]),
+        };
+        write_series(&kperf, "nightly", (0..6).map(run));
+        let output = kperf.run(&["compare", "--history", "nightly"]);
+        let text = output.assert_exit_code(exit_code).text();
+        assert_eq!(text.contains("is missing"), exit_code == 3, "{text}");
     }
 }
 

@@ -11,7 +11,11 @@ use super::{
     table_uncertainty::{assert_gates, deviation, edit_run, with_phase},
 };
 
-fn write_series(kperf: &Kperf, directory: &str, reports: impl IntoIterator<Item = Value>) {
+pub(super) fn write_series(
+    kperf: &Kperf,
+    directory: &str,
+    reports: impl IntoIterator<Item = Value>,
+) {
     for (run, mut report) in reports.into_iter().enumerate() {
         report["run_id"] = json!(format!("{directory}-{run}"));
         report["start_unix_us"] = json!(run);

@@ -113,9 +113,15 @@ pub(super) enum MissingResults {
     ComponentMetrics,
 }
 
+/// An object is also incomplete if a request for it has failed.
 fn has_failed_with_incomplete_objects(report: &Report) -> bool {
     let mut findings = report.findings.iter();
-    findings.any(|finding| finding.code == code::BENCHMARK_FAILED) && incomplete_share(report) > 0.0
+    let has_failed_bulk = report
+        .phases
+        .iter()
+        .any(|phase| phase.is_bulk() && phase.overall.failed > 0);
+    findings.any(|finding| finding.code == code::BENCHMARK_FAILED)
+        && (has_failed_bulk || incomplete_share(report) > 0.0)
 }
 
 fn lacks_controller_memory(report: &Report) -> bool {

@@ -49,6 +49,8 @@ pub(super) struct Observation {
     pub(super) is_primary: bool,
     /// True if it is a regression when later runs lack the metric. The steps of a search depend on its capacity.
     pub(super) is_expected: bool,
+    /// True for a part of a latency that another row has as a whole. It rises if the other part falls.
+    pub(super) is_partial: bool,
     pub(super) bound: Option<Bound>,
 }
 
@@ -96,7 +98,18 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         let labels = format_labels(&distribution.labels);
         let name = format!("{}{labels}", distribution.name);
         let population = Population::from_distribution(distribution, report);
-        collector.add_quantiles(&name, &population, generator_of(distribution, report), true);
+        let (is_partial, first) = (is_partial_latency(distribution, report), collector.0.len());
+        collector.add_quantiles(
+            &name,
+            &population,
+            generator_of(distribution, report),
+            !is_partial,
+        );
+        for quantile in &mut collector.0[first..] {
+            quantile.is_partial = is_partial;
+            // A quantile of 0 s has no row. The error ratio still shows whether the distribution exists.
+            quantile.is_expected &= !population.has_whole_seconds;
+        }
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
                 && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
@@ -129,6 +142,13 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
 
 pub(super) fn is_capacity(row_name: &str) -> bool {
     row_name == RowKind::CAPACITY.in_scope(CAPACITY_SCOPE)
+}
+
+/// `created_to_X` is the part of `sent_to_X` that follows the create request.
+fn is_partial_latency(distribution: &Distribution, report: &Report) -> bool {
+    let milestone = distribution.name.strip_prefix("created_to_");
+    let mut others = report.distributions.iter();
+    milestone.is_some() && others.any(|other| other.name.strip_prefix("sent_to_") == milestone)
 }
 
 fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {
@@ -220,6 +240,7 @@ impl Collector {
             incomplete_share: 0.0,
             is_primary,
             is_expected: is_primary && !is_step,
+            is_partial: false,
             bound: None,
         });
         self.0.last_mut()

@@ -26,6 +26,8 @@ pub(super) struct MetricSamples {
     pub(super) is_primary: bool,
     /// See [`Observation::is_expected`].
     pub(super) is_expected: bool,
+    /// See [`Observation::is_partial`].
+    is_partial: bool,
     pub(super) bound: Option<Bound>,
     /// Whether the values differ in their kind of bound.
     pub(super) is_mixed: bool,
@@ -45,6 +47,7 @@ impl MetricSamples {
             unit: observation.unit.clone(),
             is_primary: observation.is_primary,
             is_expected: observation.is_expected,
+            is_partial: observation.is_partial,
             bound: observation.bound,
             ..Self::default()
         }
@@ -86,7 +89,7 @@ impl MetricSamples {
 
     pub(super) fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
         let measure = self.measure;
-        let is_informational = measure.is_informational(tolerances);
+        let is_informational = self.is_partial || measure.is_informational(tolerances);
         let before = self.before.mean();
         let mut criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure));
         criteria.tolerates_failures = tolerates_failures(tolerances);

@@ -45,7 +45,7 @@ pub(crate) struct Population<'a> {
     noun: &'static str,
     pub(super) latencies: Latencies<'a>,
     /// The samples are differences of timestamps in whole seconds.
-    pub(super) has_whole_seconds: bool,
+    pub(crate) has_whole_seconds: bool,
     /// Samples that are only a lower bound of the latency.
     timed_out: u64,
     /// Failures without a sample.

@@ -20,10 +20,19 @@ const MIN_DRIFT: f64 = 0.1;
 
 /// Collects the series of all metrics that occur in enough runs.
 pub(super) fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
-    let mut metrics = collect_samples(runs, &[]);
-    // A change point needs at least two runs on each side.
-    metrics.retain(|metric| metric.before.len() >= 2 * MIN_SEGMENT_LEN);
-    metrics.into_iter().map(MetricSeries::new).collect()
+    let series = collect_samples(runs, &[])
+        .into_iter()
+        .map(MetricSeries::new);
+    // A change point needs at least two runs on each side. The runs that lack a metric are one side.
+    let has_enough_runs = |series: &MetricSeries| {
+        let sides = if series.missing_since(runs.len()).is_some() {
+            1
+        } else {
+            2
+        };
+        series.values.len() >= sides * MIN_SEGMENT_LEN
+    };
+    series.filter(has_enough_runs).collect()
 }
 
 /// Returns the trends of all evaluated metrics, and whether send lag may have masked a change in any of them.
