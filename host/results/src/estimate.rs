@@ -100,6 +100,13 @@ impl Estimate {
         }
     }
 
+    /// Widens a latency that is the difference of two timestamps in whole seconds.
+    #[must_use]
+    pub(crate) fn within_a_second(self, measured: f64) -> Self {
+        let (lower, upper) = ((measured - 1.0).next_up(), (measured + 1.0).next_down());
+        self.widen(lower.max(0.0), upper, Uncertainty::TimestampResolution)
+    }
+
     /// Converts the estimate to a unit that is `divisor` times as large.
     #[must_use]
     pub(crate) fn divide(self, divisor: f64) -> Self {

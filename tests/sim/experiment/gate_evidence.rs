@@ -1,6 +1,7 @@
 //! Outages, searches, watches and bounds, which a gate must neither overlook nor take for a regression.
 
-use kperf_report::{Answer, Finding, Outcome};
+use kperf_report::{Answer, Finding, Labels, Outcome};
+use kperf_results::report_builder::distribution;
 use kperf_tests::{Kperf, ProcessOutput, kperf};
 use serde_json::{Value, json};
 
@@ -257,6 +258,57 @@ fn only_the_whole_latency_of_an_object_decides() {
         let build = |index| match index {
             0..5 => with_latencies(&[("sent_to_ready", 1000.0), ("created_to_ready", 8.0)]),
             _ => with_latencies(&[("sent_to_ready", whole_ms), ("created_to_ready", 148.0)]),
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+/// A histogram of 20 equal samples.
+fn constant_latency(ms: u64) -> Value {
+    json!(distribution(String::new(), Labels::new(), vec![ms * 1_000_000; 20], 0).times)
+}
+
+#[test]
+fn whole_seconds_show_only_a_change_of_more_than_their_resolution() {
+    for (before, after, exit_code) in [(0, 30, 3), (0, 0, 0), (1, 2, 0), (1, 0, 0), (30, 0, 0)] {
+        let build = |index| {
+            let seconds = if index < 5 { before } else { after };
+            let mut report = with_latencies(&[("create_to_complete", 1.0)]);
+            let latency = &mut report["distributions"][0];
+            latency["labels"] = json!({"definition": "api-2024"});
+            latency["times"] = constant_latency(1000 * seconds);
+            report
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+#[test]
+fn slower_bulk_operations_are_a_regression() {
+    for (after_ms, exit_code) in [(100, 3), (5, 0)] {
+        let build = |index| {
+            let mut report = load(5.0);
+            report["overall"]["service_time"] =
+                constant_latency(if index < 5 { 5 } else { after_ms });
+            report["phases"][0]["settings"]["kind"] = json!("bulk");
+            with_phase(report)
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+#[test]
+fn failed_benchmark_does_not_pass_unless_only_its_threshold_failed() {
+    for (code, exit_code) in [("step-failed", 3), ("threshold-exceeded", 0)] {
+        let build = |index| {
+            let mut report = with_phase(load(20.0));
+            report["plugins"][0]["world"] = json!("benchmark");
+            if index >= 5 {
+                report["answer"] = json!(Answer::new(Outcome::Failed, "planted"));
+                report["findings"] =
+                    json!([code, "benchmark/failed"].map(|code| Finding::error(code, "planted")));
+            }
+            report
         };
         assert_comparisons(build, exit_code);
     }

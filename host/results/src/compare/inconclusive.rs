@@ -3,6 +3,7 @@
 use std::fmt;
 
 use kperf_report::{Finding, Report};
+use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::{
     Cause, Measure, Row, Verdict,
@@ -107,21 +108,26 @@ pub(super) enum MissingResults {
     Outage(usize),
     /// This many runs ended early, which is a larger share than before the change.
     EarlyEnd(usize),
-    /// This many runs failed with incomplete objects, which is over one run more than the baseline's share explains.
-    IncompleteObjects(usize),
+    /// This many runs failed with incomplete work, which is over one run more than the baseline's share explains.
+    IncompleteWork(usize),
     ControllerMemory,
     ComponentMetrics,
 }
 
-/// An object is also incomplete if a request for it has failed.
-fn has_failed_with_incomplete_objects(report: &Report) -> bool {
+/// True if a benchmark has failed, unless it has merely exceeded a threshold of its own file: the rows compare those values.
+fn has_failed_with_incomplete_work(report: &Report) -> bool {
     let mut findings = report.findings.iter();
+    if !findings.any(|finding| finding.code == code::BENCHMARK_FAILED) {
+        return false;
+    }
     let has_failed_bulk = report
         .phases
         .iter()
         .any(|phase| phase.is_bulk() && phase.overall.failed > 0);
-    findings.any(|finding| finding.code == code::BENCHMARK_FAILED)
-        && (has_failed_bulk || incomplete_share(report) > 0.0)
+    let has_failed_threshold = ThresholdRow::from_report(report)
+        .iter()
+        .any(|row| row.threshold.is_none() && row.status == ThresholdStatus::Failed);
+    has_failed_bulk || incomplete_share(report) > 0.0 || !has_failed_threshold
 }
 
 fn lacks_controller_memory(report: &Report) -> bool {
@@ -163,7 +169,7 @@ impl MissingResults {
             Self::in_benchmarks(before, after).filter(|_| after.len() >= MIN_SEGMENT_LEN)
         };
         let (earlier, recent) = runs.split_at(runs.len().checked_sub(MIN_SEGMENT_LEN)?);
-        since(has_failed_with_incomplete_objects)
+        since(has_failed_with_incomplete_work)
             .or_else(|| since(lacks_controller_memory))
             .or_else(|| Self::in_components(earlier, recent))
     }
@@ -172,9 +178,9 @@ impl MissingResults {
         let count = |is_affected: fn(&Report) -> bool| {
             [before, after].map(|runs| runs.iter().filter(|run| is_affected(run)).count())
         };
-        let [old, new] = count(has_failed_with_incomplete_objects);
+        let [old, new] = count(has_failed_with_incomplete_work);
         if new.saturating_sub(1) * before.len() > old * after.len() {
-            return Some(Self::IncompleteObjects(new));
+            return Some(Self::IncompleteWork(new));
         }
         let [old, new] = count(lacks_controller_memory);
         (old < before.len() && new == after.len()).then_some(Self::ControllerMemory)
@@ -201,9 +207,9 @@ impl fmt::Display for MissingResults {
                     "an abort, a timeout or an unreachable server ended {runs} after the change"
                 )
             }
-            Self::IncompleteObjects(runs) => {
+            Self::IncompleteWork(runs) => {
                 let runs = kperf_text::count(*runs, "run");
-                write!(f, "{runs} after the change failed with unfinished objects")
+                write!(f, "{runs} after the change failed with unfinished work")
             }
             Self::ControllerMemory => {
                 f.write_str("the controller's peak memory is missing after the change")

@@ -11,7 +11,7 @@ use run_result::{
     expected_statuses,
     experiment::Bound,
     names::metric::{COMPONENT_CPU_PER_OBJECT, COMPONENT_MEMORY_PER_OBJECT},
-    rates::Rates,
+    rates::{Rates, measured},
     workflow::{self, Workflow},
 };
 
@@ -24,6 +24,7 @@ use super::{
 use crate::{
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
     names::{code, metric},
+    series_aggregation::sum_by_name,
     terminal_summary::number_format::labels as format_labels,
     threshold::{MissingWork, Population, count_incomplete},
     user_results::is_user_result,
@@ -31,6 +32,8 @@ use crate::{
 
 /// The scope of the row that has the capacity.
 const CAPACITY_SCOPE: &str = "overall";
+/// Stands for a latency of 0 whole seconds, which has no logarithm.
+const HALF_A_SECOND: f64 = 0.5;
 const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
 
 /// The value of one metric in one run.
@@ -38,7 +41,7 @@ pub(super) struct Observation {
     pub(super) name: String,
     pub(super) measure: Measure,
     pub(super) unit: String,
-    /// Has only the bounds that the load generator causes, or the range of a search.
+    /// Has only the bounds of the load generator, of timestamps in whole seconds, or of a search.
     pub(super) estimate: Estimate,
     /// The denominator of an error ratio.
     trials: Option<f64>,
@@ -107,8 +110,6 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         );
         for quantile in &mut collector.0[first..] {
             quantile.is_partial = is_partial;
-            // A quantile of 0 s has no row. The error ratio still shows whether the distribution exists.
-            quantile.is_expected &= !population.has_whole_seconds;
         }
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
@@ -124,16 +125,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         };
         collector.add_error_ratio(&name, failed, total, true);
     }
-    // Sum bulk operations by name, because a benchmark may have hundreds.
-    let mut bulks: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    for phase in report.phases.iter().filter(|phase| phase.is_bulk()) {
-        let (failed, sent) = bulks.entry(&phase.name).or_default();
-        *failed += phase.overall.failed;
-        *sent += phase.overall.sent;
-    }
-    for (name, (failed, sent)) in bulks {
-        collector.add_error_ratio(name, failed, sent, false);
-    }
+    collector.add_bulks(report);
     collector.add_server_metrics(report);
     collector.add_controller_metrics(report);
     collector.add_component_metrics(report);
@@ -272,13 +264,22 @@ impl Collector {
             let Some(latency) = quantile_seconds(latencies.times, q) else {
                 continue;
             };
-            let Some(observation) = self.add(name, measure, latency, is_primary) else {
+            let is_under_a_second = population.has_whole_seconds && latency == 0.0;
+            let value = if is_under_a_second {
+                HALF_A_SECOND
+            } else {
+                latency
+            };
+            let Some(observation) = self.add(name, measure, value, is_primary) else {
                 continue;
             };
             if is_primary {
                 observation.missing = population.missing_work(q, latency);
             }
-            if let Some(generator) = generator {
+            if population.has_whole_seconds {
+                // The load generator does not affect the timestamps of objects.
+                observation.estimate = Estimate::exact(value).within_a_second(latency);
+            } else if let Some(generator) = generator {
                 // The server may be slower under the load that it did not receive.
                 let upper = if generator.is_load_delivered() {
                     latency
@@ -340,6 +341,29 @@ impl Collector {
                 self.add_quantiles(&name, &population, generator, false);
                 self.add_response_size(&name, series);
             }
+        }
+    }
+
+    /// Sums bulk operations by name, because a benchmark may have hundreds.
+    fn add_bulks(&mut self, report: &Report) {
+        let totals = |phases: Vec<&Phase>| {
+            let bulks = phases.into_iter().filter(|phase| phase.is_bulk());
+            let series = bulks.map(|bulk| Series {
+                name: bulk.name.clone(),
+                ..bulk.overall.clone()
+            });
+            let mut sums = sum_by_name(&Vec::from_iter(series));
+            sums.sort_by(|a, b| a.name.cmp(&b.name));
+            sums
+        };
+        let is_only_latency = !self.0.iter().any(|other| other.measure == Measure::P50);
+        let generator = GeneratorEffect::on_objects(report).filter(|_| !has_only_jitter(report));
+        for bulk in totals(measured::phases(&report.phases).collect()) {
+            let population = Population::from_series(&bulk, &bulk.service_time, report);
+            self.add_quantiles(&bulk.name, &population, generator, is_only_latency);
+        }
+        for bulk in totals(report.phases.iter().collect()) {
+            self.add_error_ratio(&bulk.name, bulk.failed, bulk.sent, false);
         }
     }
 

@@ -12,6 +12,7 @@ use super::{
     significance::{self, Sampling},
     tolerance, tolerates_failures,
 };
+use crate::estimate::Uncertainty;
 
 /// The resident memory of identical processes differs by up to this fraction. The runs of one side usually read the same
 /// process, so their variance does not show that.
@@ -28,6 +29,8 @@ pub(super) struct MetricSamples {
     pub(super) is_expected: bool,
     /// See [`Observation::is_partial`].
     is_partial: bool,
+    /// Whether a value is the difference of two timestamps in whole seconds.
+    has_whole_seconds: bool,
     pub(super) bound: Option<Bound>,
     /// Whether the values differ in their kind of bound.
     pub(super) is_mixed: bool,
@@ -53,11 +56,18 @@ impl MetricSamples {
         }
     }
 
-    pub(super) fn is_primary_latency(&self) -> bool {
-        self.is_primary && matches!(self.measure, Measure::P50 | Measure::P99)
+    /// Whole seconds would widen the bounds of the mean of all other latencies.
+    pub(super) fn is_in_overall_latency(&self) -> bool {
+        self.is_primary
+            && matches!(self.measure, Measure::P50 | Measure::P99)
+            && !self.has_whole_seconds
     }
 
     fn add(&mut self, side: usize, run: usize, observation: &Observation, report: &Report) {
+        self.has_whole_seconds |= observation
+            .estimate
+            .reasons
+            .contains(&Uncertainty::TimestampResolution);
         self.is_mixed |= self.bound != observation.bound;
         self.bound = Bound::combine(self.bound, observation.bound);
         let (samples, harmless_bound) = if side == 0 {
@@ -126,6 +136,10 @@ impl MetricSamples {
 
     /// Adapts the verdict of the test to the bounds that only this metric knows.
     fn allow_for_bounds(&self, verdict: Verdict) -> Verdict {
+        // Like noise, the resolution is present in every run, so it does not block a gate.
+        if self.has_whole_seconds && verdict.cause() == Some(Cause::SendLag) {
+            return Verdict::Widened(Cause::WholeSeconds);
+        }
         let cause = match (self.measure, self.bound) {
             _ if is_capacity(&self.name) => Cause::SearchRange,
             _ if !self.is_mixed => return verdict,
@@ -156,7 +170,7 @@ pub(super) fn overall_latency(
 ) -> Option<MetricSamples> {
     let latencies: Vec<&MetricSamples> = metrics
         .iter()
-        .filter(|metric| metric.is_primary_latency())
+        .filter(|metric| metric.is_in_overall_latency())
         .filter(|metric| (metric.before.len(), metric.after.len()) == runs)
         .collect();
     let mean_per_run = |side: fn(&MetricSamples) -> &Samples, runs: usize| {

@@ -43,6 +43,8 @@ pub enum Cause {
     SendLag,
     MissingSamples,
     SearchRange,
+    /// The latency is the difference of two timestamps in whole seconds.
+    WholeSeconds,
     /// Some runs have only a bound, such as a peak that they did not sample.
     Sampling,
     /// The received bytes of some runs include error responses.
@@ -124,6 +126,7 @@ impl Cause {
             Self::SendLag => LAG_REMEDY,
             Self::MissingSamples => "fix the errors, or allow more time for the work to finish",
             Self::SearchRange => "let every search reach the server's limit, or lower --precision",
+            Self::WholeSeconds => "measure a latency between watch events",
             Self::Sampling => "sample all runs alike, and fix any restarts and failed scrapes",
         }
     }
@@ -138,6 +141,7 @@ impl fmt::Display for Cause {
             Self::SendLag => "the send lag is too high",
             Self::MissingSamples => "failed or unfinished work has no latency",
             Self::SearchRange => "the searches found only wide ranges",
+            Self::WholeSeconds => "the timestamps have only whole seconds",
             Self::Sampling => "some runs have only a bound, after gaps or restarts",
             Self::ErrorResponses => "the size includes the responses to failed requests",
         })

@@ -170,11 +170,8 @@ impl ThresholdSpec {
             estimate = generator.bound_latency(estimate, population.latencies, statistic);
         }
         if population.has_whole_seconds {
-            let (lower, upper) = (
-                (estimate.value - 1.0).next_up(),
-                (estimate.value + 1.0).next_down(),
-            );
-            estimate = estimate.widen(lower.max(0.0), upper, Uncertainty::TimestampResolution);
+            let measured = estimate.value;
+            estimate = estimate.within_a_second(measured);
         }
         Some(estimate)
     }

@@ -76,7 +76,7 @@ pub(super) struct MetricSeries {
 fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
     let latencies = series
         .iter()
-        .filter(|series| series.metric.is_primary_latency());
+        .filter(|series| series.metric.is_in_overall_latency());
     let runs = latencies.clone().map(|series| series.runs());
     let runs = runs.max_by_key(|runs| (runs.last().copied(), runs.len()))?;
     let latencies = latencies.filter(|series| series.runs() == runs);
