@@ -80,7 +80,7 @@ pub(crate) async fn handle(
     let started = Instant::now();
     let mut labels = RequestLabels::default();
     let mut request_body = Bytes::new();
-    let result = match injected.and_then(|injected| injected.fault) {
+    let rejection = match injected.and_then(|injected| injected.fault) {
         Some(Fault::Reset { mid_body: false }) => {
             connection.reset();
             // Wait forever: the reset closes the connection, which drops this future.
@@ -88,21 +88,22 @@ pub(crate) async fn handle(
         }
         Some(Fault::TooManyRequests { retry_after_secs }) => {
             shared.metrics.record_rejection();
-            Err(Status::too_many_requests(retry_after_secs))
+            Some(Status::too_many_requests(retry_after_secs))
         }
-        Some(Fault::ServerError(code)) => Err(Status::injected(code)),
-        Some(Fault::Reset { mid_body: true } | Fault::Truncate) | None => {
-            serve(
-                shared,
-                connection,
-                &head,
-                body,
-                &mut labels,
-                &mut request_body,
-            )
-            .await
-        }
+        Some(Fault::ServerError(code)) => Some(Status::injected(code)),
+        Some(Fault::Reset { mid_body: true } | Fault::Truncate) | None => None,
     };
+    let result = serve(
+        shared,
+        connection,
+        &head,
+        body,
+        rejection.as_ref(),
+        &mut labels,
+        &mut request_body,
+    )
+    .await;
+    let result = rejection.map_or(result, Err);
     let api_response =
         result.unwrap_or_else(|status| ApiResponse::from_status(&status, &head.headers));
     let mut api_response = shared.gzip.compress(&head.headers, api_response).await;
@@ -136,6 +137,7 @@ async fn serve(
     connection: &ConnectionState,
     head: &http::request::Parts,
     body: Incoming,
+    rejection: Option<&Status>,
     labels: &mut RequestLabels,
     request_body: &mut Bytes,
 ) -> Result<ApiResponse, Status> {
@@ -178,6 +180,10 @@ async fn serve(
         _ => verb,
     };
     *labels = RequestLabels::new(counted_verb, &resource, &resource_path, &head.headers);
+    // The metrics count a rejected request under its verb and resource.
+    if let Some(status) = rejection {
+        return Err(status.clone());
+    }
     if !allowed {
         return Err(verbs::forbidden_anonymous(verb, &resource, &resource_path));
     }
