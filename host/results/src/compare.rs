@@ -60,7 +60,7 @@ use crate::{names::code, run_warnings::RunWarnings};
 const ALPHA: f64 = 0.01;
 /// The part of [`ALPHA`] that is allotted to the overall latency row. The other rows share the remainder equally
 /// (Bonferroni correction), so with hundreds of rows only large changes are significant in them.
-const OVERALL_LATENCY_ALPHA: f64 = 0.008;
+pub(crate) const OVERALL_LATENCY_ALPHA: f64 = 0.008;
 /// Name of the overall latency row. It is a released name: it appears in metric labels and JUnit case names.
 const OVERALL_LATENCY_NAME: &str = "all times";
 

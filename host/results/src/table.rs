@@ -250,6 +250,8 @@ impl TableBuilder {
                 is_logarithmic: measure != Measure::ErrorRatio
                     && values.iter().all(|reading| reading.estimate.value > 0.0),
                 alpha: ALPHA / 2.0 * share / comparisons.max(1) as f64,
+                missing_work_alpha: crate::compare::OVERALL_LATENCY_ALPHA
+                    / comparisons.max(1) as f64,
                 is_gated,
                 tolerance: tolerance(&self.tolerances, measure).filter(|_| is_gated),
                 tolerates_failures: has_error_ratio && tolerates_failures(&self.tolerances),

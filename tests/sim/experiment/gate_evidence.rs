@@ -43,6 +43,27 @@ fn partial_outage_of_some_runs_is_not_noise() {
 }
 
 #[test]
+fn table_and_comparison_agree_on_the_failures_of_two_runs() {
+    for failed in 0..12 {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            with_failures(load(20.0 * noise), [0, failed][index])
+        });
+        let [before, after] =
+            ["a", "b"].map(|level| format!("runs/{level}-0.json runs/{level}-1.json"));
+        let [table, comparison] = [
+            format!("report --by x {BASELINE} --tolerance=10% {before} {after}"),
+            format!("compare --tolerance=10% {before} -- {after}"),
+        ]
+        .map(|command| kperf.run(&Vec::from_iter(command.split(' '))));
+        assert!(matches!(table.code, Some(0 | 3)), "{table:?}");
+        assert!(
+            table.code >= comparison.code,
+            "{failed}: {table:?} {comparison:?}"
+        );
+    }
+}
+
+#[test]
 fn surviving_runs_do_not_stand_in_for_those_that_the_server_ended() {
     for (code, level, exit_code) in [
         ("target/away", "b", 3),

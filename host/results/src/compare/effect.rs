@@ -28,6 +28,8 @@ pub(crate) struct Criteria {
     pub(crate) is_logarithmic: bool,
     /// The one-sided significance level: the probability of a false regression, and that of a false improvement.
     pub(crate) alpha: f64,
+    /// The significance level of the test whether one side lacks more work than the other.
+    pub(crate) missing_work_alpha: f64,
     /// The largest regression that is accepted.
     pub(crate) tolerance: f64,
     /// Differences up to this margin count as equivalent.
@@ -50,6 +52,7 @@ impl Criteria {
             measure,
             is_logarithmic: measure != Measure::ErrorRatio,
             alpha,
+            missing_work_alpha: alpha,
             tolerance: scaled.unwrap_or(0.0),
             equivalence_margin,
             min_effect: measure.scaled_margin(MIN_EFFECT).min(equivalence_margin),
@@ -75,7 +78,11 @@ impl Criteria {
     }
 
     pub(crate) fn with_alpha(self, alpha: f64) -> Self {
-        Self { alpha, ..self }
+        Self {
+            alpha,
+            missing_work_alpha: alpha,
+            ..self
+        }
     }
 
     /// How far missing work may raise the latency of `side`, and the part of that which can block a gate.
@@ -97,8 +104,8 @@ impl Criteria {
         let excess = side.mean() - other.mean();
         excess > MATERIAL_ERROR_INCREASE
             && SamplingError::of_ratios(&other, &side).is_none_or(|error| {
-                error.is_significant(excess, self.alpha)
-                    || error.may_be_significant(excess, self.alpha)
+                error.is_significant(excess, self.missing_work_alpha)
+                    || error.may_be_significant(excess, self.missing_work_alpha)
             })
     }
 

@@ -28,6 +28,8 @@ pub(super) struct ColumnTest {
     pub(super) is_logarithmic: bool,
     /// The one-sided significance level of each cell.
     pub(super) alpha: f64,
+    /// All columns of a run lack the same work, so that test is not corrected for their number.
+    pub(super) missing_work_alpha: f64,
     pub(super) is_gated: bool,
     /// `None` unless the column is gated, and the user has set a tolerance for its measure.
     pub(super) tolerance: Option<f64>,
@@ -161,6 +163,7 @@ impl ColumnTest {
             false => Criteria::linear(self.measure, self.alpha, self.tolerance, before.mean()),
         };
         criteria.is_two_sided = self.measure == Measure::Value;
+        criteria.missing_work_alpha = self.missing_work_alpha.max(self.alpha);
         criteria.tolerates_failures = self.tolerates_failures;
         criteria
     }
