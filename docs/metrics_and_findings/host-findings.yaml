@@ -111,7 +111,7 @@
       meaning: "A threshold with `abortOnFail` failed and ended the load."
       fix: "To run the load to its end, remove `abortOnFail` or set `delayAbortEval`."
     - code: threshold/inconclusive
-      severity: [warning, info]
+      severity: [warning]
       meaning: "A metric has no samples, or the [bounds](../guides/thresholds.md#uncertainty) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
     - code: threshold/not-evaluated
       severity: [warning]

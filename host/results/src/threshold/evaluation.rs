@@ -218,7 +218,7 @@ impl Evaluation {
                 ),
             };
             let message = format!("threshold `{expression}` has no samples; {remedy}");
-            let finding = Finding::info(code::THRESHOLD_INCONCLUSIVE, message);
+            let finding = Finding::warning(code::THRESHOLD_INCONCLUSIVE, message);
             return self.problem.is_none().then_some(finding);
         };
         let (code, problem, measurement, reason) = if self.decision == Decision::Inconclusive {

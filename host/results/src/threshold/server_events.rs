@@ -37,7 +37,7 @@ const EVENTS: [Event; 7] = [
         &["instance"],
         &[metric::SERVER_CORES],
     ),
-    (metric::SERVER_REJECTED, &[], APF),
+    (metric::SERVER_REJECTED, &["priority_level"], APF),
     (metric::SERVER_REJECTED_SUM, &[], APF),
 ];
 
@@ -62,7 +62,8 @@ impl Selector {
         // A restart loses the events since the last scrape.
         let may_be_lost = name != metric::SERVER_RESTARTED
             && report.metric(metric::SERVER_RESTARTED).is_some()
-            || run_result::named(report, name).any(|row| row.label("resource") == Some(OTHERS));
+            || run_result::named(report, name).any(|row| row.label("resource") == Some(OTHERS))
+            || name == metric::SERVER_REJECTED && omits_rejections(report);
         let mut rows = witnesses
             .iter()
             .flat_map(|witness| run_result::named(report, witness));
@@ -70,4 +71,14 @@ impl Selector {
             && (shared.labels.iter()).all(|(key, _)| labels.contains(&key.as_str()))
             && rows.any(|row| shared.has_labels(&row.labels))
     }
+}
+
+/// A report limits the number of rows of a metric.
+fn omits_rejections(report: &Report) -> bool {
+    let sum = |name| {
+        run_result::named(report, name)
+            .map(|row| row.value)
+            .sum::<f64>()
+    };
+    sum(metric::SERVER_REJECTED) < sum(metric::SERVER_REJECTED_SUM)
 }

@@ -446,6 +446,32 @@ fn omitted_counter_is_zero_only_if_the_run_counted_it() {
 }
 
 #[test]
+fn priority_level_without_rejections_has_a_count_of_zero() {
+    let level = |name| [("priority_level", name)];
+    for (name, total, expected) in [
+        ("quiet", 5.0, Some(0.0)),
+        ("typo", 5.0, None),
+        ("quiet", 6.0, None),
+    ] {
+        let report = Report {
+            metrics: vec![
+                metric("server_seats", 3.0, "seats", &level("quiet")),
+                metric("server_rejected", 5.0, "requests", &level("flood")),
+                metric("server_rejected_sum", total, "requests", &[]),
+            ],
+            ..Report::default()
+        };
+        let expression = format!("server_rejected{{priority_level=\"{name}\"}} == 0");
+        let spec = ThresholdSpec::parse(&expression).unwrap();
+        assert_eq!(
+            evaluate(&report, &[spec])[0].measured,
+            expected,
+            "{name}, {total}"
+        );
+    }
+}
+
+#[test]
 fn preset_has_no_samples_of_expected_rejections() {
     let evaluate_calls = |counter: &str, count: u64| {
         let mut report = Report::default();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Finding, Report, Severity};
+use kperf_report::{Finding, Report};
 use kperf_results::names::code;
 use parking_lot::Mutex;
 use run_result::ThresholdStatus;
@@ -39,10 +39,8 @@ impl PartResults {
             }
             Some((ThresholdStatus::NotEvaluated, threshold)) => {
                 let mut findings = report.findings.iter();
-                let explanation = findings.find(|finding| {
-                    finding.code == code::THRESHOLD_INCONCLUSIVE
-                        && finding.severity == Severity::Warning.as_str()
-                });
+                let explanation =
+                    findings.find(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE);
                 // A window has no such finding.
                 let explanation = explanation.cloned().unwrap_or_else(|| {
                     let (expression, reason) = (&threshold.expression, &threshold.reason);
