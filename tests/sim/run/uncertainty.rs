@@ -333,3 +333,20 @@ fn search_reports_an_inconclusive_threshold_as_such() {
     let expected = "did not pass: threshold `request_throughput >= 7` is inconclusive";
     assert!(conclusion.contains(expected), "{conclusion}");
 }
+
+/// The server completes 30 iterations per second, and each request has only half of the added delay.
+#[test]
+fn search_detects_the_backlog_of_a_workflow() {
+    let kperf = kperf!();
+    let steps = "[{name: a, path: /api/v1/namespaces/default}, {name: b, path: /api/v1/nodes}]";
+    kperf.write(
+        "p.yaml",
+        &format!("version: 1\nspecs: [{{requests: [{{name: w, steps: {steps}}}]}}]"),
+    );
+    let command = "search p.yaml --sim=pods=0 --sim-faults=capacity=60 --from=36 --to=36 --step=4s --timeout=4s";
+    let threshold = "--threshold=workflow p50 < 1s";
+    let output = kperf.run(&Vec::from_iter(command.split(' ').chain([threshold])));
+    let text = output.assert_exit_code(3).text();
+    assert!(text.contains("36 iterations/s"), "{text}");
+    assert!(!text.contains("all thresholds passed"), "{text}");
+}

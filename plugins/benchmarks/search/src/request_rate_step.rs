@@ -320,7 +320,9 @@ impl RequestWorkload {
             true => p90,
             false => p90.max(completion - arrival),
         };
-        late_latency - p50 > backlog.added_delay() / 2.0
+        // Each request of an iteration has a share of the delay.
+        self.iteration_seconds(late_latency) - self.iteration_seconds(p50)
+            > backlog.added_delay() / 2.0
     }
 
     /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
