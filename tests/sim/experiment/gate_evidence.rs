@@ -320,12 +320,16 @@ fn slower_bulk_operations_are_a_regression() {
 
 #[test]
 fn failed_benchmark_does_not_pass_unless_only_its_threshold_failed() {
-    for (code, exit_code) in [("step-failed", 3), ("threshold-exceeded", 0)] {
+    for (code, outcome, exit_code) in [
+        ("step-failed", Outcome::Failed, 3),
+        ("threshold-exceeded", Outcome::Failed, 0),
+        ("inconclusive", Outcome::Inconclusive, 0),
+    ] {
         let build = |index| {
             let mut report = with_phase(load(20.0));
             report["plugins"][0]["world"] = json!("benchmark");
             if index >= 5 {
-                report["answer"] = json!(Answer::new(Outcome::Failed, "planted"));
+                report["answer"] = json!(Answer::new(outcome, "planted"));
                 report["findings"] =
                     json!([code, "benchmark/failed"].map(|code| Finding::error(code, "planted")));
             }

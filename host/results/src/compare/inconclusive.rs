@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Outcome, Report};
 use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::{
@@ -110,6 +110,8 @@ pub(super) enum MissingResults {
     EarlyEnd(usize),
     /// This many runs failed with incomplete work, which is over one run more than the baseline's share explains.
     IncompleteWork(usize),
+    /// The newest run of a history was excluded.
+    NewestRun,
     ControllerMemory,
     ComponentMetrics,
 }
@@ -127,7 +129,10 @@ fn has_failed_with_incomplete_work(report: &Report) -> bool {
     let has_failed_threshold = ThresholdRow::from_report(report)
         .iter()
         .any(|row| row.threshold.is_none() && row.status == ThresholdStatus::Failed);
-    has_failed_bulk || incomplete_share(report) > 0.0 || !has_failed_threshold
+    // An inconclusive benchmark, such as a search whose steps have all passed, has the same finding.
+    let has_other_failure =
+        report.answer.outcome() == Some(Outcome::Failed) && !has_failed_threshold;
+    has_failed_bulk || incomplete_share(report) > 0.0 || has_other_failure
 }
 
 fn lacks_controller_memory(report: &Report) -> bool {
@@ -211,6 +216,7 @@ impl fmt::Display for MissingResults {
                 let runs = kperf_text::count(*runs, "run");
                 write!(f, "{runs} after the change failed with unfinished work")
             }
+            Self::NewestRun => f.write_str("the newest run is invalid"),
             Self::ControllerMemory => {
                 f.write_str("the controller's peak memory is missing after the change")
             }

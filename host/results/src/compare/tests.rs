@@ -549,6 +549,13 @@ fn history_is_inconclusive_without_valid_recent_runs() {
     assert_eq!(result.outcome(), Outcome::Passed);
     let summary = result.summary();
     assert!(summary.ends_with(" (10 of 12 runs)"), "{summary}");
+    let mut strict = result;
+    strict.fail_on_inconclusive();
+    assert_eq!(strict.outcome(), Outcome::Inconclusive);
+    assert_eq!(
+        strict.summary(),
+        "inconclusive: the newest run is invalid (10 of 12 runs)"
+    );
     runs[10].ended = "interrupted".to_owned();
     let result = history(&runs, &[]);
     assert_eq!(result.outcome(), Outcome::Inconclusive);

@@ -10,7 +10,7 @@ use crate::{
         Measure, Row,
         conclusion::Conclusion,
         formatting::{report_from_rows, result},
-        inconclusive::{self, has_unresolved_metrics, unresolved_finding},
+        inconclusive::{self, MissingResults, has_unresolved_metrics, unresolved_finding},
     },
     names::metric,
 };
@@ -23,10 +23,15 @@ impl History {
         self.is_current && valid >= 2 * MIN_SEGMENT_LEN && 2 * valid >= self.input_runs
     }
 
-    /// Makes a passed history inconclusive if the most recent runs of a primary metric may hide a regression.
+    /// Makes a passed history inconclusive if its newest run is invalid, or if the most recent runs of a primary metric may
+    /// hide a regression.
     pub fn fail_on_inconclusive(&mut self) {
         if self.outcome() == Outcome::Passed {
-            let finding = unresolved_finding(self.trends.iter().map(|trend| &trend.last));
+            self.missing_results = self.is_newest_excluded.then_some(MissingResults::NewestRun);
+            let finding = self
+                .missing_results
+                .map(MissingResults::finding)
+                .or_else(|| unresolved_finding(self.trends.iter().map(|trend| &trend.last)));
             self.findings.extend(finding);
         }
     }
