@@ -39,8 +39,10 @@ impl PartResults {
             }
             Some((ThresholdStatus::NotEvaluated, threshold)) => {
                 let mut findings = report.findings.iter();
-                let explanation =
-                    findings.find(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE);
+                let explanation = findings.find(|finding| {
+                    finding.code == code::THRESHOLD_INCONCLUSIVE
+                        && finding.message.contains(&threshold.expression)
+                });
                 // A window has no such finding.
                 let explanation = explanation.cloned().unwrap_or_else(|| {
                     let (expression, reason) = (&threshold.expression, &threshold.reason);
