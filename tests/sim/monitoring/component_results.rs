@@ -190,7 +190,7 @@ fn merged_run_without_scrapes_prevents_a_pass_unless_it_is_a_runner() {
 #[test]
 fn simulator_counts_injected_failures_in_its_metrics() {
     let kperf = kperf!();
-    let command = "run --plugin stale_get --sim --sim-faults 5xx=0.3 --total 100 --rate 100 --max-retries 0 -o r.json";
+    let command = "run --plugin stale_get --sim --sim-faults 5xx=0.1,seed=7 --total 200 --rate 100 --max-retries 0 -o r.json";
     let _ = kperf.run(&Vec::from_iter(command.split(' ')));
     let report = kperf.json("r.json");
     let metrics = report["metrics"].as_array().unwrap().iter();
@@ -198,11 +198,7 @@ fn simulator_counts_injected_failures_in_its_metrics() {
         .filter(|metric| metric["name"] == "server_requests_failed")
         .filter_map(|metric| metric["value"].as_f64())
         .sum();
-    // The faults also affect the scrapes, so the server's metrics may be absent.
-    let is_scraped = report["metrics"]
-        .to_string()
-        .contains("\"server_requests\"");
-    assert_eq!(counted > 0.0, is_scraped, "{report:#}");
+    assert!(counted > 0.0, "{report:#}");
 }
 
 #[test]
