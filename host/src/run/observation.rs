@@ -6,13 +6,12 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use kperf_report::{Report, Series};
 use parking_lot::Mutex;
 use run_result::rates::measured;
-use tokio::time::{sleep, timeout_at};
 
 use super::{LiveThresholds, Run};
 use crate::{
@@ -23,9 +22,6 @@ use crate::{
     output::{run_exporters::ExportTarget, sink::Destination},
     terminal,
 };
-
-/// The time for the second baseline of fast components, before a scheduled start.
-const RENEWAL_LEAD: Duration = Duration::from_millis(50);
 
 pub struct Observation {
     pub observer: Observer,
@@ -64,7 +60,7 @@ impl Observation {
 
     /// Starts the observation. Work with a `scheduled` start does not wait for this call, and may even end first.
     pub(super) async fn begin(&self, scheduled: Option<Instant>) {
-        let (is_first, began) = (self.period.lock().is_none(), Instant::now());
+        let is_first = self.period.lock().is_none();
         self.can_abort.store(false, Relaxed);
         let period = match scheduled {
             Some(at) => {
@@ -82,23 +78,6 @@ impl Observation {
                 "cannot observe component {name} yet: {}",
                 kperf_text::line(&failure)
             ));
-        }
-        if let Some(start) = scheduled.filter(|_| began.elapsed() < RENEWAL_LEAD) {
-            self.renew_baseline(start).await;
-        }
-    }
-
-    /// Excludes most of the idle time before `start`. A late baseline would miss work, so the first one remains then.
-    async fn renew_baseline(&self, start: Instant) {
-        let remaining = start.saturating_duration_since(Instant::now());
-        let Some(delay) = remaining.checked_sub(RENEWAL_LEAD) else {
-            return;
-        };
-        sleep(delay).await;
-        let period = self.observer.start_period(start);
-        let waited = timeout_at(start.into(), period.wait_for_baseline()).await;
-        if waited.is_ok() && Instant::now() < start && period.failures().is_empty() {
-            *self.period.lock() = Some(period);
         }
     }
 
