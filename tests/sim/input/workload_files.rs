@@ -605,7 +605,15 @@ fn clusterloader2_probes_require_prometheus() {
         .iter()
         .map(|document| document["name"].as_str().unwrap())
         .collect();
-    assert_eq!(names, ["DnsLookupLatency", "NetworkProgrammingLatency"]);
+    // The last document has the names of the passed thresholds.
+    assert_eq!(
+        names,
+        [
+            "DnsLookupLatency",
+            "NetworkProgrammingLatency",
+            "finding-subjects"
+        ]
+    );
 }
 
 /// An audit log event in kube-apiserver's format.
