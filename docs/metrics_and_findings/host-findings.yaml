@@ -514,6 +514,10 @@
       severity: [warning]
       meaning: "An aborting threshold failed on the requests of single runners, which stopped the load. The group was large, or the API server did not respond."
       fix: "If the threshold passed on the data of the whole group, use a longer window or fewer runners."
+    - code: runner-group/idle-time
+      severity: [info]
+      meaning: "The scrapes also cover the start and the exit of the runners, which [affects CPU times and means](bounds.md#scraped-metrics) by more than 5%."
+      fix: "Measure for longer."
     - code: runner-group/lost-intervals
       severity: [warning]
       meaning: "The launcher did not receive all intervals of the runners, so windows were evaluated as on stored reports."

@@ -5,6 +5,7 @@
 
 mod generator;
 mod histogram_bucket;
+mod idle_time;
 mod open_loop;
 mod uncertainty;
 
@@ -15,6 +16,7 @@ pub(crate) use self::{generator::MIN_LAG, open_loop::served_rate};
 pub use self::{
     generator::{GeneratorEffect, Latencies, LatencyStatistic},
     histogram_bucket::{Bucket, bucket_boundaries},
+    idle_time::idle_time_note,
     uncertainty::{MissingCause, Uncertainty},
 };
 use crate::lower_bound::{bound_of, has_restarted};

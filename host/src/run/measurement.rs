@@ -1,7 +1,7 @@
 //! The measurement stage: runs the workloads, and meanwhile monitors the API servers and the observed components.
 
 use kperf_report::{EndState, Finding, Report};
-use kperf_results::{names::code, report_builder::MeasuredPhase};
+use kperf_results::{estimate::idle_time_note, names::code, report_builder::MeasuredPhase};
 
 use super::{Run, StopReason, signals, workload::ActiveRun};
 use crate::{
@@ -46,6 +46,8 @@ pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result
         };
         explain_timeout(run, &mut measured.report);
         run.add_observation(&mut measured.report);
+        let note = idle_time_note(&measured.report);
+        measured.report.findings.extend(note);
         if let Err(error) = active.measurement.store(measured, run) {
             live.warn(format_args!("{error:#}"));
         }

@@ -127,6 +127,19 @@ fn baseline_after_the_start_of_the_runners_makes_the_cost_a_lower_bound() {
 }
 
 #[test]
+fn short_run_with_runners_notes_the_idle_time_of_its_scrapes() {
+    let mut file = profile();
+    file["specs"][0]["duration"] = json!(1);
+    file["thresholds"] = json!(["server_cores_used < 1000"]);
+    let (text, report) = run(&file, &["--runners=2", "--local"], 0);
+    let mut findings = report["findings"].as_array().unwrap().iter();
+    assert!(
+        findings.any(|finding| finding["code"] == "runner-group/idle-time"),
+        "{text}"
+    );
+}
+
+#[test]
 fn abort_on_the_peak_of_a_histogram_ends_the_run() {
     let (endpoint, mut file) = (MetricsEndpoint::planted(1.0, 1), profile());
     file["observe"] = json!([{"name": "x", "url": endpoint.url(), "metrics": ["job_seconds"]}]);

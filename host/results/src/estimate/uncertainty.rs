@@ -27,6 +27,8 @@ pub enum Uncertainty {
     Restart,
     /// The samples cover another period than the run.
     PartialPeriod,
+    /// The scrapes also cover time before and after the work, which matters in a short run.
+    IdleTime,
     /// The throughput includes the wait for the last response, which matters in a short run.
     LastResponse,
     /// The capacity lies between two steps of a search.
@@ -86,6 +88,7 @@ impl Uncertainty {
                 "check the warnings about the scrapes, or scrape more often during a longer run"
             }
             Self::Restart => "find the cause of the restart, and repeat the run",
+            Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
             Self::LastResponse => "run the load for much longer than its latency",
             Self::SearchPrecision => "lower --precision",
         }
@@ -133,6 +136,9 @@ impl fmt::Display for Uncertainty {
             Self::Restart => f.write_str("an instance restarted, which reset its metrics"),
             Self::PartialPeriod => {
                 f.write_str("the samples do not cover the same period as the run")
+            }
+            Self::IdleTime => {
+                f.write_str("the scrapes also cover idle time before and after the work")
             }
             Self::LastResponse => {
                 f.write_str("the throughput includes the wait for the last response")

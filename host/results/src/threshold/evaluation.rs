@@ -269,6 +269,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::ScrapeGap
         | Uncertainty::PartialPeriod
         | Uncertainty::Restart
+        | Uncertainty::IdleTime
         | Uncertainty::LastResponse
         | Uncertainty::SearchPrecision => None,
     }

@@ -48,7 +48,8 @@ impl Measurement {
             let (lower, upper) = (0.0, metric.value);
             measurement.bucket = Some(Bucket { lower, upper });
         } else {
-            measurement.estimate = Estimate::from_bound_label(metric, report);
+            measurement.estimate =
+                Estimate::from_bound_label(metric, report).without_idle_time(metric, report);
         }
         // A bucket excludes its lower boundary.
         if Bucket::is_overflow(metric) {

@@ -100,3 +100,45 @@ fn server_latency_skips_long_running_requests_unless_it_names_their_verb() {
         assert_eq!(decide(&report, expression), expected, "{expression}");
     }
 }
+
+#[test]
+fn idle_time_of_the_scrapes_bounds_cpu_times_and_means() {
+    let app = ("component", "app");
+    let usage = [app, ("statistic", "mean")];
+    let jobs = |statistic| [app, ("metric", "jobs_total"), ("statistic", statistic)];
+    // The scrapes cover 2.5 s.
+    for (length_ms, above_limit, below_limit) in
+        [(2000, Inconclusive, Inconclusive), (2450, Fail, Pass)]
+    {
+        let mut report = report_of(vec![
+            metric("server_observed_time", 2.5, "seconds", &[]),
+            metric("server_cpu", 2.5, "seconds", &[]),
+            metric("server_cores_used", 1.0, "cores", &[]),
+            metric("component_instances", 1.0, "count", &[app]),
+            metric("component_cpu", 0.4, "cores", &usage),
+            metric("component_cpu_time", 1.0, "seconds", &[app]),
+            metric("component_cpu_per_request", 0.01, "seconds", &[app]),
+            metric("component_metric", 25.0, "count", &jobs("count")),
+            metric("component_metric", 10.0, "per-second", &jobs("rate")),
+        ]);
+        report.length_ns = length_ms * 1_000_000;
+        for (expression, expected) in [
+            ("server_cpu < 2.1s", above_limit),
+            ("server_cpu < 1.9s", Fail),
+            ("server_cores_used < 1.2", below_limit),
+            ("server_cores_used < 1.3", Pass),
+            ("component_cpu_per_request < 8.5ms", above_limit),
+            ("component_cpu_per_request < 11ms", Pass),
+            ("component_cpu mean < 0.45", below_limit),
+            ("component_cpu mean < 0.35", Fail),
+            (
+                r#"component_metric{metric="jobs_total"} rate < 12"#,
+                below_limit,
+            ),
+            (r#"component_metric{metric="jobs_total"} count == 25"#, Pass),
+        ] {
+            let decision = decide(&report, expression);
+            assert_eq!(decision, expected, "{expression} after {length_ms} ms");
+        }
+    }
+}
