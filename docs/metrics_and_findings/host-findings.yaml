@@ -335,6 +335,10 @@
       severity: [error]
       meaning: "The benchmark's own result: it failed or was inconclusive."
       fix: "See its other findings."
+    - code: benchmark/threshold-inconclusive
+      severity: [warning]
+      meaning: "Like `threshold/inconclusive`, for a threshold that the benchmark evaluates itself, such as that of a search step or of an incident's load."
+      fix: "Follow the remedy in the message."
     - code: benchmark/invalid-config
       severity: [info]
       meaning: "The benchmark rejected its configuration, so the exit code is 2. `plugin/failure` has the reason."

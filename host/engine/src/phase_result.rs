@@ -229,7 +229,7 @@ pub struct ShardReport {
     /// Maximum time that a request waited past its scheduled time because all clients were busy.
     pub max_client_wait: Duration,
     /// The longest time without a successful response.
-    pub longest_gap: Duration,
+    pub max_gap: Duration,
     /// The time of the last send, if workflow steps or queued requests were sent after the last arrival.
     pub overrun_until: Option<Duration>,
     /// The time of the last successful response.

@@ -5,12 +5,12 @@
 use kperf_engine::{phase_result::counter, request::redaction::redact_output};
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
-use run_result::{InvalidMeasurement, ThresholdStatus, is_comparison, rates::Rates};
+use run_result::{InvalidMeasurement, ThresholdStatus, has_finding, is_comparison, rates::Rates};
 
 use crate::{
     names::{code, metric},
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX},
-    threshold::{ThresholdSpec, advice},
+    threshold::{self, ThresholdSpec, advice},
     workflow_results,
 };
 
@@ -49,15 +49,14 @@ pub fn is_decided_by_thresholds(report: &Report) -> bool {
     if report.thresholds.is_empty() || is_comparison(report) {
         return false;
     }
-    let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
     let threshold_outcome =
         threshold_failure(report).map_or(Outcome::Passed, |(outcome, _)| outcome);
     let has_other_cause = match threshold_outcome {
-        Outcome::Passed => has_finding(code::BENCHMARK_PASSED),
-        Outcome::Failed => has_finding(code::BENCHMARK_FAILED),
+        Outcome::Passed => has_finding(report, code::BENCHMARK_PASSED),
+        Outcome::Failed => has_finding(report, code::BENCHMARK_FAILED),
         // Only the message of a merged report shows whether one of its runs had no successful request.
         _ => {
-            has_finding(code::BENCHMARK_FAILED)
+            has_finding(report, code::BENCHMARK_FAILED)
                 || report.metric(metric::RUNNERS).is_some()
                 || no_success_outcome(report).is_some()
         }
@@ -115,14 +114,11 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         .phases
         .iter()
         .any(|phase| phase.end_state() == Some(EndState::Failed));
-    // A benchmark also fails if the server becomes unreachable. Report the server as the cause.
-    if let Some(server_lost) = server_lost
-        .clone()
-        .filter(|_| report.end_state() == Some(EndState::Failed) && !has_failed_phase)
-    {
-        return (Outcome::Unreachable, server_lost);
-    }
     if report.end_state() == Some(EndState::Failed) {
+        // A benchmark also fails if the server becomes unreachable. Report the server as the cause.
+        if let Some(server_lost) = server_lost.filter(|_| !has_failed_phase) {
+            return (Outcome::Unreachable, server_lost);
+        }
         let cause = plugin_failure_suffix(report);
         return (
             Outcome::Error,
@@ -169,7 +165,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     let has_failed = matches!(unmet, Some((Outcome::Failed, _)));
     if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
         // A benchmark can only pass or fail, so a finding marks an inconclusive result.
-        let is_inconclusive = finding_message(report, code::INCONCLUSIVE).is_some() && !has_failed;
+        let is_inconclusive = has_finding(report, code::INCONCLUSIVE) && !has_failed;
         let outcome = if is_inconclusive {
             Outcome::Inconclusive
         } else {
@@ -214,13 +210,9 @@ fn load_failure(report: &Report) -> Option<(Outcome, String)> {
 
 /// The result if a workflow has unfinished iterations that count against no threshold.
 pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> {
-    let specs: Vec<ThresholdSpec> = report
-        .thresholds
-        .iter()
-        .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
-        .collect();
+    let specs = threshold::stored_specs(report);
     // A benchmark may overload the server on purpose, and `--drain` requests that iterations are cut short.
-    let is_intended = finding_message(report, code::BENCHMARK_PASSED).is_some()
+    let is_intended = has_finding(report, code::BENCHMARK_PASSED)
         || report.thresholds.is_empty()
             && report
                 .phases

@@ -91,13 +91,5 @@ fn target_field(report: &Report, verbose: bool) -> Option<Field> {
     (!target.is_empty()).then(|| Field::new("Target", target))
 }
 
-/// Returns whether a benchmark plugin drove the run. Its loads are then a means to its measurements.
-fn is_benchmark(report: &Report) -> bool {
-    report
-        .plugins
-        .iter()
-        .any(|plugin| plugin.world == "benchmark")
-}
-
 #[cfg(test)]
 mod tests;

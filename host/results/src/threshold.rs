@@ -263,14 +263,17 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     evaluations.iter().map(Evaluation::to_threshold).collect()
 }
 
+/// The thresholds of which the report has results.
+pub(crate) fn stored_specs(report: &Report) -> Vec<ThresholdSpec> {
+    let thresholds = report.thresholds.iter();
+    thresholds
+        .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
+        .collect()
+}
+
 fn evaluate_run(report: &Report, specs: &[ThresholdSpec]) -> Vec<Evaluation> {
     // The report already has the thresholds that were evaluated during the load.
-    let all: Vec<ThresholdSpec> = report
-        .thresholds
-        .iter()
-        .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
-        .chain(specs.iter().cloned())
-        .collect();
+    let all = [&stored_specs(report), specs].concat();
     specs
         .iter()
         .flat_map(|spec| spec.expand(report))

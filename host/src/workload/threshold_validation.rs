@@ -126,7 +126,7 @@ impl<'a> PlannedLoad<'a> {
                 .location()
                 .map_or_else(String::new, |location| format!("{location}: "));
             let expression = kperf_text::line(threshold.expression());
-            if let Some(problem) = self.options_problem(threshold) {
+            if let Some(problem) = window_problem(threshold, self.interval) {
                 bail!("{location}the threshold `{expression}` is not supported: {problem}");
             }
             let may_be_query =
@@ -183,10 +183,6 @@ impl<'a> PlannedLoad<'a> {
             })
     }
 
-    fn options_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
-        window_problem(threshold, self.interval)
-    }
-
     fn load_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
         let wanted = threshold.load()?;
         let names: BTreeSet<String> = self
@@ -211,40 +207,13 @@ impl<'a> PlannedLoad<'a> {
                     &MetricName(name),
                     metric::START_SKEW | metric::LONGEST_RUNNER
                 ));
-        let is_server_metric = SERVER_METRICS.contains(&name);
-        if is_server_metric && threshold.has_statistic() {
-            let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "< 1s");
-            return Some(format!(
-                "`{name}` takes no statistic; select a percentile with a label, as in `{example}`"
-            ));
+        if is_host_metric(threshold, name) {
+            host_metric_problem(threshold, name, self.has_runners)
+        } else if is_group_metric {
+            label_problem(threshold, name, self.has_runners)
+        } else {
+            Some(describe_unknown_metric(threshold, name))
         }
-        let is_load_metric =
-            threshold.unknown_load_metric().is_none() && !threshold.is_server_threshold();
-        if !is_load_metric && !is_server_metric && !is_group_metric {
-            return Some(describe_unknown_metric(threshold, name));
-        }
-        let label =
-            threshold
-                .required_labels()
-                .find(|label| match label.replace('-', "_").as_str() {
-                    USER_LABEL => !is_user_result(name),
-                    "name" => {
-                        !(is_series_counter(name)
-                            || threshold.is_on_workflows()
-                            || name == metric::GENERATOR_COUNTER)
-                    }
-                    "series" => !is_series_counter(name),
-                    "reason" if name == metric::WORKFLOW_FAILED => false,
-                    "verb" | "resource" | "scope" if name == metric::API_CALL_LATENCY => false,
-                    "component" | "load" if name == metric::ADDED_LATENCY => false,
-                    "component" | "load" | "detail" if name == metric::ADDED_LATENCY_DETAIL => {
-                        false
-                    }
-                    "shard" => !name.starts_with("shard_"),
-                    "runner" | "run" | "of_runners" | "load" => !self.has_runners,
-                    label => !(is_server_metric && SERVER_LABELS.contains(&label)),
-                })?;
-        Some(format!("`{name}` has no label `{label}`; {REFERENCE}"))
     }
 
     /// The series and workflows of one load or of all. `None` if they are not known in advance: a third-party generator may choose other names
@@ -283,6 +252,52 @@ impl<'a> PlannedLoad<'a> {
         }
         Some(names)
     }
+}
+
+/// True if the threshold is on the requests, on another result of a load, or on a metric of the API server.
+pub(crate) fn is_host_metric(threshold: &ThresholdSpec, name: &str) -> bool {
+    threshold.is_load_threshold() || SERVER_METRICS.contains(&name)
+}
+
+/// Checks the statistic, the labels and the unit of a threshold for which [`is_host_metric`] is true.
+pub(crate) fn host_metric_problem(
+    threshold: &ThresholdSpec,
+    name: &str,
+    has_runners: bool,
+) -> Option<String> {
+    if threshold.metric_name().is_none() {
+        return series_label_problem(threshold);
+    }
+    if SERVER_METRICS.contains(&name) && threshold.has_statistic() {
+        let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "< 1s");
+        return Some(format!(
+            "`{name}` takes no statistic; select a percentile with a label, as in `{example}`"
+        ));
+    }
+    label_problem(threshold, name, has_runners).or_else(|| threshold.unit_problem())
+}
+
+fn label_problem(threshold: &ThresholdSpec, name: &str, has_runners: bool) -> Option<String> {
+    let label =
+        threshold
+            .required_labels()
+            .find(|label| match label.replace('-', "_").as_str() {
+                USER_LABEL => !is_user_result(name),
+                "name" => {
+                    !(is_series_counter(name)
+                        || threshold.is_on_workflows()
+                        || name == metric::GENERATOR_COUNTER)
+                }
+                "series" => !is_series_counter(name),
+                "reason" if name == metric::WORKFLOW_FAILED => false,
+                "verb" | "resource" | "scope" if name == metric::API_CALL_LATENCY => false,
+                "component" | "load" if name == metric::ADDED_LATENCY => false,
+                "component" | "load" | "detail" if name == metric::ADDED_LATENCY_DETAIL => false,
+                "shard" => !name.starts_with("shard_"),
+                "runner" | "run" | "of_runners" | "load" => !has_runners,
+                label => !(SERVER_METRICS.contains(&name) && SERVER_LABELS.contains(&label)),
+            })?;
+    Some(format!("`{name}` has no label `{label}`; {REFERENCE}"))
 }
 
 pub(crate) fn window_problem(threshold: &ThresholdSpec, interval: Duration) -> Option<String> {

@@ -17,7 +17,7 @@ pub struct Impact {
     pub error_ratio: Option<f64>,
     pub never_sent: u64,
     /// The longest time without a successful response.
-    pub longest_gap: Option<f64>,
+    pub max_gap: Option<f64>,
 }
 
 impl Impact {
@@ -40,7 +40,7 @@ impl Impact {
                 ("latency", Some("0.99")) => impact.p99 = value,
                 ("error_ratio", _) => impact.error_ratio = value,
                 ("never_sent", _) => impact.never_sent = metric.value as u64,
-                ("longest_gap", _) => impact.longest_gap = value,
+                ("longest_gap", _) => impact.max_gap = value,
                 _ => {}
             }
         }

@@ -41,6 +41,17 @@ pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a 
     metrics.filter(move |metric| metric.name == name)
 }
 
+/// Returns whether the report has a finding with this code.
+pub fn has_finding(report: &Report, code: &str) -> bool {
+    report.findings.iter().any(|finding| finding.code == code)
+}
+
+/// Returns whether a benchmark plugin drove the run. Its loads are then a means to its measurements.
+pub fn is_benchmark(report: &Report) -> bool {
+    let mut plugins = report.plugins.iter();
+    plugins.any(|plugin| plugin.world == "benchmark")
+}
+
 /// Formats the value of a metric with `format`, after a sign if the value is only a bound.
 pub fn format_with_bound(metric: &Metric, format: fn(f64, &str) -> String) -> String {
     let sign = match metric.label("bound") {
@@ -115,7 +126,7 @@ impl From<Outcome> for RunResult {
 
 impl RunResult {
     pub fn of(report: &Report) -> Self {
-        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
+        let has_finding = |code| has_finding(report, code);
         let has_threshold = |status| {
             let mut thresholds = report.thresholds.iter();
             thresholds.any(|threshold| ThresholdStatus::of(threshold, report) == status)

@@ -26,6 +26,7 @@ kperf_formats::finding_codes! { pub [
     "": ALERT, INCONCLUSIVE, NOT_MEASURED, THRESHOLD_EXCEEDED, THRESHOLD_MISSED, THRESHOLD_PASSED;
     "benchmark/": BENCHMARK_FAILED, BENCHMARK_PASSED;
     "compare/": COMPARE_INCONCLUSIVE;
+    "self-check/": SELF_CHECK_DROPPED;
     "target/": TARGET_SERVER_MESSAGE;
     "threshold/": THRESHOLD_NOT_EVALUATED;
 ]}

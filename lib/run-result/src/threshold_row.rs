@@ -6,7 +6,10 @@
 use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_report::{Finding, Report, Severity, Threshold};
 
-use crate::{RunResult, ThresholdStatus, comparison::threshold_title, missing_value, names::code};
+use crate::{
+    RunResult, ThresholdStatus, comparison::threshold_title, is_benchmark, missing_value,
+    names::code,
+};
 
 /// Earlier releases do not name the threshold of a finding.
 const UNNAMED: &str = "benchmark threshold";
@@ -82,9 +85,8 @@ impl<'a> ThresholdRow<'a> {
             && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED);
         let is_pending = finding.severity() == Some(Severity::Warning)
             && finding.code == code::THRESHOLD_NOT_EVALUATED;
-        let mut plugins = report.plugins.iter();
         (has_failed || is_pending)
-            && plugins.any(|plugin| plugin.world == "benchmark")
+            && is_benchmark(report)
             && RunResult::of(report) > RunResult::Pass
     }
 

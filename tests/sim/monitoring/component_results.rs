@@ -159,7 +159,7 @@ fn dead_component_is_inconclusive_also_after_a_merge() {
     for threshold in merged["thresholds"].as_array().unwrap() {
         assert_eq!(
             threshold["reason"],
-            "the value was not measured for component b"
+            "the value was not measured for component b; check the warnings about its scrapes"
         );
     }
     let is_summed = |metric: &&Value| metric["value"].as_f64() > Some(1.1e8);

@@ -150,6 +150,7 @@ fn result_line_reports_that_no_request_succeeded() {
         result_line(&output.stdout),
         "RESULT: INCONCLUSIVE (no request succeeded, exit code 3)"
     );
+    assert!(!output.stdout.contains("underestimated"), "{output:?}");
 }
 
 #[test]

@@ -169,7 +169,13 @@ fn run_with_pause(file: &Value, pod_name: &str) -> String {
     });
     kperf.write("pod.yaml", &pod.to_string());
     kperf.write("f.yaml", &file.to_string());
-    let mut run = kperf.start(&["run", "f.yaml", "--kubeconfig", sim.kubeconfig()]);
+    let mut run = kperf.start(&[
+        "run",
+        "f.yaml",
+        "--output=json=r.json",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ]);
     eventually("the first pod", || {
         let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap_or_default();
         log.contains("timed-1")
@@ -180,6 +186,11 @@ fn run_with_pause(file: &Value, pod_name: &str) -> String {
     thread::sleep(Duration::from_secs(1));
     send_signal(run.id(), "CONT");
     let text = run.wait().assert_exit_code(3).text();
+    let report = kperf.json("r.json");
+    let merged = evaluate(&kperf, &report, &[]);
+    let code = "benchmark/threshold-inconclusive";
+    let explanation = finding(&report, code).unwrap();
+    assert!(finding(&merged, code).unwrap().ends_with(explanation));
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 

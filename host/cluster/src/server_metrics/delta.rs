@@ -15,7 +15,7 @@ pub struct InstanceDelta {
     pub instance: String,
     pub elapsed: Duration,
     /// The longest time between two successful scrapes.
-    pub longest_gap: Duration,
+    pub max_gap: Duration,
     /// Number of cores that the instance can use.
     pub cores: Option<u32>,
     /// Resident memory at the first scrape.
@@ -47,7 +47,7 @@ impl InstanceDelta {
         Self {
             instance: after.instance.clone(),
             elapsed,
-            longest_gap: elapsed,
+            max_gap: elapsed,
             cores: after.cores(),
             resident_before: before.resident_bytes,
             resident_after: after.resident_bytes,
@@ -71,7 +71,7 @@ impl InstanceDelta {
     pub fn add(&mut self, next: &Self) {
         self.instance.clone_from(&next.instance);
         self.elapsed += next.elapsed;
-        self.longest_gap = self.longest_gap.max(next.longest_gap);
+        self.max_gap = self.max_gap.max(next.max_gap);
         self.cores = next.cores.or(self.cores);
         self.resident_after = next.resident_after.or(self.resident_after);
         self.resident_max = max_option(self.resident_max, next.resident_max);

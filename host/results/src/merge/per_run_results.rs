@@ -1,6 +1,7 @@
 //! Carries over the results of individual runs that cannot be derived from the merged metrics.
 
 use kperf_report::{Outcome, Report};
+use run_result::has_finding;
 
 use super::metadata::RunnerNames;
 use crate::{
@@ -32,9 +33,8 @@ impl Outcomes {
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
         let has_outcome = |outcome: Outcome| report.answer.outcome() == Some(outcome);
         self.has_leftovers |= has_outcome(Outcome::Leftovers);
-        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
         self.has_failed_benchmark |=
-            has_finding(code::BENCHMARK_FAILED) && !has_finding(code::INCONCLUSIVE);
+            has_finding(report, code::BENCHMARK_FAILED) && !has_finding(report, code::INCONCLUSIVE);
         // If a run is inconclusive only because of a threshold or unfinished iterations, the merged metrics decide.
         let is_unsuccessful = || {
             no_success_outcome(report).is_some()

@@ -47,6 +47,45 @@ fn conclude_default(mut report: Report) -> (Outcome, String) {
 }
 
 #[test]
+fn every_inconclusive_result_line_has_a_reason() {
+    let reason = |report: &Report| crate::terminal_summary::ResultLine::from_report(report).reason;
+    let mut report = load_report(100, "http/500");
+    report.answer = Answer::new(Outcome::Inconclusive, "");
+    assert_eq!(reason(&report), "a merged run has no valid result");
+    report.findings.push(error(code::BENCHMARK_FAILED, ""));
+    assert_eq!(reason(&report), "the benchmark has too little evidence");
+}
+
+#[test]
+fn failed_requests_are_not_blamed_on_the_load_generator() {
+    use run_result::GeneratorState;
+
+    let mut report = load_report(0, "http/403");
+    report.verdict = LoadGeneratorStatus::Saturated.to_string();
+    report.findings.push(error(code::SELF_CHECK_NO_SUCCESS, ""));
+    assert_eq!(GeneratorState::of(&report), Some(GeneratorState::Ok));
+    report
+        .findings
+        .push(Finding::warning(code::SELF_CHECK_SEND_LAG, ""));
+    assert_eq!(GeneratorState::of(&report), Some(GeneratorState::Degraded));
+    report.findings.push(error(code::SELF_CHECK_DROPPED, ""));
+    assert_eq!(
+        GeneratorState::of(&report),
+        Some(GeneratorState::ServerBehind)
+    );
+}
+
+#[test]
+fn threshold_on_a_phase_after_an_abort_says_that_it_never_started() {
+    let specs = [ThresholdSpec::parse(r#"response p99 < 1s in "peak""#).unwrap()];
+    let reason = |report: &Report| crate::threshold::evaluate(report, &specs).remove(0).reason;
+    let mut report = load_report(100, "http/500");
+    assert!(reason(&report).contains("no such phase"));
+    report.ended = EndState::Interrupted.to_string();
+    assert!(reason(&report).contains("never started"));
+}
+
+#[test]
 fn run_with_zero_successful_requests_is_inconclusive_or_target_unreachable() {
     let (outcome, message) = conclude_default(load_report(0, "http/404"));
     assert_eq!(outcome, Outcome::Inconclusive);

@@ -103,7 +103,7 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         ));
     }
     // A gap of the whole load is a gap of every shard.
-    if let Some(gap) = result.shards.iter().map(|shard| shard.longest_gap).min() {
+    if let Some(gap) = result.shards.iter().map(|shard| shard.max_gap).min() {
         metrics.push(Metric::new(
             metric::LONGEST_GAP,
             gap.as_secs_f64(),

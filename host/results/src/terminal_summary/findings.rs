@@ -2,7 +2,7 @@
 
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, Report, Severity};
-use run_result::{RunResult, ThresholdRow};
+use run_result::{RunResult, ThresholdRow, has_finding};
 
 use super::layout::{Field, Layout, Tone};
 use crate::{names::code, overall_result};
@@ -22,11 +22,9 @@ const MAX_NOTES: usize = 5;
 
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
-    let findings = report.findings.iter();
     // The finding about dropped requests has the same explanation as the note about busy clients.
-    let hides_busy_clients = !out.is_verbose()
-        && (findings.clone()).any(|finding| finding.code == code::SELF_CHECK_DROPPED);
-    let findings = findings.filter(|finding| {
+    let hides_busy_clients = !out.is_verbose() && has_finding(report, code::SELF_CHECK_DROPPED);
+    let findings = report.findings.iter().filter(|finding| {
         let is_hidden_note = hides_busy_clients
             && finding.code == code::SELF_CHECK_CLIENTS_BUSY
             && finding.severity() == Some(Severity::Info);

@@ -11,7 +11,6 @@ use run_result::{
 };
 
 use super::{
-    is_benchmark,
     layout::{Field, Layout, Row, Table, Tone},
     number_format, server_metrics,
 };
@@ -130,7 +129,7 @@ pub(super) fn write_totals(report: &Report, out: &mut Layout) {
     fields.push(generator_counter_field(report, out));
     out.fields(&fields);
     // The loads of a benchmark differ on purpose, so their combined latency means little.
-    if load.is_some() || !is_benchmark(report) || out.is_verbose() {
+    if load.is_some() || !run_result::is_benchmark(report) || out.is_verbose() {
         write_latency(report, overall, out);
         write_series(series, out);
     }
@@ -341,7 +340,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
             Tone::Caution,
         ),
         Some(GeneratorState::ServerBehind) => (
-            "latency is underestimated, because requests failed or were never sent".to_owned(),
+            "latency is underestimated, because requests were never sent".to_owned(),
             Tone::Caution,
         ),
         Some(GeneratorState::Failed) => ("a generator plugin failed".to_owned(), Tone::Bad),

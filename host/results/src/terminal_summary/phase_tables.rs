@@ -110,7 +110,7 @@ fn describe_stall(phase: &Phase, impact: &Impact) -> String {
     let scheduled = phase.overall.sent.saturating_add(impact.never_sent);
     let rate = per_second(scheduled, phase.length_ns);
     let gap = impact
-        .longest_gap
+        .max_gap
         .filter(|gap| *gap >= MIN_GAP_SECONDS && gap * rate >= MIN_GAP_REQUESTS)
         .map(|gap| format!("no successful response for {}", number_format::seconds(gap)));
     let never_sent = (impact.never_sent > 0)

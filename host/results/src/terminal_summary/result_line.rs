@@ -1,19 +1,26 @@
 //! The last line of the output, such as `RESULT: FAIL (1 of 2 thresholds failed, exit code 3)`.
 
 use kperf_report::{Outcome, Report};
-use run_result::{RunResult, ThresholdRow, ThresholdStatus, names::metric};
+use run_result::{
+    RunResult, ThresholdRow, ThresholdStatus, has_finding, is_benchmark, names::metric,
+};
 
 use super::{
     layout::{Style, Tone},
     number_format,
 };
-use crate::{compare::stored_result_reason, names::code, overall_result::no_successful_request};
+use crate::{
+    compare::stored_result_reason,
+    names::code,
+    overall_result::{no_success_outcome, no_successful_request, unfinished_workflow},
+};
 
 /// The result of a run or a comparison, and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResultLine {
     pub kind: RunResult,
-    /// A few words of this program's own text, never text from a plugin, a server or a file. May be empty.
+    /// A few words of this program's own text, never text from a plugin, a server or a file. Empty only for
+    /// a completed run and for some errors.
     pub reason: String,
 }
 
@@ -36,9 +43,6 @@ impl ResultLine {
         if let Some(reason) = stored_result_reason(report) {
             return Self::new(kind, reason);
         }
-        let mut findings = report.findings.iter();
-        let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
-        let is_search = run_result::named(report, metric::SEARCH_STEP).count() > 0;
         let subject = if is_comparison {
             "the comparison"
         } else {
@@ -47,23 +51,15 @@ impl ResultLine {
         let reason = match kind {
             RunResult::Pass => search_result(report)
                 .or_else(|| thresholds(ThresholdStatus::Passed, "passed"))
-                .or_else(|| Some(format!("{subject} passed"))),
+                .unwrap_or_else(|| format!("{subject} passed")),
             RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated")
-                .or_else(|| no_successful_request(report).map(|_| "no request succeeded".into()))
-                .or_else(|| is_search.then(|| "the search did not find the capacity".into())),
+                .unwrap_or_else(|| inconclusive_reason(report).to_owned()),
             RunResult::Fail => thresholds(ThresholdStatus::Failed, "failed")
-                .or_else(|| Some(format!("{subject} failed"))),
-            RunResult::Error if report.answer.outcome() == Some(Outcome::Incomplete) => {
-                Some("results are missing".to_owned())
-            }
-            RunResult::Error if has_timed_out => Some("timed out".to_owned()),
-            // The cause may be the server or the set-up instead of the plugin. The conclusion names it.
-            RunResult::Error if is_failed_benchmark(report) => {
-                Some("the benchmark could not finish".to_owned())
-            }
-            RunResult::Completed | RunResult::Error => None,
+                .unwrap_or_else(|| format!("{subject} failed")),
+            RunResult::Error => error_reason(report).to_owned(),
+            RunResult::Completed => String::new(),
         };
-        Self::new(kind, reason.unwrap_or_default())
+        Self::new(kind, reason)
     }
 
     /// Returns the worst of the results of a command's runs, or `None` if there are none.
@@ -118,10 +114,35 @@ impl ResultLine {
     }
 }
 
-fn is_failed_benchmark(report: &Report) -> bool {
-    let mut plugins = report.plugins.iter();
-    report.answer.outcome() == Some(Outcome::Error)
-        && plugins.any(|plugin| plugin.world == "benchmark")
+/// The reason of an inconclusive result that no threshold explains. The conclusion has the details.
+fn inconclusive_reason(report: &Report) -> &'static str {
+    if no_successful_request(report).is_some() {
+        "no request succeeded"
+    } else if report.metric(metric::SEARCH_STEP).is_some() {
+        "the search did not find the capacity"
+    } else if has_finding(report, code::BENCHMARK_FAILED) {
+        "the benchmark has too little evidence"
+    } else if no_success_outcome(report).is_some() {
+        "a workflow never succeeded"
+    } else if unfinished_workflow(report).is_some() {
+        "iterations did not finish"
+    } else if run_result::is_comparison(report) {
+        "a regression cannot be ruled out"
+    } else {
+        // Only a merged report is left, whose totals hide the run.
+        "a merged run has no valid result"
+    }
+}
+
+/// Empty if only the conclusion has the cause.
+fn error_reason(report: &Report) -> &'static str {
+    match report.answer.outcome() {
+        Some(Outcome::Incomplete) => "results are missing",
+        _ if has_finding(report, code::PLUGIN_TIMEOUT) => "timed out",
+        // The cause may be the server or the set-up instead of the plugin.
+        Some(Outcome::Error) if is_benchmark(report) => "the benchmark could not finish",
+        _ => "",
+    }
 }
 
 /// Returns `1 of 2 thresholds failed`, or `None` if no threshold has the status.

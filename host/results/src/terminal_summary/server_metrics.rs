@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use kperf_report as report;
 
 use super::{
-    is_benchmark,
     layout::{Field, Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
@@ -143,7 +142,7 @@ pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
         return;
     }
     let has_several_types = metrics.named(metric::SERVER_REQUESTS).count() > 1;
-    if out.is_verbose() || has_several_types && !is_benchmark(report) {
+    if out.is_verbose() || has_several_types && !run_result::is_benchmark(report) {
         let rows = metrics.named(metric::SERVER_REQUESTS).map(|requests| {
             let labels = request_labels(requests);
             let failed = metrics.matching(metric::SERVER_REQUESTS_FAILED, &labels);

@@ -170,7 +170,7 @@ impl ThresholdSpec {
             Statistic::Count | Statistic::Rate => {
                 "; if a series appears only with its first event, initialise it to 0 or select the metric without labels"
             }
-            _ => "",
+            _ => "; check the warnings about its scrapes",
         };
         match unmeasured.filter(|_| is_undecided) {
             Some(name) => self.without_value(Some(format!(

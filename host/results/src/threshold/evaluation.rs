@@ -62,11 +62,7 @@ impl ThresholdSpec {
         let counts = |value: &Measurement| !value.value().is_nan() || value.lacks_all_samples();
         for mut measurement in values.into_iter().filter(counts) {
             let Some(divisor) = self.unit.divisor_for(&measurement.unit) else {
-                evaluation.problem = Some(format!(
-                    "the metric's unit is {}, but the threshold's unit is {}",
-                    measurement.unit,
-                    self.unit.as_str()
-                ));
+                evaluation.problem = Some(self.unit.describe_mismatch(&measurement.unit));
                 continue;
             };
             if self.unit != Unit::Plain {

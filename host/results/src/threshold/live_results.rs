@@ -1,16 +1,19 @@
 //! Combines the results of windows and aborts with those of the whole run.
 
 use kperf_report::{Finding, Report, Threshold};
+use run_result::InvalidMeasurement;
 
 use super::{Evaluation, ThresholdSpec, evaluate_run, evaluation::invalid_measurement};
 use crate::{
-    estimate::{Decision, GeneratorEffect},
+    estimate::{Decision, GeneratorEffect, Uncertainty},
     names::code,
 };
 
 /// Evaluates the thresholds on the whole run, and stores the results and their findings in the report. The results that
 /// the report already has, from windows, aborts or the parts of a merged report, take precedence.
-pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) {
+///
+/// Returns the finding of each threshold, in the order of the report's thresholds.
+pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) -> Vec<Option<Finding>> {
     let evaluations = evaluate_run(report, specs);
     let mut live = std::mem::take(&mut report.thresholds);
     let mut results = Vec::new();
@@ -27,13 +30,13 @@ pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) {
         evaluations.all(|evaluation| evaluation.spec.expression() != live.expression)
     });
     results.extend(live.into_iter().map(|live| review(live, report)));
-    for (threshold, finding) in results {
-        report.thresholds.push(threshold);
-        report.findings.extend(finding);
-    }
+    let (thresholds, findings): (Vec<_>, Vec<_>) = results.into_iter().unzip();
+    report.thresholds = thresholds;
+    report.findings.extend(findings.iter().flatten().cloned());
+    findings
 }
 
-/// Removes the findings of an earlier evaluation.
+/// Removes the findings of [`add_results`]. Those about the own thresholds of a benchmark have another code.
 pub(crate) fn remove_findings(report: &mut Report) {
     report.findings.retain(|finding| {
         finding.code != code::THRESHOLD_INCONCLUSIVE && finding.code != code::THRESHOLD_BUCKET
@@ -59,14 +62,35 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
         .filter(|_| spec.is_load_threshold() && live.measured.is_some())
         .filter(|_| live.passed || !is_certain_failure(&spec, scope))
         .and_then(|generator| Some((generator.reason, invalid_measurement(generator.reason)?)));
-    let Some((reason, invalid)) = undelivered else {
-        return (live, None);
+    let explanation = match undelivered {
+        Some((reason, invalid)) => {
+            (live.passed, live.reason) = (false, invalid.reason().to_owned());
+            Some(format!("{reason}; {}", reason.remedy()))
+        }
+        None => InvalidMeasurement::of(&live, report)
+            .and_then(remedy)
+            .map(|remedy| format!("{}; {remedy}", live.reason)),
     };
-    (live.passed, live.reason) = (false, invalid.reason().to_owned());
-    let (expression, remedy) = (&live.expression, reason.remedy());
-    let message = format!("threshold `{expression}` is inconclusive: {reason}; {remedy}");
-    let finding = Finding::warning(code::THRESHOLD_INCONCLUSIVE, message);
-    (live, Some(finding))
+    let finding = explanation.map(|explanation| {
+        let message = format!(
+            "threshold `{}` is inconclusive: {explanation}",
+            live.expression
+        );
+        Finding::warning(code::THRESHOLD_INCONCLUSIVE, message)
+    });
+    (live, finding)
+}
+
+/// The result of a window has only this code instead of its bounds. `None` if the threshold has failed.
+fn remedy(cause: InvalidMeasurement) -> Option<&'static str> {
+    Some(match cause {
+        InvalidMeasurement::GeneratorSaturated => Uncertainty::SendLag { seconds: 0.0 }.remedy(),
+        InvalidMeasurement::GeneratorFailed => Uncertainty::GeneratorFailed.remedy(),
+        InvalidMeasurement::MissingSamples => {
+            "fix the errors, or allow more time for the work to finish"
+        }
+        InvalidMeasurement::NoSuccess => return None,
+    })
 }
 
 /// If a ratio or a latency of the whole run fails, so does that of a window. That does not hold for a count.

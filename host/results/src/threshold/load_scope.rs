@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use kperf_report::{Distribution, Phase, Report};
+use kperf_report::{Distribution, EndState, Phase, Report};
 use run_result::rates::measured;
 
 use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
@@ -63,9 +63,15 @@ impl ThresholdSpec {
     pub(super) fn missing_load_reason(&self, report: &Report) -> Option<String> {
         let load = quote(self.load()?);
         let names = Vec::from_iter(report.phases.iter().map(|phase| quote(&phase.name)));
-        (!names.is_empty() && !names.contains(&load)).then(|| {
-            let names = kperf_text::one_line(&names.join(", "), MAX_LIST_BYTES);
-            format!("the report has no such phase, only {names}")
+        if names.is_empty() || names.contains(&load) {
+            return None;
+        }
+        let names = kperf_text::one_line(&names.join(", "), MAX_LIST_BYTES);
+        Some(match report.end_state() {
+            Some(EndState::Interrupted | EndState::Failed) => format!(
+                "the phase never started, because the run ended early after {names}; run the load to its end"
+            ),
+            _ => format!("the report has no such phase; select one of {names}"),
         })
     }
 

@@ -36,6 +36,9 @@ mod window;
 pub(crate) use stored_intervals::evaluate_stored_intervals;
 pub use stored_intervals::parse_counters;
 
+/// The result of a threshold that aborts the load, and the time of the abort.
+type Abort = (Threshold, Duration);
+
 #[derive(Clone, Debug)]
 pub struct Monitor {
     interval: Duration,
@@ -43,8 +46,8 @@ pub struct Monitor {
     thresholds: Vec<MonitoredThreshold>,
     /// Includes the thresholds without options, because they may limit the failures in a window.
     specs: Vec<ThresholdSpec>,
-    /// The first failure that aborts the load, and its time.
-    abort: Option<(Threshold, Duration)>,
+    /// Only the first abort counts.
+    abort: Option<Abort>,
 }
 
 #[derive(Clone, Debug)]
@@ -63,7 +66,7 @@ impl MonitoredThreshold {
         step: &Step,
         kind_of: &dyn Fn(&str) -> SeriesKind,
         specs: &[ThresholdSpec],
-    ) -> Option<WindowResult> {
+    ) -> Option<Abort> {
         let kinds: Vec<SeriesKind> = interval
             .series
             .iter()
@@ -133,7 +136,7 @@ impl Monitor {
     ) -> bool {
         self.loads.end(load);
         let failure = self.observe_sums(kind_of);
-        can_abort && self.abort_on(failure.map(WindowResult::into_abort))
+        can_abort && self.abort_on(failure)
     }
 
     /// Evaluates the next interval of a run without concurrent loads. Returns true, at most once, if the load must be
@@ -166,10 +169,10 @@ impl Monitor {
                 failure = failure.or(threshold.observe(interval, &step, kind_of, &self.specs));
             }
         }
-        can_abort && self.abort_on(failure.map(WindowResult::into_abort))
+        can_abort && self.abort_on(failure)
     }
 
-    fn observe_sums(&mut self, kind_of: &dyn Fn(&str) -> SeriesKind) -> Option<WindowResult> {
+    fn observe_sums(&mut self, kind_of: &dyn Fn(&str) -> SeriesKind) -> Option<Abort> {
         let mut failure = None;
         while let Some((sum, step)) = self.loads.pop() {
             for threshold in &mut self.thresholds {
@@ -223,7 +226,7 @@ impl Monitor {
             .filter(move |spec| spec.options.abort_after.is_some_and(is_due))
     }
 
-    fn abort_on(&mut self, failure: Option<(Threshold, Duration)>) -> bool {
+    fn abort_on(&mut self, failure: Option<Abort>) -> bool {
         let aborts = self.abort.is_none() && failure.is_some();
         if aborts {
             self.abort = failure;

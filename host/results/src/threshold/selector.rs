@@ -2,7 +2,7 @@
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
-use run_result::{rates::measured, workflow::NAME_LABEL};
+use run_result::{is_benchmark, rates::measured, workflow::NAME_LABEL};
 
 use super::{
     Measurement,
@@ -145,10 +145,6 @@ impl Selector {
     /// Reports omit some counters if they are 0. Returns true for such a counter if the run would have counted it.
     fn is_omitted_zero(&self, report: &Report) -> bool {
         let has_load = report.phases.iter().any(|phase| !phase.is_bulk());
-        let is_benchmark = report
-            .plugins
-            .iter()
-            .any(|plugin| plugin.world == "benchmark");
         [
             (counter::LATE, true),
             (counter::DROPPED, true),
@@ -159,7 +155,7 @@ impl Selector {
                 counter::UNCOMPRESSED_BYTES,
                 has_load && report.overall.received_bytes == 0,
             ),
-            (metric::API_RETRIES.as_str(), is_benchmark),
+            (metric::API_RETRIES.as_str(), is_benchmark(report)),
         ]
         .into_iter()
         .any(|(name, is_counted)| is_counted && self.matches_name(name))

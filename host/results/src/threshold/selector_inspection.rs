@@ -65,6 +65,13 @@ impl ThresholdSpec {
         let candidates = self.candidate_labels(&self.scope(report));
         if candidates.is_empty() {
             let name = self.metric_name()?;
+            let distributions = report.distributions.iter().map(|times| &*times.name);
+            let others = Vec::from_iter(BTreeSet::from_iter(distributions)).join(", ");
+            if self.is_on_objects() && !others.is_empty() {
+                let text =
+                    format!("the report has no distribution `{name}`; select one of {others}");
+                return Some(kperf_text::one_line(&text, 2 * MAX_LIST_BYTES));
+            }
             let hint = "docs/reference/metrics.md shows which runs measure it";
             return Some(format!("the report has no metric `{name}`; {hint}"));
         }

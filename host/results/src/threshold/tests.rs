@@ -228,7 +228,7 @@ fn converts_compatible_units_and_reports_unit_mismatch() {
     let threshold = evaluate_expression("used <= 1s");
     assert_eq!(
         threshold.reason,
-        "the metric's unit is cores, but the threshold's unit is seconds"
+        "the metric's unit is cores, but the threshold's unit is seconds; change or remove the unit of the limit"
     );
     assert!(!threshold.passed);
 }

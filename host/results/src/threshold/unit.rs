@@ -1,5 +1,10 @@
 //! Units of thresholds, and conversion of measured values to them.
 
+use kperf_formats::report_names::MetricName;
+
+use super::ThresholdSpec;
+use crate::names::metric;
+
 /// Base unit of a threshold's limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Unit {
@@ -31,6 +36,13 @@ impl Unit {
         }
     }
 
+    pub(super) fn describe_mismatch(self, unit: &str) -> String {
+        format!(
+            "the metric's unit is {unit}, but the threshold's unit is {}; change or remove the unit of the limit",
+            self.as_str()
+        )
+    }
+
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Seconds => "seconds",
@@ -39,5 +51,40 @@ impl Unit {
             Self::Cores => "cores",
             Self::Plain => "",
         }
+    }
+}
+
+impl ThresholdSpec {
+    /// Returns a problem if the limit has another unit than its metric, which must be one of a load or of the API server.
+    pub fn unit_problem(&self) -> Option<String> {
+        let name = self.metric_name()?.replace('-', "_");
+        let is_wait = name.starts_with("send_lag_") || name.starts_with("stream_wait_");
+        let unit = match &MetricName(&name) {
+            // The parser checks the unit of a statistic.
+            _ if self.has_statistic() => return None,
+            _ if is_wait || self.is_on_server_latency() => "seconds",
+            metric::ARRIVAL_PERIOD
+            | metric::COMPLETION_PERIOD
+            | metric::CPU
+            | metric::CPU_PER_REQUEST
+            | metric::LONGEST_GAP
+            | metric::SERVER_BUCKET_BOUNDARY
+            | metric::SERVER_CORE_WAIT
+            | metric::SERVER_CPU
+            | metric::SERVER_OBSERVED_SINCE
+            | metric::SERVER_OBSERVED_TIME
+            | metric::SERVER_WEBHOOK_TIME => "seconds",
+            metric::SERVER_SEATS_USED
+            | metric::SERVER_THROTTLED
+            | metric::SHARD_CPU
+            | metric::SHARD_WITHOUT_CORE
+            | metric::WORKFLOW_ERROR_RATIO => "ratio",
+            metric::SERVER_INTERVAL_MEMORY
+            | metric::SERVER_MEMORY
+            | metric::SERVER_STORAGE_SIZE => "bytes",
+            _ => "a plain number",
+        };
+        self.unit_mismatch(unit)
+            .map(|_| self.unit.describe_mismatch(unit))
     }
 }

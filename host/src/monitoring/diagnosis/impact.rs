@@ -130,7 +130,7 @@ pub(crate) struct RequestStats {
     pub(crate) scheduled: u64,
     pub(crate) failed: u64,
     pub(crate) never_sent: u64,
-    pub(crate) longest_gap: Option<f64>,
+    pub(crate) max_gap: Option<f64>,
     response_times: TimeHistogram,
 }
 
@@ -140,7 +140,7 @@ impl RequestStats {
         let mut stats = Self {
             scheduled: never_sent,
             never_sent,
-            longest_gap: load.max_metric(metric::LONGEST_GAP),
+            max_gap: load.max_metric(metric::LONGEST_GAP),
             ..Self::default()
         };
         for (_, series) in &load.series {
@@ -202,7 +202,7 @@ impl Impact {
             .any(|(factor, rise)| now(0.5) > (before(0.5) * factor).max(before(0.5) + rise));
         let is_significant =
             mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
-        let gaps = measured.longest_gap.zip(baseline.longest_gap);
+        let gaps = measured.max_gap.zip(baseline.max_gap);
         let checks = [
             ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
             (

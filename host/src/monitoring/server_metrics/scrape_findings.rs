@@ -120,7 +120,7 @@ fn instance_findings(observations: &Observations) -> Vec<Finding> {
         findings.push(Finding::warning(code::SERVER_INSTANCE_RESTARTED, message));
     }
     for change in (changes.instances.iter()).filter(|change| observations.has_gap(change)) {
-        let (name, gap) = (&change.instance, seconds(change.longest_gap.as_secs_f64()));
+        let (name, gap) = (&change.instance, seconds(change.max_gap.as_secs_f64()));
         let message = format!(
             "the scrapes of the API server at {name} failed or were late for {gap}, so its peaks in that time are unknown"
         );

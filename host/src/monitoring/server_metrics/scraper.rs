@@ -134,7 +134,7 @@ impl Observations {
         let slowest = samples.map(|sample| sample.scrape_duration).max();
         let max_delay = MAX_SAMPLE_DELAY + 2 * slowest.unwrap_or_default();
         let interval = self.mode.interval(change.elapsed);
-        interval.is_some_and(|interval| change.longest_gap.saturating_sub(interval) > max_delay)
+        interval.is_some_and(|interval| change.max_gap.saturating_sub(interval) > max_delay)
     }
 
     /// Replaces the first scrape. Returns `false`, and keeps the first scrape, if the new one is late or covers fewer

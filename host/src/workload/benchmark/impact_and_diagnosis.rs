@@ -7,7 +7,7 @@ use kperf_formats::latency_component::Component;
 use kperf_report::{Phase, Severity};
 use kperf_results::{
     estimate::GeneratorEffect,
-    names::metric,
+    names::{code, metric},
     report_builder::{self, ExtraResults, MeasuredPhase},
 };
 use kperf_runtime::{
@@ -43,7 +43,7 @@ impl Host {
             never_sent: stats.never_sent,
             p50_seconds: stats.quantile(0.5),
             p99_seconds: stats.quantile(0.99),
-            longest_gap_seconds: stats.longest_gap,
+            longest_gap_seconds: stats.max_gap,
         };
         Ok(LoadImpact {
             baseline: stats(&impact.baseline),
@@ -106,12 +106,12 @@ impl Host {
             findings: findings.collect(),
         };
         // A mean hides the short pause that makes a percentile fail.
-        if let Some(finding) = self.thresholds.parts.inconclusive(part) {
+        if let Some(message) = self.thresholds.parts.inconclusive(part) {
             diagnosis.is_generator_limited = true;
             diagnosis.findings.push(DiagnosisFinding {
-                severity: finding.severity,
-                code: finding.code,
-                message: finding.message,
+                severity: Severity::Warning.to_string(),
+                code: code::BENCHMARK_THRESHOLD_INCONCLUSIVE.to_string(),
+                message,
             });
         }
         Ok(diagnosis)

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Finding, Report};
-use kperf_results::names::code;
 use parking_lot::Mutex;
 use run_result::ThresholdStatus;
 
@@ -13,7 +12,7 @@ const MAX_PARTS: usize = 4096;
 enum PartResult {
     Failed,
     /// Holds the explanation.
-    Inconclusive(Finding),
+    Inconclusive(String),
 }
 
 /// The parts in which a threshold failed, or was inconclusive although it has a value.
@@ -21,43 +20,28 @@ enum PartResult {
 pub(super) struct PartResults(Mutex<BTreeMap<String, PartResult>>);
 
 impl PartResults {
-    /// `report` has the results of the part's thresholds.
-    pub(super) fn record(&self, part: &str, report: &Report) {
-        let worst = report
-            .thresholds
-            .iter()
-            .map(|threshold| (ThresholdStatus::of(threshold, report), threshold))
-            .filter(|(status, threshold)| {
-                *status == ThresholdStatus::Failed || threshold.measured.is_some()
-            })
-            .min_by_key(|(status, _)| *status);
+    /// `report` has the results of the part's thresholds, and `explanations` has the finding of each result.
+    pub(super) fn record(&self, part: &str, report: &Report, explanations: &[Option<Finding>]) {
         let mut parts = self.0.lock();
-        match worst {
-            _ if parts.len() >= MAX_PARTS => {}
-            Some((ThresholdStatus::Failed, _)) => {
-                parts.insert(part.to_owned(), PartResult::Failed);
+        if parts.len() >= MAX_PARTS {
+            return;
+        }
+        for (threshold, explanation) in report.thresholds.iter().zip(explanations) {
+            match (ThresholdStatus::of(threshold, report), explanation) {
+                (ThresholdStatus::Failed, _) => {
+                    parts.insert(part.to_owned(), PartResult::Failed);
+                }
+                (ThresholdStatus::NotEvaluated, Some(finding)) if threshold.measured.is_some() => {
+                    let result = PartResult::Inconclusive(finding.message.clone());
+                    parts.entry(part.to_owned()).or_insert(result);
+                }
+                _ => {}
             }
-            Some((ThresholdStatus::NotEvaluated, threshold)) => {
-                let mut findings = report.findings.iter();
-                let explanation = findings.find(|finding| {
-                    finding.code == code::THRESHOLD_INCONCLUSIVE
-                        && finding.message.contains(&threshold.expression)
-                });
-                // A window has no such finding.
-                let explanation = explanation.cloned().unwrap_or_else(|| {
-                    let (expression, reason) = (&threshold.expression, &threshold.reason);
-                    let message = format!("threshold `{expression}` is inconclusive: {reason}");
-                    Finding::warning(code::THRESHOLD_INCONCLUSIVE, message)
-                });
-                let result = PartResult::Inconclusive(explanation);
-                parts.entry(part.to_owned()).or_insert(result);
-            }
-            _ => {}
         }
     }
 
     /// Returns the explanation if no threshold of the part has failed, but one was inconclusive.
-    pub(super) fn inconclusive(&self, part: &str) -> Option<Finding> {
+    pub(super) fn inconclusive(&self, part: &str) -> Option<String> {
         match self.0.lock().get(part)? {
             PartResult::Inconclusive(explanation) => Some(explanation.clone()),
             PartResult::Failed => None,
@@ -65,16 +49,12 @@ impl PartResults {
     }
 
     /// Like [`Self::inconclusive`], for all parts together.
-    pub(super) fn only_inconclusive(&self) -> Option<Finding> {
+    pub(super) fn only_inconclusive(&self) -> Option<String> {
         let parts = self.0.lock();
         let explanations = parts.iter().map(|(part, result)| match result {
-            PartResult::Inconclusive(explanation) => Some((part, explanation)),
+            PartResult::Inconclusive(explanation) => Some(format!("{part}: {explanation}")),
             PartResult::Failed => None,
         });
-        let (part, explanation) = explanations.collect::<Option<Vec<_>>>()?.pop()?;
-        Some(Finding {
-            message: format!("{part}: {}", explanation.message),
-            ..explanation.clone()
-        })
+        explanations.collect::<Option<Vec<_>>>()?.pop()
     }
 }

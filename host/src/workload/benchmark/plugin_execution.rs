@@ -235,8 +235,8 @@ impl PluginOutcome {
                         code::INCONCLUSIVE,
                         ONLY_INCONCLUSIVE,
                     );
-                    let (code, message) = (&explanation.code, &explanation.message);
-                    recorder.add_finding_once(Severity::Warning, code, message);
+                    let code = code::BENCHMARK_THRESHOLD_INCONCLUSIVE;
+                    recorder.add_finding_once(Severity::Warning, code, &explanation);
                 }
                 EndReason::Completed
             }

@@ -13,7 +13,7 @@ use kperf_results::{
     estimate::{GeneratorEffect, Uncertainty},
     names::code,
     report_builder,
-    threshold::ThresholdSpec,
+    threshold::{self, ThresholdSpec},
 };
 use kperf_runtime::{Failure, benchmark::Judged, failure};
 use run_result::{ThresholdStatus, rates::measured};
@@ -21,10 +21,7 @@ use run_result::{ThresholdStatus, rates::measured};
 use super::{
     part_results::PartResults, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
 };
-use crate::{
-    monitoring::server_metrics::prometheus::QueryThresholds,
-    run::{LiveThresholds, evaluate_thresholds},
-};
+use crate::run::LiveThresholds;
 
 /// The host stores these thresholds until the run ends.
 const MAX_THRESHOLDS: usize = 4096;
@@ -129,15 +126,18 @@ impl PluginThresholds {
                 ),
             ));
         }
-        evaluate_thresholds(&mut report, &specs, QueryThresholds::default());
+        let explanations = threshold::add_results(&mut report, &specs);
         if !part.is_empty() {
-            self.parts.record(part, &report);
+            self.parts.record(part, &report, &explanations);
         }
-        for finding in &report.findings {
+        for finding in explanations.iter().flatten() {
             if is_lenient && finding.code == code::THRESHOLD_INCONCLUSIVE {
                 let message = format!("{part}: {}", finding.message);
-                self.recorder
-                    .add_finding(Severity::Warning, &finding.code, message);
+                self.recorder.add_finding(
+                    Severity::Warning,
+                    code::BENCHMARK_THRESHOLD_INCONCLUSIVE,
+                    message,
+                );
             }
         }
         let status = |result: &Threshold| ThresholdStatus::of(result, &report);
@@ -196,7 +196,11 @@ impl PluginThresholds {
         );
         let pauses = &recorder.pauses;
         pauses.has_voided_threshold.store(true, Ordering::Relaxed);
-        recorder.add_finding_once(Severity::Warning, code::THRESHOLD_INCONCLUSIVE, &message);
+        recorder.add_finding_once(
+            Severity::Warning,
+            code::BENCHMARK_THRESHOLD_INCONCLUSIVE,
+            &message,
+        );
         Some(Judged {
             measured: Some(seconds),
             unit: "seconds".to_owned(),

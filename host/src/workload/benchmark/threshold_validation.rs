@@ -14,7 +14,9 @@ use kperf_runtime::Plugin;
 use crate::{
     run::job::Job,
     terminal::did_you_mean::closest_match,
-    workload::threshold_validation::{component_problem, distributions, window_problem},
+    workload::threshold_validation::{
+        component_problem, distributions, host_metric_problem, is_host_metric, window_problem,
+    },
 };
 
 /// The metrics that the host adds to a benchmark's report, other than those of loads and servers.
@@ -97,8 +99,18 @@ impl PlannedBenchmark {
     }
 
     fn metric_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
-        if threshold.is_load_threshold() {
-            return None;
+        let matches = |known: &str| {
+            known
+                .strip_suffix('*')
+                .map_or(known == name, |prefix| name.starts_with(prefix))
+        };
+        // The plugin or a query may report any name, including one of the host's, with any labels and unit.
+        let may_be_foreign = !name.is_empty()
+            && (self.results.is_empty()
+                || self.results.iter().any(|declared| matches(declared))
+                || self.has_queries && !threshold.has_statistic());
+        if is_host_metric(threshold, name) {
+            return host_metric_problem(threshold, name, true).filter(|_| !may_be_foreign);
         }
         if threshold.load().is_some() {
             return Some(format!(
@@ -106,17 +118,7 @@ impl PlannedBenchmark {
                 self.hint(name)
             ));
         }
-        let declared = self.results.iter().map(String::as_str);
-        let is_known = declared
-            .chain(HOST_RESULTS)
-            .chain(SERVER_METRICS)
-            .any(|known| {
-                known
-                    .strip_suffix('*')
-                    .map_or(known == name, |prefix| name.starts_with(prefix))
-            });
-        let may_exist =
-            is_known || self.results.is_empty() || self.has_queries && !threshold.has_statistic();
+        let may_exist = may_be_foreign || HOST_RESULTS.into_iter().any(matches);
         (!may_exist).then(|| {
             format!(
                 "the benchmark does not measure `{name}`; {}",

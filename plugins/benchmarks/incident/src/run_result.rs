@@ -2,6 +2,7 @@
 
 use kperf_formats::report_names::THRESHOLDS_LABEL;
 use kperf_sdk::benchmark::prelude::*;
+use kperf_text::line;
 use workload::finding_subjects;
 
 use crate::{
@@ -46,14 +47,14 @@ pub(crate) fn conclude(
     }
     report_diagnoses(&results);
     let Some(worst) = results.first() else {
-        return Ok(inconclusive("no load was measured"));
+        return Ok(inconclusive("no load was measured; add one to `loads`"));
     };
     // The loads of the incident may saturate the load generator, so the result is based on a measured load only.
     run::conclude_from(&worst.phase);
     if !worst.is_degraded() && !timeline.incomplete.is_empty() {
         let reasons = timeline.incomplete.join(". ");
         return Ok(inconclusive(&format!(
-            "the incident did not run as configured: {reasons}"
+            "the incident did not run as configured: {reasons}. Fix the disruptions, and repeat the run"
         )));
     }
 
@@ -148,9 +149,13 @@ fn report_diagnoses(results: &[LoadResult]) {
     for (index, result) in results.iter().enumerate() {
         let mut diagnosis = result.diagnosis.clone();
         let is_relevant = index == 0 || result.is_degraded();
-        diagnosis.findings.retain(|finding| {
+        diagnosis.findings.retain_mut(|finding| {
+            // The report also counts the rejections of all loads together.
+            if finding.code == code::DIAGNOSIS_REJECTIONS {
+                finding.message = format!("{}: {}", line(&result.phase), finding.message);
+            }
             // The host has already explained the inconclusive thresholds.
-            finding.code != code::THRESHOLD_INCONCLUSIVE
+            finding.code != code::BENCHMARK_THRESHOLD_INCONCLUSIVE
                 && is_relevant
                 && messages.insert(finding.message.clone())
         });

@@ -7,5 +7,5 @@ kperf_formats::metric_names! { pub(crate) [
 
 kperf_formats::finding_codes! { pub(crate) [
     "": DRY_RUN, INCONCLUSIVE;
-    "threshold/": THRESHOLD_INCONCLUSIVE;
+    "benchmark/": BENCHMARK_THRESHOLD_INCONCLUSIVE;
 ]}

@@ -48,7 +48,7 @@ pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
             Some("Load generator: degraded. It may have distorted the measurements.")
         }
         Some(GeneratorState::ServerBehind) => Some(
-            "Latency is underestimated: some requests failed, or were never sent because all clients were busy.",
+            "Latency is underestimated: some requests were never sent because all clients were busy.",
         ),
         Some(GeneratorState::Failed) => Some("Load generator: a generator plugin failed."),
         Some(GeneratorState::Saturated) => {

@@ -98,12 +98,7 @@ fn impact_tiles(before: &Impact, during: &Impact) -> [Tile; 4] {
         tile("p50 in incident", before.p50, during.p50, SECONDS),
         tile("p99 in incident", before.p99, during.p99, SECONDS),
         errors,
-        tile(
-            "Longest gap",
-            before.longest_gap,
-            during.longest_gap,
-            SECONDS,
-        ),
+        tile("Longest gap", before.max_gap, during.max_gap, SECONDS),
     ]
 }
 
@@ -121,7 +116,7 @@ pub(crate) fn impact_table(report: &Report) -> Markup {
                 Cell::value(impact.error_ratio, "ratio"),
                 Cell::value(impact.p50, SECONDS),
                 Cell::value(impact.p99, SECONDS),
-                Cell::value(impact.longest_gap, SECONDS),
+                Cell::value(impact.max_gap, SECONDS),
             ];
             Some((phase.name.clone(), cells))
         })

@@ -105,7 +105,7 @@ fn load_generator(report: &Report) -> &'static str {
         Some(GeneratorState::Ok) => "ok",
         Some(GeneratorState::Degraded) => "degraded; it may have distorted the measurements",
         Some(GeneratorState::ServerBehind) => {
-            "latency is underestimated, because requests failed or were never sent"
+            "latency is underestimated, because requests were never sent"
         }
         Some(GeneratorState::Failed) => "a generator plugin failed",
         Some(GeneratorState::Saturated) => {

@@ -31,7 +31,7 @@ pub(crate) fn write_impact_by_phase(report: &Report, document: &mut Document) {
                 value(impact.error_ratio, "ratio"),
                 value(impact.p50, "seconds"),
                 value(impact.p99, "seconds"),
-                value(impact.longest_gap, "seconds"),
+                value(impact.max_gap, "seconds"),
             ])
         })
         .collect();

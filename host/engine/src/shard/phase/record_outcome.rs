@@ -29,7 +29,7 @@ pub(in crate::shard) struct Totals {
     pub(in crate::shard) last_success_ns: u64,
     /// When the last watch with a planned end was closed.
     pub(in crate::shard) last_watch_end_ns: u64,
-    longest_gap_ns: u64,
+    max_gap_ns: u64,
     /// Half of the planned duration; `None` once that time has passed.
     halfway_ns: Option<u64>,
 }
@@ -50,14 +50,14 @@ impl Totals {
     }
 
     fn count_success(&mut self, ended_ns: u64) {
-        self.longest_gap_ns = self.longest_gap_ns(ended_ns);
+        self.max_gap_ns = self.max_gap_ns(ended_ns);
         self.last_success_ns = self.last_success_ns.max(ended_ns);
     }
 
     /// Returns the longest time without a successful response until `now_ns`.
-    pub(in crate::shard) fn longest_gap_ns(&self, now_ns: u64) -> u64 {
+    pub(in crate::shard) fn max_gap_ns(&self, now_ns: u64) -> u64 {
         let current_gap_ns = now_ns.saturating_sub(self.last_success_ns);
-        self.longest_gap_ns.max(current_gap_ns)
+        self.max_gap_ns.max(current_gap_ns)
     }
 }
 

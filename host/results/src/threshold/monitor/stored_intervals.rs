@@ -24,24 +24,28 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let resolutions = resolutions(report);
     let is_longer = |length: &Duration| length.saturating_sub(*length / 10) > window;
     let differs = |a: Duration, b: Duration| a.abs_diff(b) > a.min(b) / 2;
-    let problem = spec.stored_window_problem().or(match median {
+    let lack = match median {
         None => Some("the report has no intervals"),
-        Some(_) if has_requests_without_intervals(report, spec) => {
-            Some("the report has no intervals for some of the requests, such as those of bulk operations")
-        }
+        Some(_) if has_requests_without_intervals(report, spec) => Some(
+            "the report has no intervals for some of the requests, such as those of bulk operations",
+        ),
         Some(length) if is_longer(&length) || resolutions.iter().any(is_longer) => {
             Some("the intervals of the report are longer than the window")
         }
-        Some(length) if has_concurrent_loads && resolutions.iter().any(|own| differs(*own, length)) => {
+        Some(length)
+            if has_concurrent_loads && resolutions.iter().any(|own| differs(*own, length)) =>
+        {
             Some("the intervals of the concurrent loads were stored at different resolutions")
         }
         Some(_) => None,
-    });
-    if let Some(problem) = problem {
+    };
+    let lack =
+        lack.map(|lack| format!("{lack}; remove the window, or pass the threshold to the run"));
+    if let Some(problem) = spec.stored_window_problem().map(str::to_owned).or(lack) {
         return Threshold {
             measured: None,
             passed: false,
-            reason: problem.to_owned(),
+            reason: problem,
             ..spec.evaluate(&spec.scope(report)).to_threshold()
         };
     }
@@ -81,11 +85,7 @@ fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> O
 
 /// The loads of a benchmark are not marked as concurrent, but may overlap.
 fn has_concurrent_loads(report: &Report) -> bool {
-    report
-        .plugins
-        .iter()
-        .any(|plugin| plugin.world == "benchmark")
-        || report.phases.iter().any(is_concurrent)
+    run_result::is_benchmark(report) || report.phases.iter().any(is_concurrent)
 }
 
 /// Reports have no intervals for bulk operations, or for the runner groups of a benchmark.

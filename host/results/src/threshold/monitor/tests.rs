@@ -189,6 +189,15 @@ fn window_aborts_as_soon_as_it_fails() {
 }
 
 #[test]
+fn delayed_abort_reports_the_worst_window() {
+    let load = [seconds(1, 0, 100, 10), seconds(5, 92, 8, 10)];
+    let (report, aborted) = run("errors ratio < 1% over 1s abort after 2s", &load);
+    assert_eq!(aborted, Some(2));
+    assert_eq!(report.thresholds[0].measured, Some(1.0));
+    assert!(report.findings[0].message.contains("the run after 2"));
+}
+
+#[test]
 fn partial_window_aborts_only_on_a_count() {
     let load = [seconds(1, 0, 3, 10), healthy(30)];
     assert_eq!(

@@ -10,6 +10,7 @@ use kperf_report::{Finding, Report, Threshold};
 use kperf_text::Amount;
 
 use super::{
+    Abort,
     in_flight::Waiting,
     target::{Target, finished},
     timeline::Step,
@@ -60,12 +61,6 @@ impl WindowResult {
         {
             self.evaluation.decision = Decision::Fail;
         }
-    }
-
-    /// Returns the result for the report, and the time of the failure.
-    pub(super) fn into_abort(self) -> (Threshold, Duration) {
-        let end = self.end;
-        (self.into_result().0, end)
     }
 
     /// Returns the result for the report. The window is in the result's `reason`, or else in the returned note.
@@ -167,7 +162,7 @@ impl Tracker {
         counters: Counters,
         waiting: Vec<Waiting>,
         step: &Step,
-    ) -> Option<WindowResult> {
+    ) -> Option<Abort> {
         let spec = &self.spec;
         self.waiting = waiting;
         self.tolerance = step.tolerance;
@@ -217,7 +212,7 @@ impl Tracker {
         }
     }
 
-    fn add(&mut self, slice: Slice) -> Option<WindowResult> {
+    fn add(&mut self, slice: Slice) -> Option<Abort> {
         let spec = &self.spec;
         // A pause never leaves the window of a whole run, so it must excuse only the latencies of its own interval.
         if spec.options.window.is_none() && spec.is_latency() {
@@ -253,7 +248,11 @@ impl Tracker {
             .options
             .abort_after
             .is_some_and(|delay| sum.end.saturating_add(self.tolerance) >= delay);
-        (may_abort && result.evaluation.decision == Decision::Fail).then_some(result)
+        (may_abort && result.evaluation.decision == Decision::Fail).then(|| {
+            // A window may have been worse during the delay of the abort.
+            let worst = self.worst.clone().unwrap_or(result);
+            (worst.into_result().0, sum.end)
+        })
     }
 
     /// Without a window, a few failures may still become negligible.

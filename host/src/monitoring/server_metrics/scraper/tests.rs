@@ -202,7 +202,7 @@ fn gap_between_periodic_scrapes_has_a_bound_and_a_warning() {
     for (seconds, gaps) in [(2, 0), (3600, 1)] {
         let length = Duration::from_secs(seconds);
         changes.instances[0].elapsed = length;
-        changes.instances[0].longest_gap = length;
+        changes.instances[0].max_gap = length;
         observations.changes = ScrapeDelta::default();
         observations.add_interval(&changes, length);
         let bounds = count_bounds(&observations, "server_interval_cores_used");

@@ -97,6 +97,36 @@ fn thresholds_can_use_every_registered_metric() {
 }
 
 #[test]
+fn threshold_check_knows_the_registered_units() {
+    let is_checked =
+        |metric: &Metric| is_load_metric(metric) || metric.name().starts_with("server_");
+    for metric in metrics().filter(|metric| is_checked(metric) && statistic(*metric).is_empty()) {
+        for (suffix, unit) in [("s", "seconds"), ("%", "ratio"), ("Mi", "bytes")] {
+            let expression = format!("{} < 1{suffix}", metric.name());
+            let spec = ThresholdSpec::parse(&expression).unwrap();
+            let has_unit = metric.entry.unit.as_deref() == Some(unit);
+            assert_eq!(spec.unit_problem().is_none(), has_unit, "{expression}");
+        }
+    }
+}
+
+#[test]
+fn wrong_units_and_labels_are_rejected_before_the_run() {
+    let load = ["run", "--plugin", "stale_get", "--total", "1"];
+    for command in [&load[..], &["bench", "list_configmaps"]] {
+        for (threshold, problem) in [
+            ("status_429 < 1%", "change or remove the unit"),
+            (r#"response{nmae="get"} p99 < 1s"#, "no label `nmae`"),
+            (r#"server_latency{vreb="GET"} < 1s"#, "no label `vreb`"),
+        ] {
+            let args = [command, &["--sim", "--dry-run", "--threshold", threshold]].concat();
+            let output = kperf!().run(&args).assert_exit_code(2);
+            output.assert_stderr_contains(&[problem]);
+        }
+    }
+}
+
+#[test]
 fn example_thresholds_fit_their_metrics() {
     for section in METRICS.iter() {
         let Some(example) = &section.example else {
