@@ -5,6 +5,7 @@ mod compare_stored_runs;
 mod experiment_input;
 mod experiment_outputs;
 mod experiment_runs;
+mod gate_agreement;
 mod gate_evidence;
 mod report_tables;
 mod run_variation;

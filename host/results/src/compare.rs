@@ -32,6 +32,7 @@ mod verdict;
 
 use std::collections::BTreeSet;
 
+use kperf_formats::missing_samples;
 use kperf_report::{Finding, Metric, Outcome, Report};
 use run_result::{ThresholdStatus, experiment::Bound};
 
@@ -78,7 +79,8 @@ pub struct Row {
     pub before: f64,
     /// Mean of the runs after the change; NaN if none of them has the metric.
     pub after: f64,
-    /// Relative change: 0.1 is an increase of 10 %. For the error ratio it is the absolute difference.
+    /// Relative change: 0.1 is an increase of 10 %. For the error ratio it is the absolute difference. Infinite
+    /// for an increase from 0.
     pub change: f64,
     /// Confidence interval of the change, at a level of at least 95 %; `None` with a single run on each side.
     pub interval: Option<(f64, f64)>,
@@ -116,6 +118,30 @@ pub struct Comparison {
 /// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
 /// lag affects only the metrics that it could have changed.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
+    compare_as_one_of(1, before, after, tolerances)
+}
+
+/// Drops the large parts of a report that a comparison does not read.
+pub fn trim(report: &mut Report) {
+    /// Apart from the missing samples, larger documents are raw data, such as profiles.
+    const MAX_DOCUMENT_BYTES: usize = 64 << 10;
+    report.intervals = Vec::new();
+    report.objects = Vec::new();
+    report.documents.retain(|document| {
+        document.name == missing_samples::DOCUMENT || document.text.len() <= MAX_DOCUMENT_BYTES
+    });
+    for phase in &mut report.phases {
+        phase.raw = None;
+    }
+}
+
+/// Like [`compare`], but shares the significance level among this many `comparisons`.
+pub(crate) fn compare_as_one_of(
+    comparisons: usize,
+    before: &[Report],
+    after: &[Report],
+    tolerances: &[Tolerance],
+) -> Comparison {
     let input = (before, after);
     let (mut before, mut after) = (run_selection::valid(before), run_selection::valid(after));
     if after.is_empty() && !before.is_empty() {
@@ -125,7 +151,7 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
     for runs in [&mut before, &mut after] {
         runs.sort_by_key(|run| repetition(run));
     }
-    let mut comparison = compare_runs(&before, &after, tolerances);
+    let mut comparison = compare_runs(&before, &after, tolerances, comparisons);
     let mut findings = run_selection::exclusion_findings(input.0, &before, "before");
     findings.extend(run_selection::exclusion_findings(input.1, &after, "after"));
     findings.append(&mut comparison.findings);
@@ -166,7 +192,12 @@ fn repetition(report: &Report) -> Option<usize> {
     report.label("repetition")?.parse().ok()
 }
 
-fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance]) -> Comparison {
+fn compare_runs(
+    before: &[&Report],
+    after: &[&Report],
+    tolerances: &[Tolerance],
+    comparisons: usize,
+) -> Comparison {
     let runs = (before.len(), after.len());
     let mut findings = comparability::differences(before, after);
     findings.extend(comparability::check_interleaved(before, after));
@@ -202,15 +233,20 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
                 .then(|| metric.measure.title(&metric.name))
         });
     findings.extend(run_selection::lag_finding(lagged));
-    let measures = existing.iter().map(|metric| metric.measure);
-    let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
+    let alpha = alpha_per_row(existing.iter(), overall.is_some(), tolerances);
     let overall = overall
         .iter()
         .map(|overall| (overall, OVERALL_LATENCY_ALPHA));
     let individual = existing.iter().map(|metric| (metric, alpha));
     let mut rows: Vec<Row> = overall
         .chain(individual)
-        .map(|(metric, alpha)| metric.row(Sampling::Independent, alpha, tolerances))
+        .map(|(metric, alpha)| {
+            metric.row(
+                Sampling::Independent,
+                alpha / comparisons as f64,
+                tolerances,
+            )
+        })
         .collect();
     inconclusive::withhold_improvements_after_failures(&mut rows);
     rows.sort_by_key(|row| match row.verdict {
@@ -234,13 +270,13 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
     }
 }
 
-fn alpha_per_row(
-    rows: impl Iterator<Item = Measure>,
+fn alpha_per_row<'a>(
+    rows: impl Iterator<Item = &'a MetricSamples>,
     has_overall: bool,
     tolerances: &[Tolerance],
 ) -> f64 {
     let alpha = ALPHA - f64::from(has_overall) * OVERALL_LATENCY_ALPHA;
-    let deciding = rows.filter(|measure| !measure.is_informational(tolerances));
+    let deciding = rows.filter(|metric| !metric.is_informational(tolerances));
     alpha / deciding.count().max(1) as f64
 }
 

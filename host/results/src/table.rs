@@ -1,4 +1,4 @@
-//! Tabulates runs: one row for each variant, and one column for each metric. Only the values of a report are kept.
+//! Tabulates runs: one row for each variant, and one column for each metric.
 
 mod columns;
 mod conclusion;
@@ -21,8 +21,8 @@ use run_result::{
 pub use self::columns::ColumnSpec;
 use self::{columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor};
 use crate::compare::{
-    Measure, Tolerance, effect::Effect, run_selection, samples::is_quorum, tolerance,
-    tolerates_failures, unused_tolerance_findings,
+    Measure, Tolerance, effect::Effect, metric_extraction::measures, run_selection,
+    samples::is_quorum, tolerance, tolerates_failures, trim, unused_tolerance_findings,
 };
 
 /// The probability of any false difference or slope in a table (weighted Bonferroni correction).
@@ -43,6 +43,8 @@ pub struct TableBuilder {
     chosen: usize,
     tolerances: Vec<Tolerance>,
     variants: BTreeMap<Vec<String>, Vec<Record>>,
+    /// The trimmed reports of each variant. Empty unless the table is a gate with default columns.
+    compared: BTreeMap<Vec<String>, Vec<Report>>,
     /// The file names of the readable reports.
     reports: BTreeSet<String>,
     has_thresholds: bool,
@@ -72,6 +74,14 @@ impl TableBuilder {
     pub fn add(&mut self, levels: Vec<String>, mut run: Run, report: Option<&Report>) {
         let readings = report.and_then(|report| self.measure(&mut run, report));
         self.reports.extend(report.map(|_| run.report.clone()));
+        if let Some(report) = report.filter(|_| self.chosen == 0 && !self.tolerances.is_empty()) {
+            let mut report = report.clone();
+            trim(&mut report);
+            self.compared
+                .entry(levels.clone())
+                .or_default()
+                .push(report);
+        }
         let records = self.variants.entry(levels).or_default();
         records.push((run, readings.unwrap_or_default()));
     }
@@ -117,6 +127,7 @@ impl TableBuilder {
         let is_incomplete =
             records.any(|(_, readings)| (1..self.columns.len()).contains(&readings.len()));
         self.variants.retain(|_, _| !is_incomplete);
+        self.compared.retain(|_, _| !is_incomplete);
         is_incomplete
     }
 
@@ -126,22 +137,22 @@ impl TableBuilder {
         variants.map(|levels| levels[factor].clone()).collect()
     }
 
-    /// Returns a warning for each tolerance that applies to no column.
+    /// Returns a warning for each tolerance that applies to no metric.
     pub fn unused_tolerance_findings(&self) -> Vec<Finding> {
-        let mut measures = Vec::new();
+        let mut columns = Vec::new();
         for (index, column) in self.columns.iter().enumerate() {
             let mut records = self.variants.values().flatten();
             match records.find_map(|(_, readings)| readings.get(index)?.as_ref()) {
-                Some(reading) => {
-                    measures.push((column.spec.measure(&reading.unit), &*column.title))
-                }
+                Some(reading) => columns.push((column.spec.measure(&reading.unit), &*column.title)),
                 // Without a value, the measure of the user's column is unknown.
                 None if index < self.chosen => return Vec::new(),
                 None => {}
             }
         }
-        let (measures, titles): (Vec<_>, Vec<_>) = measures.into_iter().unzip();
-        unused_tolerance_findings(&self.tolerances, &measures, &titles)
+        let (mut gated, mut titles): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
+        gated.extend(self.compared.values().flatten().flat_map(measures));
+        titles.retain(|_| self.chosen > 0);
+        unused_tolerance_findings(&self.tolerances, &gated, &titles)
     }
 
     /// `baseline` is the result of [`factors::baseline`]. The labels are those of the table's document.
@@ -166,7 +177,8 @@ impl TableBuilder {
             rows: &table.rows,
         };
         table.conclusions = conclusion::statements(&table, baseline.0, &effects, advisor);
-        let gate = Gate::evaluate(&table, &effects, advisor);
+        let mut gate = Gate::evaluate(&table, &effects, advisor);
+        gate.add_comparisons(&table, &self.compared, &self.tolerances);
         let mut labels = Labels::new();
         if gate.undecided > 0 {
             labels.insert(INCONCLUSIVE_LABEL.to_owned(), gate.undecided.to_string());

@@ -218,7 +218,7 @@ fn operator_run(stuck: u32, cpu_per_object: f64) -> Value {
 }
 
 /// Checks `compare` and `--history` on ten consecutive runs, and returns their outputs.
-fn assert_comparisons(build: impl Fn(usize) -> Value, exit_code: i32) -> [String; 2] {
+pub(super) fn assert_comparisons(build: impl Fn(usize) -> Value, exit_code: i32) -> [String; 2] {
     let kperf = write_runs(&["a", "b"], |_, _| load(20.0));
     for index in 0..10 {
         edit_run(&kperf, ["a", "b"][index / 5], index % 5, |report| {
@@ -264,7 +264,7 @@ fn repeated_failures_with_failed_creates_do_not_pass() {
 }
 
 /// A load, and latencies of objects in milliseconds.
-fn with_latencies(latencies: &[(&str, f64)]) -> Value {
+pub(super) fn with_latencies(latencies: &[(&str, f64)]) -> Value {
     let mut report = with_phase(load(20.0));
     let distributions = latencies.iter().map(|(name, ms)| {
         json!({"name": name, "times": load(*ms)["overall"]["response_time"], "missing": 0})
@@ -296,11 +296,14 @@ fn whole_seconds_show_only_a_change_of_more_than_their_resolution() {
             let seconds = if index < 5 { before } else { after };
             let mut report = with_latencies(&[("create_to_complete", 1.0)]);
             let latency = &mut report["distributions"][0];
-            latency["labels"] = json!({"definition": "api-2024"});
+            latency["labels"] = json!({"clock": "api"});
             latency["times"] = constant_latency(1000 * seconds);
             report
         };
-        assert_comparisons(build, exit_code);
+        for text in assert_comparisons(build, exit_code) {
+            assert!(!text.contains("500 ms"), "{text}");
+            assert_eq!(text.contains("up from 0"), exit_code == 3, "{text}");
+        }
     }
 }
 

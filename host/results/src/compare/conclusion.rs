@@ -47,7 +47,7 @@ impl Row {
             Measure::Memory => "memory usage",
             Measure::Requests => "requests per object",
             Measure::Size => "size",
-            Measure::Value => "a component metric",
+            Measure::Value => "a metric",
         }
     }
 }

@@ -1,5 +1,7 @@
 //! The procedure that `compare` and tables share: estimates a change from two sets of runs, and tests it.
 
+use run_result::experiment::Bound;
+
 use super::{Measure, samples::Samples};
 use crate::{statistics::sampling_error::SamplingError, threshold::MissingKind};
 
@@ -7,6 +9,9 @@ use crate::{statistics::sampling_error::SamplingError, threshold::MissingKind};
 const EQUIVALENCE_MARGIN: f64 = 0.05;
 /// Smaller relative changes are ignored, even if they are significant.
 const MIN_EFFECT: f64 = 0.01;
+/// The resident memory of identical processes differs by up to this fraction. The runs of one side usually read the same
+/// process, so their variance does not show that.
+const MEMORY_VARIATION: f64 = 0.1;
 /// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
 /// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
 pub(super) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
@@ -35,6 +40,7 @@ pub(crate) struct Criteria {
     /// Differences up to this margin count as equivalent.
     pub(crate) equivalence_margin: f64,
     min_effect: f64,
+    has_tolerance: bool,
     /// A smaller increase cannot hide a regression, however wide its interval is.
     material_increase: f64,
     /// True if neither direction is better, so that every change counts against the tolerance.
@@ -56,6 +62,7 @@ impl Criteria {
             tolerance: scaled.unwrap_or(0.0),
             equivalence_margin,
             min_effect: measure.scaled_margin(MIN_EFFECT).min(equivalence_margin),
+            has_tolerance: tolerance.is_some(),
             material_increase: match measure {
                 Measure::ErrorRatio => MATERIAL_ERROR_INCREASE.min(scaled.unwrap_or(1.0)),
                 _ => f64::NEG_INFINITY,
@@ -83,6 +90,18 @@ impl Criteria {
             missing_work_alpha: alpha,
             ..self
         }
+    }
+
+    /// Ignores the changes that the way of measuring can explain.
+    fn for_samples(mut self, before: &Samples, after: &Samples) -> Self {
+        let is_unsampled = |side: &Samples| side.all_have_bound(Some(Bound::AtLeast));
+        let is_memory = self.measure == Measure::Memory && self.is_logarithmic;
+        if is_memory && !self.has_tolerance && is_unsampled(before) && is_unsampled(after) {
+            self.min_effect = MEMORY_VARIATION.ln_1p();
+            self.equivalence_margin = self.min_effect;
+        }
+        self.min_effect = before.mean_of(|run| run.min_effect).max(self.min_effect);
+        self
     }
 
     /// How far missing work may raise the latency of `side`, and the part of that which can block a gate.
@@ -130,6 +149,30 @@ pub(crate) enum InconclusiveReason {
     UnknownVariance,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum BoundMismatch {
+    /// No run before the change is exact. A baseline that was never sampled is lower even if nothing has changed.
+    InexactBaseline,
+    /// The memory is exact in every run before the change, and a lower bound in every run after it.
+    UnsampledCandidate,
+    SomeRuns,
+}
+
+impl BoundMismatch {
+    fn detect(before: &Samples, after: &Samples, measure: Measure) -> Option<Self> {
+        let is_unsampled = measure == Measure::Memory && after.all_have_bound(Some(Bound::AtLeast));
+        before.has_mixed_bounds(after).then(|| {
+            if before.0.iter().all(|run| run.bound.is_some()) {
+                Self::InexactBaseline
+            } else if is_unsampled && before.all_have_bound(None) {
+                Self::UnsampledCandidate
+            } else {
+                Self::SomeRuns
+            }
+        })
+    }
+}
+
 /// The change from one set of runs to another.
 #[derive(Clone, Debug)]
 pub(crate) struct Effect {
@@ -151,6 +194,8 @@ pub(crate) struct Effect {
     /// The runs whose variance hides a regression. Several outliers may be noise, so they do not block a gate.
     pub(crate) outliers: Vec<usize>,
     has_outage: bool,
+    /// How the kinds of bounds differ between the runs, if they do.
+    mismatch: Option<BoundMismatch>,
     pub(crate) error: SamplingError,
     /// The size of the smaller set.
     runs: usize,
@@ -207,7 +252,16 @@ impl Effect {
     }
 
     fn new(before: &Samples, after: &Samples, criteria: Criteria, error: SamplingError) -> Self {
+        let criteria = criteria.for_samples(before, after);
         let difference = after.mean() - before.mean();
+        let mismatch = BoundMismatch::detect(before, after, criteria.measure);
+        let [below, above] = [0, 1].map(|end| {
+            let is_open = after.open_ends()[end] || before.open_ends()[1 - end];
+            match is_open && mismatch.is_some() {
+                true => f64::INFINITY,
+                false => 0.0,
+            }
+        });
         let [before_missing, before_blocking] = criteria.max_increase_from_missing(before, after);
         let [after_missing, after_blocking] = criteria.max_increase_from_missing(after, before);
         let shift = after.increase_per_finished_object() - before.increase_per_finished_object();
@@ -221,8 +275,8 @@ impl Effect {
             difference,
             range: range(
                 Samples::error_bounds,
-                before_missing,
-                after_missing + shift.max(0.0),
+                below + before_missing,
+                above + after_missing + shift.max(0.0),
             ),
             // Finishing more objects must not block a gate.
             blocking_range: range(
@@ -230,12 +284,17 @@ impl Effect {
                 before_blocking,
                 after_blocking + shift.min(0.0),
             ),
-            untolerated_range: range(Samples::error_bounds, before_blocking, after_blocking),
+            untolerated_range: range(
+                Samples::error_bounds,
+                below + before_blocking,
+                above + after_blocking,
+            ),
             incomplete_shift: shift,
             has_missing_samples: before_missing + after_missing + shift.abs() > 0.0,
             outliers: Vec::new(),
             is_hidden_by_outlier: false,
             has_outage: false,
+            mismatch,
             error,
             runs: before.len().min(after.len()),
         }
@@ -295,6 +354,11 @@ impl Effect {
         (is_wide || self.incomplete_shift.abs() > MIN_EFFECT) && self.additional_runs().is_none()
     }
 
+    /// True if the resolution of the values could explain the change, however many runs show it.
+    pub(super) fn is_below_resolution(&self) -> bool {
+        self.criteria.min_effect > self.difference.abs().max(self.criteria.equivalence_margin)
+    }
+
     pub(crate) fn inconclusive_reason(&self) -> Option<InconclusiveReason> {
         let Criteria {
             alpha,
@@ -306,11 +370,14 @@ impl Effect {
         let difference = self.difference + self.incomplete_shift.min(0.0);
         let [measured, _] = self.criteria.severity([difference; 2]);
         let [best, worst] = self.criteria.severity(self.blocking_range);
-        if self.exceeds_tolerance() {
+        if self.exceeds_tolerance() || self.mismatch == Some(BoundMismatch::InexactBaseline) {
             None
         } else if self.has_outage {
             Some(InconclusiveReason::Outage)
-        } else if self.exceeds(measured, tolerance) || self.exceeds(worst, equivalence_margin) {
+        } else if self.mismatch == Some(BoundMismatch::UnsampledCandidate)
+            || self.exceeds(measured, tolerance)
+            || self.exceeds(worst, equivalence_margin)
+        {
             Some(InconclusiveReason::Bounds)
         } else {
             let is_suspect =
@@ -332,12 +399,16 @@ impl Effect {
         [self.range[0] - margin, self.range[1] + margin].map(|end| self.limit_to_possible(end))
     }
 
-    /// The difference at which the change becomes a regression.
+    /// The difference at which the change becomes a regression, or 0 if the bounds never allow that.
     pub(crate) fn critical_difference(&self) -> f64 {
         let criteria = &self.criteria;
         let (sign, [best, _]) = (criteria.measure.sign(), criteria.severity(self.range));
         let error_bound = sign * self.difference - best;
-        sign * (criteria.tolerance + self.error.margin(criteria.alpha) + error_bound)
+        let limit = criteria.tolerance + self.error.margin(criteria.alpha);
+        match error_bound.is_finite() {
+            true => sign * (limit.max(criteria.min_effect) + error_bound),
+            false => 0.0,
+        }
     }
 
     /// The number of additional runs per side that would decide the test, if the means and the variances stayed the same.

@@ -33,6 +33,13 @@ impl Comparison {
         }
     }
 
+    /// Why the comparison cannot pass although it has enough runs, with a remedy.
+    pub(crate) fn inconclusive_reason(&self) -> Option<&str> {
+        let mut findings = self.findings.iter();
+        let finding = findings.find(|finding| finding.code == code::COMPARE_INCONCLUSIVE)?;
+        Some(&finding.message)
+    }
+
     /// A one-line summary: `regression: load p99 +12% and 2 more (5 runs before, 5 after)`. If runs were excluded,
     /// the run counts come first.
     pub fn summary(&self) -> String {
@@ -187,7 +194,10 @@ impl Row {
     }
 
     pub fn change_text(&self) -> String {
-        format_row_change(self.change, self.measure.name())
+        match self.change.is_infinite() {
+            true => "up from 0".to_owned(),
+            false => format_row_change(self.change, self.measure.name()),
+        }
     }
 
     pub fn is_inconclusive(&self) -> bool {
@@ -195,7 +205,7 @@ impl Row {
     }
 
     /// Describes a regression, for example `22.5ms before, 748ms after (33× higher)`; `None` if none is likely.
-    fn describe_regression(&self) -> Option<String> {
+    pub(crate) fn describe_regression(&self) -> Option<String> {
         let value = |value| Amount::new(value, &self.unit).to_string();
         let before = value(self.before);
         match self.verdict {

@@ -33,9 +33,6 @@ pub struct History {
     pub input_runs: usize,
     /// The runs that were compared, ordered by start time.
     pub runs: Vec<Run>,
-    /// False if the most recent runs were excluded, so that the current state is unknown.
-    pub is_current: bool,
-    is_newest_excluded: bool,
     /// Regressions come first, and informational rows last. Each group starts with the overall latency, followed by the
     /// most recent change. Reports have this released order.
     pub trends: Vec<Trend>,
@@ -113,13 +110,8 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         warnings.add("", run);
     }
     findings.extend(warnings.into_findings());
-    let mut newest: Vec<&Report> = reports.iter().collect();
-    newest.sort_by_key(|run| Reverse(run.start_unix_us));
-    let is_included = |new: &&Report| included.iter().any(|run| std::ptr::eq(*run, *new));
     let mut history = History {
         input_runs: reports.len(),
-        is_current: newest.iter().take(MIN_SEGMENT_LEN).any(is_included),
-        is_newest_excluded: !newest.first().is_some_and(is_included),
         runs: included.iter().map(|run| Run::from_report(run)).collect(),
         trends,
         missing_results: None,
@@ -130,7 +122,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     }
     if history.outcome() == Outcome::Passed {
         let rows = history.trends.iter().map(|trend| &trend.last);
-        history.missing_results = MissingResults::in_history(&included);
+        history.missing_results = MissingResults::in_history(reports, &included);
         let finding = history
             .missing_results
             .map(MissingResults::finding)

@@ -11,7 +11,7 @@ use super::{
     component_rows,
     effect::MATERIAL_ERROR_INCREASE,
     list_if_any,
-    metric_extraction::incomplete_share,
+    metric_extraction::{has_success, incomplete_share},
     run_selection::{has_ended_early, run_name, valid, without_success},
 };
 use crate::{
@@ -110,7 +110,7 @@ pub(super) enum MissingResults {
     EarlyEnd(usize),
     /// This many runs failed with incomplete work, which is over one run more than the baseline's share explains.
     IncompleteWork(usize),
-    /// The newest run of a history was excluded.
+    /// The newest run of a history was excluded, or had no successful request. It is the subject of the gate.
     NewestRun,
     ControllerMemory,
     ComponentMetrics,
@@ -166,8 +166,17 @@ impl MissingResults {
             .then_some(Self::ComponentMetrics)
     }
 
-    /// Compares the most recent runs that all lack a result with the earlier runs.
-    pub(super) fn in_history(runs: &[&Report]) -> Option<Self> {
+    /// Compares the most recent runs that all lack a result with the earlier runs. `runs` are the included runs of
+    /// `input`, in order.
+    pub(super) fn in_history(input: &[Report], runs: &[&Report]) -> Option<Self> {
+        let newest = runs.last()?;
+        if !has_success(newest)
+            || input
+                .iter()
+                .any(|run| run.start_unix_us > newest.start_unix_us)
+        {
+            return Some(Self::NewestRun);
+        }
         let since = |is_affected: fn(&Report) -> bool| {
             let last_unaffected = runs.iter().rposition(|run| !is_affected(run))?;
             let (before, after) = runs.split_at(last_unaffected + 1);

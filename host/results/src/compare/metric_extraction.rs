@@ -1,5 +1,6 @@
 //! Extracts the metrics to compare from a report.
 
+pub(crate) mod benchmark_results;
 mod scraped_metrics;
 
 use std::{collections::BTreeMap, iter::zip};
@@ -26,34 +27,43 @@ use crate::{
     names::{code, metric},
     series_aggregation::sum_by_name,
     terminal_summary::number_format::labels as format_labels,
-    threshold::{MissingWork, Population, count_incomplete},
+    threshold::{Population, count_incomplete},
     user_results::is_user_result,
 };
 
 /// The scope of the row that has the capacity.
 const CAPACITY_SCOPE: &str = "overall";
-/// Stands for a latency of 0 whole seconds, which has no logarithm.
+/// The test's substitute for 0 whole seconds, which has no logarithm.
 const HALF_A_SECOND: f64 = 0.5;
 const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
 
+/// Decides whether a metric affects the result of a comparison.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Role {
+    /// See [`Measure::is_informational`].
+    #[default]
+    ByMeasure,
+    /// Never: the metric is a part of a latency that another row has as a whole, and rises if the other part falls.
+    Partial,
+    /// Always: a benchmark has reported the metric as its result.
+    BenchmarkResult,
+}
+
 /// The value of one metric in one run.
+#[derive(Default)]
 pub(super) struct Observation {
     pub(super) name: String,
     pub(super) measure: Measure,
     pub(super) unit: String,
     /// Has only the bounds of the load generator, of timestamps in whole seconds, or of a search.
     pub(super) estimate: Estimate,
-    /// The denominator of an error ratio.
-    trials: Option<f64>,
-    missing: Option<MissingWork>,
-    /// See [`Sample::incomplete_share`].
-    incomplete_share: f64,
+    /// The remaining properties of the sample.
+    details: Sample,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(super) is_primary: bool,
     /// True if it is a regression when later runs lack the metric. The steps of a search depend on its capacity.
     pub(super) is_expected: bool,
-    /// True for a part of a latency that another row has as a whole. It rises if the other part falls.
-    pub(super) is_partial: bool,
+    pub(super) role: Role,
     pub(super) bound: Option<Bound>,
 }
 
@@ -67,11 +77,17 @@ impl Observation {
         Sample {
             // A request type may have so few requests that any lag leaves room for a regression.
             is_blocking: sample.is_blocking && self.is_primary,
-            trials: self.trials,
-            missing: self.missing,
-            incomplete_share: self.incomplete_share,
-            ..sample
+            value: sample.value,
+            error_bounds: sample.error_bounds,
+            is_lagged: sample.is_lagged,
+            bound: self.bound,
+            ..self.details
         }
+    }
+
+    fn set_unit(&mut self, unit: &str) {
+        // Tables print the unit without escaping it.
+        self.unit = unit.replace(|c: char| !c.is_alphanumeric(), "-");
     }
 }
 
@@ -108,8 +124,8 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
             generator_of(distribution, report),
             !is_partial,
         );
-        for quantile in &mut collector.0[first..] {
-            quantile.is_partial = is_partial;
+        for quantile in collector.0[first..].iter_mut().filter(|_| is_partial) {
+            quantile.role = Role::Partial;
         }
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
@@ -129,18 +145,29 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     collector.add_server_metrics(report);
     collector.add_controller_metrics(report);
     collector.add_component_metrics(report);
+    collector.add_benchmark_results(report);
     collector.0
+}
+
+/// The measures of the rows that a comparison of this report has.
+pub(crate) fn measures(report: &Report) -> impl Iterator<Item = Measure> {
+    let observations = observations(report).into_iter();
+    let measures = observations.map(|observation| observation.measure);
+    measures.chain([Measure::OverallLatency])
 }
 
 pub(super) fn is_capacity(row_name: &str) -> bool {
     row_name == RowKind::CAPACITY.in_scope(CAPACITY_SCOPE)
 }
 
-/// `created_to_X` is the part of `sent_to_X` that follows the create request.
+/// Latencies of objects are named `ORIGIN_to_STATE`. The earliest origin of a tracker is `sent`, so the latency from any
+/// other origin is a part of the latency from `sent`.
 fn is_partial_latency(distribution: &Distribution, report: &Report) -> bool {
-    let milestone = distribution.name.strip_prefix("created_to_");
-    let mut others = report.distributions.iter();
-    milestone.is_some() && others.any(|other| other.name.strip_prefix("sent_to_") == milestone)
+    let Some((_, state)) = distribution.name.split_once("_to_") else {
+        return false;
+    };
+    let whole = format!("sent_to_{state}");
+    distribution.name != whole && report.distributions.iter().any(|other| other.name == whole)
 }
 
 fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {
@@ -227,13 +254,9 @@ impl Collector {
             measure,
             unit: measure.unit().to_owned(),
             estimate: Estimate::exact(value),
-            trials: None,
-            missing: None,
-            incomplete_share: 0.0,
             is_primary,
             is_expected: is_primary && !is_step,
-            is_partial: false,
-            bound: None,
+            ..Observation::default()
         });
         self.0.last_mut()
     }
@@ -246,9 +269,7 @@ impl Collector {
         let name = RowKind::CAPACITY.in_scope(CAPACITY_SCOPE);
         let observation = self.add(&name, measure, capacity.estimate.value, true)?;
         observation.estimate = capacity.estimate;
-        if measure == Measure::Throughput {
-            "count".clone_into(&mut observation.unit);
-        }
+        observation.set_unit(capacity.unit);
         Some(())
     }
 
@@ -264,17 +285,14 @@ impl Collector {
             let Some(latency) = quantile_seconds(latencies.times, q) else {
                 continue;
             };
-            let is_under_a_second = population.has_whole_seconds && latency == 0.0;
-            let value = if is_under_a_second {
-                HALF_A_SECOND
-            } else {
-                latency
-            };
+            let substituted = (population.has_whole_seconds && latency == 0.0).then_some(latency);
+            let value = substituted.map_or(latency, |_| HALF_A_SECOND);
             let Some(observation) = self.add(name, measure, value, is_primary) else {
                 continue;
             };
+            observation.details.substituted = substituted;
             if is_primary {
-                observation.missing = population.missing_work(q, latency);
+                observation.details.missing = population.missing_work(q, latency);
             }
             if population.has_whole_seconds {
                 // The load generator does not affect the timestamps of objects.
@@ -299,7 +317,7 @@ impl Collector {
         }
         let (failed, sent) = (failed as f64, sent as f64);
         if let Some(observation) = self.add(name, Measure::ErrorRatio, failed / sent, is_primary) {
-            observation.trials = Some(sent);
+            observation.details.trials = Some(sent);
         }
     }
 

@@ -6,17 +6,13 @@ use run_result::experiment::Bound;
 use super::{
     Cause, Measure, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
     effect::Criteria,
-    metric_extraction::{Observation, is_capacity, observations},
+    metric_extraction::{Observation, Role, is_capacity, observations},
     repetition,
     samples::{Sample, Samples},
     significance::{self, Sampling},
     tolerance, tolerates_failures,
 };
 use crate::estimate::Uncertainty;
-
-/// The resident memory of identical processes differs by up to this fraction. The runs of one side usually read the same
-/// process, so their variance does not show that.
-const MEMORY_VARIATION: f64 = 0.1;
 
 /// The observations of one metric in all runs.
 #[derive(Clone, Default)]
@@ -27,17 +23,10 @@ pub(super) struct MetricSamples {
     pub(super) is_primary: bool,
     /// See [`Observation::is_expected`].
     pub(super) is_expected: bool,
-    /// See [`Observation::is_partial`].
-    is_partial: bool,
+    role: Role,
     /// Whether a value is the difference of two timestamps in whole seconds.
     has_whole_seconds: bool,
     pub(super) bound: Option<Bound>,
-    /// Whether the values differ in their kind of bound.
-    pub(super) is_mixed: bool,
-    /// Whether the bounds allow the true increase to be smaller than the measured one.
-    may_overstate: bool,
-    /// Whether a run before the change has an exact value.
-    has_exact_baseline: bool,
     pub(super) before: Samples,
     pub(super) after: Samples,
 }
@@ -50,7 +39,7 @@ impl MetricSamples {
             unit: observation.unit.clone(),
             is_primary: observation.is_primary,
             is_expected: observation.is_expected,
-            is_partial: observation.is_partial,
+            role: observation.role,
             bound: observation.bound,
             ..Self::default()
         }
@@ -68,17 +57,11 @@ impl MetricSamples {
             .estimate
             .reasons
             .contains(&Uncertainty::TimestampResolution);
-        self.is_mixed |= self.bound != observation.bound;
         self.bound = Bound::combine(self.bound, observation.bound);
-        let (samples, harmless_bound) = if side == 0 {
-            (&mut self.before, Bound::AtMost)
-        } else {
-            (&mut self.after, Bound::AtLeast)
+        let samples = match side {
+            0 => &mut self.before,
+            _ => &mut self.after,
         };
-        self.may_overstate |= observation
-            .bound
-            .is_some_and(|bound| bound != harmless_bound);
-        self.has_exact_baseline |= side == 0 && observation.bound.is_none();
         samples.0.push(Sample {
             repetition: repetition(report),
             run,
@@ -97,33 +80,38 @@ impl MetricSamples {
         self.before.len() + self.after.len() < runs
     }
 
+    pub(super) fn is_informational(&self, tolerances: &[Tolerance]) -> bool {
+        match self.role {
+            Role::ByMeasure => self.measure.is_informational(tolerances),
+            Role::Partial => true,
+            Role::BenchmarkResult => false,
+        }
+    }
+
     pub(super) fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
         let measure = self.measure;
-        let is_informational = self.is_partial || measure.is_informational(tolerances);
-        let before = self.before.mean();
+        let is_informational = self.is_informational(tolerances);
         let mut criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure));
         criteria.tolerates_failures = tolerates_failures(tolerances);
         let result = significance::test(&self.before, &self.after, sampling, criteria);
-        let change = measure.relative_change(self.after.mean() - before);
-        let is_process_variation = (measure, self.bound) == (Measure::Memory, Some(Bound::AtLeast))
-            && tolerance(tolerances, measure).is_none()
-            && change.abs() < MEMORY_VARIATION;
+        let [before, after] = [&self.before, &self.after].map(|side| {
+            side.mean_without_substitutes()
+                .unwrap_or(measure.unscaled(side.mean()))
+        });
         Row {
             name: self.name.clone(),
             measure,
             unit: self.unit.clone(),
             is_primary: self.is_primary,
-            before: measure.unscaled(before),
-            after: measure.unscaled(self.after.mean()),
-            change,
+            before,
+            after,
+            change: match before == after {
+                true => 0.0,
+                false => measure.relative_change(measure.scaled(after) - measure.scaled(before)),
+            },
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
-            verdict: match self.allow_for_bounds(result.verdict) {
-                Verdict::Regression | Verdict::Unconfirmed(_) | Verdict::Improvement
-                    if is_process_variation && !self.is_mixed =>
-                {
-                    Verdict::Equivalent
-                }
+            verdict: match self.explain_bounds(result.verdict) {
                 Verdict::Regression if is_informational => Verdict::Increase,
                 verdict => verdict,
             },
@@ -134,15 +122,15 @@ impl MetricSamples {
         }
     }
 
-    /// Adapts the verdict of the test to the bounds that only this metric knows.
-    fn allow_for_bounds(&self, verdict: Verdict) -> Verdict {
+    /// Names the cause of the bounds, which only this metric knows.
+    fn explain_bounds(&self, verdict: Verdict) -> Verdict {
         // Like noise, the resolution is present in every run, so it does not block a gate.
         if self.has_whole_seconds && verdict.cause() == Some(Cause::SendLag) {
             return Verdict::Widened(Cause::WholeSeconds);
         }
         let cause = match (self.measure, self.bound) {
             _ if is_capacity(&self.name) => Cause::SearchRange,
-            _ if !self.is_mixed => return verdict,
+            _ if !self.before.has_mixed_bounds(&self.after) => return verdict,
             (Measure::Size, Some(Bound::AtMost)) => Cause::ErrorResponses,
             _ => Cause::Sampling,
         };
@@ -150,14 +138,7 @@ impl MetricSamples {
             Verdict::Widened(Cause::Outliers) => verdict,
             Verdict::Masked(_) => Verdict::Masked(cause),
             Verdict::Widened(_) => Verdict::Widened(cause),
-            _ if !self.is_mixed => verdict,
-            // A lower bound above an exact baseline proves an increase.
-            Verdict::Regression if !self.may_overstate => verdict,
-            // A baseline that was never sampled is lower even if nothing has changed.
-            Verdict::Regression | Verdict::Unconfirmed(_) if self.has_exact_baseline => {
-                Verdict::Masked(cause)
-            }
-            _ => Verdict::Widened(cause),
+            _ => verdict,
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kperf_report::{LoadGeneratorStatus, Report};
+use run_result::experiment::Bound;
 
 use crate::{
     estimate::{Estimate, GeneratorEffect, Uncertainty},
@@ -23,6 +24,12 @@ pub(crate) const LAG_REMEDY: &str =
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sample {
     pub(crate) value: f64,
+    /// The measured value, if it is too close to 0 for the logarithmic scale. `value` is then a substitute.
+    pub(crate) substituted: Option<f64>,
+    /// The smallest change that the resolution of the value cannot explain.
+    pub(crate) min_effect: f64,
+    /// Set if `value` is only a bound. It is not a part of `error_bounds`, because bounds of one kind are comparable.
+    pub(crate) bound: Option<Bound>,
     /// How far the true value may be below and above `value`.
     pub(crate) error_bounds: [f64; 2],
     /// Whether the bounds make a gate inconclusive if they allow a regression. The resolution of a histogram or a
@@ -154,8 +161,33 @@ impl Samples {
         self.mean_of(|sample| sample.value)
     }
 
-    fn mean_of(&self, field: impl Fn(&Sample) -> f64) -> f64 {
+    pub(super) fn mean_of(&self, field: impl Fn(&Sample) -> f64) -> f64 {
         self.0.iter().map(field).sum::<f64>() / self.len() as f64
+    }
+
+    /// The arithmetic mean of the measured values, if one of them has no logarithm.
+    pub(super) fn mean_without_substitutes(&self) -> Option<f64> {
+        let has_substitute = self.0.iter().any(|sample| sample.substituted.is_some());
+        has_substitute
+            .then(|| self.mean_of(|sample| sample.substituted.unwrap_or(sample.value.exp())))
+    }
+
+    pub(super) fn all_have_bound(&self, bound: Option<Bound>) -> bool {
+        self.0.iter().all(|sample| sample.bound == bound)
+    }
+
+    /// True if the samples of both sets differ in their kind of bound.
+    pub(super) fn has_mixed_bounds(&self, other: &Self) -> bool {
+        let bound = self.0.first().and_then(|sample| sample.bound);
+        !self.all_have_bound(bound) || !other.all_have_bound(bound)
+    }
+
+    /// Whether a bound allows the true mean to be lower, and whether one allows it to be higher.
+    pub(super) fn open_ends(&self) -> [bool; 2] {
+        [Bound::AtLeast, Bound::AtMost].map(|closed| {
+            let mut bounds = self.0.iter().filter_map(|sample| sample.bound);
+            bounds.any(|bound| bound != closed)
+        })
     }
 
     /// How far the true mean may be below and above [`Self::mean`].

@@ -49,6 +49,7 @@ pub(super) fn test(
     let mut samples = before.0.iter().chain(&after.0);
     let is_complete = before.max_increase_from_missing() + after.max_increase_from_missing() == 0.0;
     if is_complete
+        && !before.has_mixed_bounds(after)
         && samples.all(|sample| sample.value == first.value && sample.error_bounds == [0.0; 2])
     {
         // For example, nothing ever failed.
@@ -82,6 +83,7 @@ pub(super) fn test(
         None if !effect.outliers.is_empty() => Verdict::Widened(Cause::Outliers),
         None if effect.is_better() => Verdict::Improvement,
         None if effect.is_equivalent() => Verdict::Equivalent,
+        None if effect.is_below_resolution() => Verdict::Widened(Cause::Resolution),
         None if effect.is_limited_by_bounds() => Verdict::Widened(cause),
         // A history cannot be extended with past runs, so do not recommend more runs.
         None if sampling == Sampling::AdjacentSegments => Verdict::Inconclusive(None),

@@ -544,22 +544,19 @@ fn history_is_inconclusive_without_valid_recent_runs() {
     let mut rng = NormalRng(9);
     let mut runs = nightly_runs(&[0.020; 12], &mut rng);
     runs[3].ended = "interrupted".to_owned();
-    runs[11].ended = "interrupted".to_owned();
     let result = history(&runs, &[]);
     assert_eq!(result.outcome(), Outcome::Passed);
     let summary = result.summary();
-    assert!(summary.ends_with(" (10 of 12 runs)"), "{summary}");
-    let mut strict = result;
-    strict.fail_on_inconclusive();
-    assert_eq!(strict.outcome(), Outcome::Inconclusive);
+    assert!(summary.ends_with(" (11 of 12 runs)"), "{summary}");
+    runs[11].ended = "interrupted".to_owned();
     assert_eq!(
-        strict.summary(),
+        history(&runs, &[]).summary(),
         "inconclusive: the newest run is invalid (10 of 12 runs)"
     );
     runs[10].ended = "interrupted".to_owned();
     let result = history(&runs, &[]);
     assert_eq!(result.outcome(), Outcome::Inconclusive);
-    let expected = "inconclusive: the most recent runs were excluded";
+    let expected = "inconclusive: the newest run is invalid";
     assert!(
         result.summary().starts_with(expected),
         "{}",

@@ -2,14 +2,14 @@
 
 use anyhow::anyhow;
 use kperf_formats::latency_component::Component;
-use kperf_report::{Metric, Report};
+use kperf_report::Report;
 use run_result::{experiment::Bound, named, names::metric};
 
 use super::footnote::Footnote;
 use crate::{
     compare::{
         capacity::{CAPACITIES, Capacity},
-        metric_extraction::{incomplete_share_of_cost, loads},
+        metric_extraction::{benchmark_results::own_metrics, incomplete_share_of_cost, loads},
         samples::{has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
@@ -267,7 +267,12 @@ fn workload_columns(report: &Report) -> Vec<String> {
             latency.name != metric::POD_STARTUP && !latency.name.ends_with("ready")
         });
         let mut columns = latency.map_or_else(
-            || metric_columns(report),
+            || {
+                own_metrics(report)
+                    .take(MAX_SUBJECTS)
+                    .map(|metric| metric.name.clone())
+                    .collect()
+            },
             |latency| match latency.label("set") {
                 // The other sets of a ClusterLoader2 test are subsets.
                 Some("") => quantiles(&format!("{}{{set=\"\"}}", latency.name)),
@@ -294,16 +299,4 @@ fn workload_columns(report: &Report) -> Vec<String> {
     };
     columns.push(rate.to_owned());
     columns
-}
-
-/// Returns the first metrics that the benchmark itself reported.
-fn metric_columns(report: &Report) -> Vec<String> {
-    let is_own = |metric: &&Metric| {
-        let spec = ThresholdSpec::parse_column(&metric.name);
-        !metric.name.ends_with("_ci95")
-            && spec
-                .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
-    };
-    let metrics = report.metrics.iter().filter(is_own).take(MAX_SUBJECTS);
-    metrics.map(|metric| metric.name.clone()).collect()
 }

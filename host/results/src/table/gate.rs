@@ -1,12 +1,13 @@
-//! Evaluates the columns that have a tolerance.
+//! Evaluates the columns that have a tolerance, and the metrics that only `compare` has.
 
-use std::iter::zip;
+use std::{collections::BTreeMap, iter::zip};
 
+use kperf_report::{Outcome, Report};
 use run_result::experiment::{Row, RunStatus, Table};
 
 use super::{noise::Advisor, slopes};
 use crate::compare::{
-    Cause, abbreviate_list,
+    Cause, Tolerance, abbreviate_list, compare_as_one_of,
     effect::{Effect, InconclusiveReason},
     samples::is_quorum,
 };
@@ -63,6 +64,43 @@ impl Gate {
                 .or_else(|| noise_note(table, index, effects, advisor));
         }
         gate
+    }
+
+    /// Adds the result of `compare` for each variant, because the default columns are only a selection of its metrics.
+    pub(super) fn add_comparisons(
+        &mut self,
+        table: &Table,
+        reports: &BTreeMap<Vec<String>, Vec<Report>>,
+        tolerances: &[Tolerance],
+    ) {
+        let pairs = Vec::from_iter(table.rows.iter().filter_map(|row| {
+            let baseline = &table.rows[row.baseline_row?];
+            Some([baseline, row]).zip(reports.get(&baseline.levels).zip(reports.get(&row.levels)))
+        }));
+        for (rows, (before, after)) in &pairs {
+            let comparison = compare_as_one_of(pairs.len(), before, after, tolerances);
+            let [baseline, variant] = rows.map(|row| table.variant_name(row));
+            let context = format!("with {variant}, compared with {baseline}");
+            if comparison.outcome() == Outcome::Failed {
+                let changes = comparison.rows_by_relevance().into_iter();
+                let regressions =
+                    changes
+                        .filter(|change| change.is_regression())
+                        .filter_map(|change| {
+                            Some(format!(
+                                "{}: {}",
+                                change.title(),
+                                change.describe_regression()?
+                            ))
+                        });
+                let regressions = abbreviate_list(regressions.collect());
+                self.regression
+                    .get_or_insert(format!("regression {context}, in {regressions}"));
+            } else if let Some(reason) = comparison.inconclusive_reason() {
+                self.inconclusive_reason
+                    .get_or_insert(format!("{context}, {reason}"));
+            }
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::{
         effect::{Criteria, Effect, InconclusiveReason},
         samples::{LAG_REMEDY, Sample, Samples},
     },
+    estimate::Estimate,
     statistics::{estimate, pooled_variance::PooledVariance},
 };
 
@@ -94,14 +95,18 @@ impl ColumnTest {
                 }
                 continue;
             };
+            // As in `compare`, peaks that were sampled alike are comparable.
+            let bound = reading.bound.filter(|_| self.measure == Measure::Memory);
+            let peak = bound.map(|_| Estimate::exact(reading.estimate.value));
             all.0.push(Sample {
+                bound,
                 trials: reading.trials,
                 missing: reading.missing.filter(|_| self.is_logarithmic),
                 incomplete_share: reading.incomplete_share * f64::from(self.is_logarithmic),
                 repetition: run.repetition,
                 run: index,
                 ..Sample::from_estimate(
-                    &reading.estimate,
+                    peak.as_ref().unwrap_or(&reading.estimate),
                     self.is_logarithmic,
                     reading.is_saturated,
                 )

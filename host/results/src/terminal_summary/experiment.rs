@@ -155,6 +155,7 @@ pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -
         }
         _ if regressions > 0 => kperf_text::count(regressions, "regression"),
         _ if failed > 0 => format!("{failed} of {runs} failed"),
+        RunResult::Fail => "regression in a metric without a column".to_owned(),
         _ if valid < total => format!("{valid} of {runs} valid"),
         RunResult::Inconclusive => "too little evidence".to_owned(),
         _ => format!("{}, {runs}", kperf_text::count(rows().len(), "variant")),

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
-use kperf_formats::missing_samples;
 use kperf_report::Report;
+use kperf_results::compare::trim;
 
 use crate::{
     input::report_files::{SavedResults, expand_paths, read_saved_results},
@@ -37,16 +37,7 @@ pub(super) fn read_sides(
 pub(super) fn read_history(files: &[PathBuf]) -> Result<Vec<Report>, ExitError> {
     let files = expand_paths(files)?;
     let directory = common_directory(files.iter());
-    read_reports(&files, &directory, |report| {
-        report.intervals = Vec::new();
-        report.objects = Vec::new();
-        report
-            .documents
-            .retain(|document| document.name == missing_samples::DOCUMENT);
-        for phase in &mut report.phases {
-            phase.raw = None;
-        }
-    })
+    read_reports(&files, &directory, trim)
 }
 
 /// Reads the reports and adds each run's display name as the label `file`. `trim` drops unneeded data.

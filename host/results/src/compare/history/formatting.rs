@@ -10,28 +10,22 @@ use crate::{
         Measure, Row,
         conclusion::Conclusion,
         formatting::{report_from_rows, result},
-        inconclusive::{self, MissingResults, has_unresolved_metrics, unresolved_finding},
+        inconclusive::{self, has_unresolved_metrics, unresolved_finding},
     },
     names::metric,
 };
 
 impl History {
-    /// True if the most recent runs are valid, at least half of all runs are valid, and there are enough runs for both
-    /// sides of a change point.
+    /// True if at least half of all runs are valid, and there are enough runs for both sides of a change point.
     pub(super) fn has_enough_runs(&self) -> bool {
         let valid = self.runs.len();
-        self.is_current && valid >= 2 * MIN_SEGMENT_LEN && 2 * valid >= self.input_runs
+        valid >= 2 * MIN_SEGMENT_LEN && 2 * valid >= self.input_runs
     }
 
-    /// Makes a passed history inconclusive if its newest run is invalid, or if the most recent runs of a primary metric may
-    /// hide a regression.
+    /// Makes a passed history inconclusive if the most recent runs of a primary metric may hide a regression.
     pub fn fail_on_inconclusive(&mut self) {
         if self.outcome() == Outcome::Passed {
-            self.missing_results = self.is_newest_excluded.then_some(MissingResults::NewestRun);
-            let finding = self
-                .missing_results
-                .map(MissingResults::finding)
-                .or_else(|| unresolved_finding(self.trends.iter().map(|trend| &trend.last)));
+            let finding = unresolved_finding(self.trends.iter().map(|trend| &trend.last));
             self.findings.extend(finding);
         }
     }
@@ -67,12 +61,7 @@ impl History {
                 2 * MIN_SEGMENT_LEN
             ),
             Outcome::Inconclusive => format!(
-                "inconclusive: {} runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again",
-                if self.is_current {
-                    "more than half of the"
-                } else {
-                    "the most recent"
-                }
+                "inconclusive: more than half of the runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
             ),
             _ => format!("{} ({runs})", self.describe_changes()),
         }

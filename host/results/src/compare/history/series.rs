@@ -46,8 +46,8 @@ pub(super) fn trends(
         .filter(|metric| metric.is_evaluated(runs))
         .collect();
     let overall = overall_latency(&series);
-    let measures = series.iter().map(|series| series.metric.measure);
-    let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
+    let metrics = series.iter().map(|series| &series.metric);
+    let alpha = alpha_per_row(metrics, overall.is_some(), tolerances);
     let overall = overall
         .iter()
         .map(|overall| (overall, OVERALL_LATENCY_ALPHA));
@@ -88,12 +88,12 @@ fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
 
 impl MetricSeries {
     fn new(mut metric: MetricSamples) -> Self {
-        // One run with a bound must not disable a long history. A finding reports a change of the sampling.
-        metric.is_mixed = false;
         let Samples(mut values) = std::mem::take(&mut metric.before);
-        // The runs of different segments are no pairs.
         for sample in &mut values {
+            // The runs of different segments are no pairs.
             sample.repetition = None;
+            // One run with a bound must not disable a long history. A finding reports a change of the sampling.
+            sample.bound = metric.bound;
         }
         Self { metric, values }
     }
@@ -135,7 +135,8 @@ impl MetricSeries {
     fn trend(&self, runs: usize, alpha: f64, tolerances: &[Tolerance]) -> Option<(Trend, bool)> {
         let mut values = vec![None; runs];
         for sample in &self.values {
-            values[sample.run] = Some(self.metric.measure.unscaled(sample.value));
+            let value = self.metric.measure.unscaled(sample.value);
+            values[sample.run] = sample.substituted.or(Some(value));
         }
         let (outliers, mut tested) = (self.outlier_runs(), self.clone());
         tested.values.retain(|value| !outliers.contains(&value.run));

@@ -14,7 +14,8 @@ use crate::{
 impl Observation {
     fn set_bounds(&mut self, metric: &Metric, report: &Report) {
         self.bound = bound_of(metric, report);
-        self.incomplete_share = incomplete_share_of_cost(|name| metric.name == name, report);
+        self.details.incomplete_share =
+            incomplete_share_of_cost(|name| metric.name == name, report);
     }
 }
 
@@ -131,8 +132,7 @@ impl Collector {
     pub(super) fn add_component_metrics(&mut self, report: &Report) {
         for (name, measure, metric) in component_rows::from_report(report) {
             if let Some(observation) = self.add(&name, measure, metric.value, false) {
-                // Tables print the unit without escaping it.
-                observation.unit = metric.unit.replace(|c: char| !c.is_alphanumeric(), "-");
+                observation.set_unit(&metric.unit);
                 observation.set_bounds(metric, report);
             }
         }

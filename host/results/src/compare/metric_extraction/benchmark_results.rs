@@ -1,0 +1,73 @@
+//! Extracts the throughputs, percentiles and recovery times that a benchmark has computed itself.
+//!
+//! Their resolution is unknown: a value may be interpolated in a bucket, or counted in whole intervals. Runs that happen
+//! to fall on either side of such a step do not vary, so a test would take the step for a regression. Only a large change
+//! therefore counts.
+
+use kperf_report::{Metric, Report};
+use run_result::names::metric::INCIDENT_RECOVERY;
+
+use super::{Collector, HALF_A_SECOND, QUANTILES, Role};
+use crate::{
+    compare::Measure, names::metric, terminal_summary::number_format::labels as format_labels,
+    threshold::ThresholdSpec,
+};
+
+/// The usual ratio of the boundaries of a histogram's bucket.
+const MIN_FACTOR: f64 = 2.0;
+/// Up to this latency in seconds, the buckets of Kubernetes components are wider than [`MIN_FACTOR`].
+const MIN_LATENCY_CHANGE: f64 = 0.025;
+/// Each of two recovery times is known only to a second.
+const MIN_RECOVERY_CHANGE: f64 = 2.0;
+
+/// Returns the metrics that a benchmark has reported, as opposed to those of loads, servers and components.
+pub(crate) fn own_metrics(report: &Report) -> impl Iterator<Item = &Metric> {
+    report.metrics.iter().filter(|metric| {
+        let spec = ThresholdSpec::parse_column(&metric.name);
+        !metric.name.ends_with("_ci95")
+            && spec
+                .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
+    })
+}
+
+impl Collector {
+    pub(super) fn add_benchmark_results(&mut self, report: &Report) {
+        // Phases and controllers have rows of their own, and the steps of a search differ between runs.
+        let mut results = Vec::from_iter(own_metrics(report).filter(|result| {
+            result.name != metric::RECONCILE_THROUGHPUT
+                && result.label("phase").or(result.label("part")).is_none()
+        }));
+        // The first value of a row counts. A row for each series of a percentile would widen all other intervals.
+        results.sort_by(|a, b| a.name.cmp(&b.name).then(b.value.total_cmp(&a.value)));
+        for result in results {
+            self.add_benchmark_result(result);
+        }
+    }
+
+    /// Returns `None` unless it is known which direction is better.
+    fn add_benchmark_result(&mut self, result: &Metric) -> Option<()> {
+        let series = || format!("{}{}", result.name, format_labels(&result.labels));
+        let is_recovery = result.name == INCIDENT_RECOVERY;
+        let (name, measure, min_change) = match result.unit.as_str() {
+            "objects-per-second" => (series(), Measure::Throughput, 0.0),
+            "seconds" if is_recovery => (series(), Measure::Value, MIN_RECOVERY_CHANGE),
+            "seconds" => {
+                let quantile: f64 = result.label("quantile")?.parse().ok()?;
+                let (measure, _) = QUANTILES.into_iter().find(|(_, q)| *q == quantile)?;
+                let name = format!("highest {}", result.name);
+                (name, measure, MIN_LATENCY_CHANGE)
+            }
+            _ => return None,
+        };
+        let substituted = (is_recovery && result.value < HALF_A_SECOND).then_some(result.value);
+        let value = substituted.map_or(result.value, |_| HALF_A_SECOND);
+        let observation = self.add(&name, measure, value, false)?;
+        observation.set_unit(&result.unit);
+        observation.role = Role::BenchmarkResult;
+        // A load that does not recover has no recovery time.
+        observation.is_expected = is_recovery;
+        observation.details.substituted = substituted;
+        observation.details.min_effect = (1.0 + min_change / value).max(MIN_FACTOR).ln();
+        Some(())
+    }
+}
