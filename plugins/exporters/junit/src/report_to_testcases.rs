@@ -337,7 +337,11 @@ fn request_failure(phase: &report::Phase) -> Option<String> {
 fn threshold_failure(row: &ThresholdRow<'_>) -> Option<String> {
     let reason = match row.reason {
         "" => row.value(|value, limit, unit| format!("measured {value} {unit}, threshold {limit}")),
-        reason => reason.to_owned(),
+        // A benchmark's message may start with its subject.
+        reason => (reason
+            .strip_prefix(&format!("{}: ", row.name))
+            .unwrap_or(reason))
+        .to_owned(),
     };
     match row.status {
         ThresholdStatus::Passed => None,
