@@ -126,7 +126,7 @@ impl MeasurementState {
 
     pub(crate) fn forget_planned_pods(&mut self) {
         if let Some(state) = self.pod_startup.get_mut() {
-            state.planned = 0;
+            state.forget_planned_pods();
         }
     }
 

@@ -58,6 +58,7 @@ pub(crate) fn run(
     };
     let mut created_in_cycle = BTreeMap::new();
     let mut cycles = 0;
+    creation.is_churning = true;
     while !is_over(cycles) {
         run::progress("churn", cycles, churn.cycles);
         if churn.mode == "objects" {
@@ -200,7 +201,11 @@ fn replace_objects(
         }
         // Plugin memory is limited, so keep only the fields that are needed to recreate the object.
         for object in &mut selection.objects {
-            object.body = trim_object(&selection.kind, &object.body)?.to_string();
+            let manifest = trim_object(&selection.kind, &object.body)?;
+            entry
+                .planned
+                .add(&manifest, &execution.measurement_selector);
+            object.body = manifest.to_string();
         }
         let name = format!("delete {} for churn", entry.kind.kind);
         let (limiter, problems) = (&mut execution.limiter, &mut execution.problems);

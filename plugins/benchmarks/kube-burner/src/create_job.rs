@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_formats::missing_samples::Creations;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, label, planned_objects};
+use workload::{Problems, label, planned_objects::PlannedObjects};
 
 use crate::{
     config_file::Hook,
@@ -21,6 +21,7 @@ use crate::{
 pub(crate) struct CreateJob<'a> {
     pub(crate) plan: JobPlan<'a>,
     pub(crate) entries: Vec<ObjectEntry<'a>>,
+    pub(crate) is_churning: bool,
     /// When the last bulk operation finished.
     created_ns: u64,
     /// Indexes of entries whose objects did not become ready in time. Their current state is not waited for again.
@@ -96,6 +97,7 @@ impl<'a> CreateJob<'a> {
         Ok(Self {
             plan,
             entries: ObjectEntry::start_all(plan, execution.run_id)?,
+            is_churning: false,
             created_ns: 0,
             timed_out: BTreeSet::new(),
         })
@@ -277,11 +279,7 @@ impl<'a> CreateJob<'a> {
             let object = entry.manifest(self.plan, execution.run_id, position, namespace)?;
             bulk.push(&mut execution.limiter, Operation::create(&object))?;
             entry.pushed += 1;
-            if let Some((kind, count)) =
-                planned_objects::from_manifest(&object, &execution.measurement_selector)
-            {
-                *entry.planned.entry(kind).or_default() += count;
-            }
+            entry.planned.add(&object, &execution.measurement_selector);
         }
         Ok(())
     }
@@ -308,8 +306,12 @@ impl<'a> CreateJob<'a> {
             }
             let succeeded = pushed - failed;
             let mut planned = std::mem::take(&mut entry.planned);
-            // An owner that was rejected, existed before, or is deleted by churn need not create its objects.
-            planned.retain(|_, _| is_complete && self.plan.job.churn().is_none());
+            // An owner that was rejected or existed before need not create its objects. Churn may delete an owner that
+            // the job has not waited for, so its replacement only takes over the same plan.
+            let is_awaited = self.plan.job.wait_when_finished && entry.group.is_some();
+            if !is_complete || self.is_churning && !is_awaited {
+                planned = PlannedObjects::default();
+            }
             let creations = Creations { succeeded, failed };
             execution
                 .creations

@@ -1,13 +1,10 @@
 //! Runs the jobs in order. A problem in one job does not stop later jobs.
 
-use std::{
-    cell::Cell,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_formats::{missing_samples::Creations, report_names::FindingCode};
 use kperf_sdk::{benchmark::prelude::*, random::Random};
-use workload::{Problems, bulk_operations, manifest, ms};
+use workload::{Problems, bulk_operations, manifest, ms, planned_objects::PlannedObjects};
 
 use crate::{
     churn,
@@ -44,7 +41,7 @@ pub(crate) struct Execution<'a> {
     pub(crate) namespaces: Namespaces,
     pub(crate) created: u64,
     /// The kind, the results and the planned objects of each entry in each bulk operation.
-    pub(crate) creations: Vec<(manifest::Kind, Creations, BTreeMap<&'static str, u64>)>,
+    pub(crate) creations: Vec<(manifest::Kind, Creations, PlannedObjects)>,
     /// Number of objects that jobs patched, read, deleted or ran a KubeVirt operation on.
     pub(crate) changed: u64,
     /// Rate limiter of the current job.

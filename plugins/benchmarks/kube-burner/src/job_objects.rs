@@ -1,10 +1,8 @@
 //! The objects that a job creates. As in kube-burner, each YAML document of each template is a separate entry with its
 //! own index.
 
-use std::collections::BTreeMap;
-
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Group, GroupOptions, label, manifest};
+use workload::{Group, GroupOptions, label, manifest, planned_objects::PlannedObjects};
 
 use crate::{
     config_file::Object,
@@ -55,8 +53,8 @@ pub(crate) struct ObjectEntry<'a> {
     wait_target: Option<WaitTarget>,
     /// Number of creations in the current bulk operation.
     pub(crate) pushed: u64,
-    /// The numbers of measured pods and VMIs that those creations lead to, by kind.
-    pub(crate) planned: BTreeMap<&'static str, u64>,
+    /// The measured pods and VMIs that those creations lead to.
+    pub(crate) planned: PlannedObjects,
     /// Number of iterations whose objects have been queued.
     pub(crate) iterations: u64,
 }
@@ -83,7 +81,7 @@ impl<'a> ObjectEntry<'a> {
                     group: None,
                     wait_target: None,
                     pushed: 0,
-                    planned: BTreeMap::new(),
+                    planned: PlannedObjects::default(),
                     iterations: 0,
                 };
                 match entry.start(plan, run_id) {

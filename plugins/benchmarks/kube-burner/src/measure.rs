@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use kperf_formats::missing_samples::is_built_in_group;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
@@ -139,7 +140,8 @@ fn skip_measurement(
         .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
 
-/// Warns about thresholds for which no job had any objects. As in kube-burner, they do not fail the run.
+/// Warns about thresholds for which no job had any objects. As in kube-burner, they do not fail the run, but
+/// the run is inconclusive if it has created custom resources, which may have failed to create their pods.
 pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
     let file = &execution.source.file;
     let job_measurements = file.jobs.iter().flat_map(|job| &job.measurements);
@@ -156,6 +158,8 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
                 })
         })
         .collect();
+    let mut kinds = execution.creations.iter().map(|(kind, ..)| kind);
+    let has_custom_resources = kinds.any(|kind| !is_built_in_group(kind.group()));
     for name in names.difference(&execution.measured_names) {
         let message = format!(
             "{name} has no samples, so its thresholds were not evaluated; check that the jobs create such objects with \
@@ -166,6 +170,9 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
             name => name,
         };
         workload::finding_subjects::warn_not_measured(subject, &message);
+        if *name == "podLatency" && has_custom_resources {
+            workload::planned_objects::report_owners_without_pods(name);
+        }
     }
 }
 

@@ -59,6 +59,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | "pprof"
                 | "kube-burner-alerts"
                 | "comparison"
+                | "whole-seconds"
                 | kperf_formats::finding_subjects::DOCUMENT
                 | kperf_formats::missing_samples::DOCUMENT
                 | run_result::InvalidMeasurement::DOCUMENT

@@ -1,16 +1,72 @@
 //! The pods and VMIs that manifests ask for. A watch cannot show those that a controller has yet to create.
 
+use std::collections::BTreeMap;
+
 use kperf_sdk::benchmark::prelude::*;
 
-const POD: &str = "Pod";
+pub const POD: &str = "Pod";
+const DAEMON_SET: &str = "DaemonSet";
 const VMI: &str = "VirtualMachineInstance";
 
 const POLL_INTERVAL_MS: u64 = 20;
+const STATUS_POLL_INTERVAL_MS: u64 = 200;
 /// Test configs disable a threshold by setting it to an hour, so a wait that a threshold determines needs a limit.
 pub const MAX_WAIT_NS: u64 = 15_000_000_000;
 
-/// Returns the kind and the minimum number of the objects that a manifest leads to, if the label selector matches them.
-pub fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, u64)> {
+/// The objects that a run's creations lead to.
+#[derive(Default)]
+pub struct PlannedObjects {
+    by_kind: BTreeMap<&'static str, u64>,
+    /// Each scope selects one DaemonSet. Only its controller knows the number of its pods.
+    daemon_sets: Vec<Scope>,
+}
+
+impl PlannedObjects {
+    /// Adds the objects that a manifest leads to, if the label selector matches them.
+    pub fn add(&mut self, manifest: &Value, selector: &str) {
+        let Some((kind, count)) = from_manifest(manifest, selector) else {
+            return;
+        };
+        *self.by_kind.entry(kind).or_default() += count;
+        let metadata = |key: &str| manifest["metadata"][key].as_str();
+        if manifest["kind"] == DAEMON_SET
+            && let Some((namespace, name)) = metadata("namespace").zip(metadata("name"))
+        {
+            let scope = Scope::namespace(namespace).fields(format!("metadata.name={name}"));
+            self.daemon_sets.push(scope);
+        }
+    }
+
+    /// Returns the minimum number of objects of a kind. A DaemonSet whose status remains unknown counts as one pod.
+    pub fn count(&self, kind: &str) -> u64 {
+        let deadline_ns = run::now_ns() + crate::CATCH_UP_TIMEOUT_NS;
+        let mut count = self.by_kind.get(kind).copied().unwrap_or(0);
+        for scope in self.daemon_sets.iter().filter(|_| kind == POD) {
+            let mut desired = desired_pods(scope);
+            while desired.is_none()
+                && run::now_ns() < deadline_ns
+                && crate::background_task::sleep(STATUS_POLL_INTERVAL_MS).is_ok()
+            {
+                desired = desired_pods(scope);
+            }
+            count += desired.unwrap_or(1);
+        }
+        count
+    }
+}
+
+/// Returns `None` until the controller has processed the DaemonSet. Unlike `get`, the cleanup already requires `list`.
+fn desired_pods(scope: &Scope) -> Option<u64> {
+    let daemon_sets = cluster::list(&Kind::new("apps/v1", DAEMON_SET), scope).ok()?;
+    let Some(daemon_set) = daemon_sets.first() else {
+        return Some(0);
+    };
+    let status = &serde_json::from_str::<Value>(daemon_set).ok()?["status"];
+    let desired = status["desiredNumberScheduled"].as_u64().unwrap_or(0);
+    status["observedGeneration"].is_u64().then_some(desired)
+}
+
+fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, u64)> {
     let spec = &manifest["spec"];
     let (template, count) = (&spec["template"], |key: &str| spec[key].as_u64());
     let replicas = count("replicas").unwrap_or(1);
@@ -22,6 +78,7 @@ pub fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, 
         "Deployment" | "ReplicaSet" | "ReplicationController" | "StatefulSet" => {
             (POD, template, replicas)
         }
+        DAEMON_SET => (POD, template, 0),
         "Job" => {
             let parallelism = count("parallelism").unwrap_or(1);
             (
@@ -59,4 +116,12 @@ pub fn wait(limit_ns: u64, count_uncreated: impl Fn() -> u64) -> Result<(), Fail
         }
     }
     Ok(())
+}
+
+/// Makes a run inconclusive whose threshold on pods has no samples, although the run has created custom resources.
+pub fn report_owners_without_pods(subject: &str) {
+    let message = format!(
+        "{subject}: no pod was measured, although the run created custom resources that may own pods; check their controller"
+    );
+    crate::finding_subjects::report_unevaluated_threshold(subject, &message);
 }

@@ -8,6 +8,8 @@ use crate::names::{code, metric};
 
 /// Marks a document whose descriptions do not come from the benchmark.
 const INFERRED_LABEL: &str = "inferred";
+/// The labels of this document select the distributions that a benchmark has computed from the timestamps of objects.
+const WHOLE_SECONDS_DOCUMENT: &str = "whole-seconds";
 
 impl<'a> Population<'a> {
     pub(super) fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
@@ -29,7 +31,7 @@ impl<'a> Population<'a> {
         let mut population = Self {
             max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
             was_cut_short,
-            has_whole_seconds: has_whole_seconds(latency),
+            has_whole_seconds: has_whole_seconds(latency, report),
             ..Self::new("objects", &latency.times)
         };
         let descriptions = descriptions(latency, report);
@@ -68,10 +70,14 @@ impl<'a> Population<'a> {
     }
 }
 
-/// Most timestamps of API objects have whole seconds. The labels are those of trackers and of ClusterLoader2's definitions.
-fn has_whole_seconds(latency: &Distribution) -> bool {
+/// Most timestamps of API objects have whole seconds.
+fn has_whole_seconds(latency: &Distribution, report: &Report) -> bool {
+    let selects = |document: &Document| {
+        document.name == WHOLE_SECONDS_DOCUMENT
+            && (document.labels.iter()).all(|(key, value)| latency.label(key) == Some(value))
+    };
     let extremes = [latency.times.min_ns, latency.times.max_ns];
-    (latency.label("clock") == Some("api") || latency.label("definition") == Some("api-2024"))
+    (latency.label("clock") == Some("api") || report.documents.iter().any(selects))
         && extremes.iter().all(|ns| ns.is_multiple_of(1_000_000_000))
 }
 
@@ -87,7 +93,7 @@ pub(crate) fn count_incomplete(latency: &Distribution, report: &Report) -> u64 {
     }
 }
 
-/// Returns documents that describe all missing samples of a report, so that merging does not change their causes.
+/// Returns documents that describe all missing samples and the resolution of a report, so that merging changes neither.
 pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
     let lacking = report
         .distributions
@@ -112,7 +118,7 @@ pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
     let existing = report
         .documents
         .iter()
-        .filter(|document| document.name == DOCUMENT);
+        .filter(|document| [DOCUMENT, WHOLE_SECONDS_DOCUMENT].contains(&&*document.name));
     let added = (!inferred.is_empty()).then(|| Document {
         name: DOCUMENT.to_owned(),
         labels: labels([(INFERRED_LABEL, "true")]),

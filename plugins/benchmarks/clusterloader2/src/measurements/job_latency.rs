@@ -1,7 +1,6 @@
 //! `JobLifecycleLatency`: how long jobs take to start and to complete.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::label;
 
 use super::{MINUTE, Selector, milestone_latencies, pod_startup::transition_latencies::Definition};
 use crate::test_config::decode::Fields;
@@ -106,7 +105,7 @@ async fn gather(
         stamps.push(job.stamps.iter().map(timestamp).collect());
     });
     let labels = execution.distribution_labels("JobLifecycleLatency", identifier);
-    let labels = [&labels[..], &[label("definition", definition.name())]].concat();
+    let labels = [&labels[..], &[definition.report_label()]].concat();
     for (name, from, to) in TRANSITIONS {
         let times = match uses_api_timestamps {
             true => milestone_latencies::from_api_timestamps(&stamps, from, to),

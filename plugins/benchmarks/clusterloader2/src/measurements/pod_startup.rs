@@ -2,10 +2,14 @@
 
 pub mod transition_latencies;
 
-use kperf_formats::go_duration;
+use kperf_formats::{go_duration, missing_samples::is_built_in_group};
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
-use workload::{MissingSamples, label, planned_objects, tracked_objects::pending_age_ns};
+use workload::{
+    MissingSamples, label, manifest,
+    planned_objects::{self, PlannedObjects},
+    tracked_objects::pending_age_ns,
+};
 
 use self::transition_latencies::{
     Definition, Latencies, PodSet, PodStartups, RUN, SUCCEED, ScheduleTimes, TimestampExtractor,
@@ -40,7 +44,10 @@ pub(crate) struct State {
     /// When the tracker's initial list of pods was complete.
     listed_ns: u64,
     /// The minimum number of pods that the trackers should see, including those of the initial list.
-    pub(super) planned: u64,
+    expected: u64,
+    /// The pods that are not yet included in `expected`.
+    planned: PlannedObjects,
+    has_custom_resources: bool,
     selector: Selector,
     thresholds: ResolvedThresholds,
 }
@@ -53,17 +60,25 @@ impl State {
         let mut scopes = self.pods.scopes().iter();
         let is_watched =
             scopes.any(|scope| scope.namespace.is_empty() || scope.namespace == namespace);
-        if let Some(("Pod", count)) =
-            planned_objects::from_manifest(manifest, &self.selector.labels)
-            && is_watched
-            && self.selector.fields.is_empty()
-        {
-            self.planned += count;
+        if is_watched && self.selector.fields.is_empty() {
+            self.planned.add(manifest, &self.selector.labels);
         }
+        let kind = manifest::Kind::from_manifest(manifest);
+        self.has_custom_resources |= !is_built_in_group(kind.group());
+    }
+
+    /// The pods seen so far cannot stand in for the pods of later owners.
+    pub(super) fn forget_planned_pods(&mut self) {
+        self.planned = PlannedObjects::default();
+        self.expected = self.pods.observed_count();
+    }
+
+    fn expect_planned_pods(&mut self) {
+        self.expected += std::mem::take(&mut self.planned).count(planned_objects::POD);
     }
 
     fn count_uncreated(&self) -> u64 {
-        self.planned.saturating_sub(self.pods.observed_count())
+        self.expected.saturating_sub(self.pods.observed_count())
     }
 
     /// Gives the youngest pod as much time as the thresholds allow, in case no step has waited for it.
@@ -117,7 +132,9 @@ impl Task {
                     let options = |scope| tracker_options(identifier, config.definition(), scope);
                     let pods = execute::TrackerSet::start(selector, namespaces, options)?;
                     Ok(State {
-                        planned: pods.observed_count(),
+                        expected: pods.observed_count(),
+                        planned: PlannedObjects::default(),
+                        has_custom_resources: false,
                         pods,
                         listed_ns: run::now_ns(),
                         selector: selector.clone(),
@@ -155,6 +172,9 @@ fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> Tr
 
 impl Execution<'_> {
     fn gather_startup(&mut self, identifier: &str, scheduler: &str) -> Result<(), StepError> {
+        if let Some(state) = self.state.pod_startup.get_mut() {
+            state.expect_planned_pods();
+        }
         let state = self.state.pod_startup.get()?;
         state.wait_until_due()?;
         let scheduled_at = match self.shared.config.definition() {
@@ -169,7 +189,8 @@ impl Execution<'_> {
 
     /// Reports pods that were not gathered because the test ended early.
     pub(crate) fn report_ungathered_startup(&mut self, identifier: &str) {
-        if let Ok(state) = self.state.pod_startup.take() {
+        if let Ok(mut state) = self.state.pod_startup.take() {
+            state.expect_planned_pods();
             self.measure_startup(identifier, &state, &ScheduleTimes::new(), false);
         }
     }
@@ -268,7 +289,7 @@ impl Execution<'_> {
         let base = [
             label("measurement", identifier),
             label("test", &self.shared.test.name),
-            label("definition", definition.name()),
+            definition.report_label(),
         ];
         let (mut incomplete, uncreated) = (Vec::new(), state.count_uncreated());
         for set in PodSet::VARIANTS {
@@ -307,7 +328,7 @@ impl Execution<'_> {
                 }
                 latencies.missing += uncreated as usize;
                 if transition.name == metric::POD_STARTUP && evaluate_thresholds {
-                    self.evaluate_startup(identifier, set, startups, &latencies, thresholds);
+                    self.evaluate_startup(identifier, set, startups, &latencies, state);
                 }
             }
         }
@@ -359,7 +380,7 @@ impl Execution<'_> {
         set: PodSet,
         startups: &PodStartups,
         latencies: &Latencies,
-        thresholds: &ResolvedThresholds,
+        state: &State,
     ) {
         let name = format!("{}{identifier}", set.prefix());
         if set == PodSet::All {
@@ -378,13 +399,16 @@ impl Execution<'_> {
                     "{name} matched no pod, so its thresholds were not evaluated; check its selectors"
                 );
                 workload::finding_subjects::warn_not_measured(&name, &message);
+                if state.has_custom_resources {
+                    planned_objects::report_owners_without_pods(&self.location);
+                }
             }
         }
         let set_prefix = match set {
             PodSet::All => String::new(),
             set => format!("{} pods: ", set.prefix()),
         };
-        thresholds.evaluate(latencies, &set_prefix, self);
+        state.thresholds.evaluate(latencies, &set_prefix, self);
     }
 }
 

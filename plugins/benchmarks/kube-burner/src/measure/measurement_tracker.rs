@@ -34,7 +34,7 @@ pub(super) struct MeasurementTracker {
     earlier_creations: usize,
     /// The creations of the measured objects and of their owners. Known once the job has ended.
     pub(super) creations: RelatedCreations,
-    /// The minimum number of objects that those creations lead to.
+    /// The minimum number of objects that those creations lead to, if the objects must become ready.
     planned: u64,
     /// When the watch was stopped.
     end_ns: u64,
@@ -91,16 +91,15 @@ impl MeasurementTracker {
         for (kind, creations, planned) in execution.creations.iter().skip(self.earlier_creations) {
             self.creations
                 .add(kind.group(), &plural(&kind.kind), &measured, *creations);
-            self.planned += planned.get(self.definition.kind).unwrap_or(&0);
+            if !self.definition.ready_condition.is_empty() {
+                self.planned += planned.count(self.definition.kind);
+            }
         }
     }
 
-    /// Number of objects that controllers have yet to create, if the objects must become ready.
+    /// Number of objects that controllers have yet to create.
     pub(super) fn count_uncreated(&self) -> u64 {
-        match self.definition.ready_condition {
-            "" => 0,
-            _ => (self.preexisting + self.planned).saturating_sub(self.tracker.counts().seen),
-        }
+        (self.preexisting + self.planned).saturating_sub(self.tracker.counts().seen)
     }
 
     pub(super) fn stop(&mut self) {

@@ -23,7 +23,7 @@
 use std::collections::BTreeMap;
 
 use kperf_formats::{report_names::MetricName, rfc3339};
-use kperf_sdk::benchmark::tracking::Tracked;
+use kperf_sdk::benchmark::{prelude::Label, run, tracking::Tracked};
 use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::Value;
@@ -51,6 +51,15 @@ impl Definition {
             Self::Api2024 => "api-2024",
             Self::Watch2026 => "watch-2026",
         }
+    }
+
+    /// Returns the label of the definition's distributions, and reports whether their timestamps have whole seconds.
+    pub(crate) fn report_label(self) -> Label {
+        let label = workload::label("definition", self.name());
+        if self == Self::Api2024 {
+            run::report_document("whole-seconds", std::slice::from_ref(&label), "");
+        }
+        label
     }
 
     pub fn transitions(self) -> impl Iterator<Item = &'static Transition> {
