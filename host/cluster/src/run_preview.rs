@@ -6,6 +6,7 @@
 
 mod affected_objects;
 mod cascading_deletion;
+mod intent;
 mod missing_grants;
 mod missing_permissions;
 mod planned_requests;
@@ -18,7 +19,7 @@ pub use planned_requests::Intents;
 use tokio::time::Instant;
 
 use crate::api::{ApiFailure, Cluster, Code, Resource};
-use planned_requests::Intent;
+use intent::Intent;
 
 /// Queries a cluster about [`Intents`]. Sends only reads and access reviews, without retries.
 #[derive(Debug)]

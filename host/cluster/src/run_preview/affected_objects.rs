@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Inspector, Intents,
-    planned_requests::{Intent, TargetObjects, qualified_name},
+    intent::{Intent, qualified_name},
+    planned_requests::TargetObjects,
 };
 use crate::api::{ApiFailure, Code, Resource, Scope, json_accessors::string_or_empty};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::authorization::v1::ResourceAttributes;
 
-use super::{Inspector, Intents, describe_namespaces, planned_requests::qualified_name};
+use super::{Inspector, Intents, describe_namespaces, intent::qualified_name};
 use crate::{
     access::{grant::Verb, rbac_preflight},
     api::ApiFailure,

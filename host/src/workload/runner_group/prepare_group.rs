@@ -6,14 +6,18 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     RunId,
-    access::{authorization_gate::Access, grant::Grant, policy::Policy},
+    access::{authorization_gate::Access, grant::Grant},
 };
 use kperf_engine::config::{EngineConfig, Target};
 use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, GroupSpec, Plan};
 
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
-use super::{load_split::check_split, resources::ResourceOverrides};
+use super::{
+    load_split::check_split,
+    resources::ResourceOverrides,
+    service_account::{expand_run_scope, service_account_grants},
+};
 use crate::{
     input::profile::{GroupFile, Profile},
     plugins::{self, Plugins, file_access::FileAccess},
@@ -345,65 +349,6 @@ fn user_grants(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
     grants.sort();
     grants.dedup();
     grants
-}
-
-/// Replaces the scope `_run`, which RBAC cannot express, with each of the run's namespaces.
-fn expand_run_scope(grants: Vec<Grant>, policy: &Policy) -> Vec<Grant> {
-    let (scoped, mut grants): (Vec<_>, Vec<_>) = grants.into_iter().partition(Grant::is_run_scoped);
-    for namespace in policy.run_namespaces() {
-        let scoped = scoped.iter().cloned();
-        grants.extend(scoped.map(|grant| grant.with_run_namespace(namespace)));
-    }
-    grants
-}
-
-/// The permissions for the runners' service account: the user's grants, plus those that built-in generators need. The
-/// declared grants of a third-party generator are added only in a benchmark's group, whose host authorises each of
-/// them. In the user's group, the user's grants already cover them. Also returns a warning for each generator whose
-/// permissions cannot be derived.
-pub fn service_account_grants(
-    user_grants: Vec<Grant>,
-    policy: &Policy,
-    phases: &[PreparedPhase],
-    in_benchmark: bool,
-) -> Result<(Vec<Grant>, Vec<String>), ExitError> {
-    let mut grants = expand_run_scope(user_grants, policy);
-    let (mut others, mut warnings) = (Vec::new(), Vec::new());
-    let entries = phases.iter().flat_map(|phase| &phase.generators);
-    if entries.clone().any(|entry| entry.user.is_some()) {
-        grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
-    }
-    for entry in entries.filter(|entry| entry.is_builtin || in_benchmark) {
-        match required_grants::declared_by(entry)? {
-            Some(mut declared) => {
-                declared.retain(|grant| entry.is_builtin || grant.to_rbac_rule().is_some());
-                grants.extend(expand_run_scope(declared, policy));
-            }
-            None if entry.is_builtin => others.push(entry),
-            None => {}
-        }
-    }
-    for entry in others {
-        let current_access = Access {
-            policy: Policy {
-                grants: grants.clone(),
-                ..Policy::default()
-            },
-            ..Access::default()
-        };
-        let missing = required_grants::missing_grants(entry, &current_access)?;
-        grants.extend(missing.grants);
-        if let Some(request) = missing.paths.first() {
-            warnings.push(format!(
-                "{}: no RBAC permission can be derived for `{}`; for runners in a cluster, set `serviceAccount` to an account that may send this request",
-                entry.location,
-                kperf_text::one_line(request, 200)
-            ));
-        }
-    }
-    grants.sort();
-    grants.dedup();
-    Ok((grants, warnings))
 }
 
 impl Group {

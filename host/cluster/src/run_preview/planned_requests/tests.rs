@@ -1,4 +1,5 @@
 use super::*;
+use crate::run_preview::Effect;
 
 fn intents_from(requests: &[(&str, &str)]) -> Intents {
     let mut intents = Intents::default();
