@@ -88,6 +88,7 @@ fn large_changes_in_the_results_of_a_benchmark_are_regressions() {
     let start = ("job_start", "seconds", json!({}));
     for ((name, unit, labels), values, exit_code) in [
         (&throughput, [100.0, 25.0], 3),
+        (&throughput, [100.0, 0.0], 3),
         (&throughput, [25.0, 100.0], 0),
         (&latency, [0.1, 0.5], 3),
         (&recovery, [0.0, 6.0], 3),

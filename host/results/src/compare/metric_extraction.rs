@@ -69,7 +69,7 @@ pub(super) struct Observation {
 
 impl Observation {
     pub(super) fn sample(&self, report: &Report) -> Sample {
-        let sample = Sample::from_estimate(
+        let sample = self.details.with_estimate(
             &self.estimate,
             self.measure != Measure::ErrorRatio,
             is_saturated(report),
@@ -77,11 +77,8 @@ impl Observation {
         Sample {
             // A request type may have so few requests that any lag leaves room for a regression.
             is_blocking: sample.is_blocking && self.is_primary,
-            value: sample.value,
-            error_bounds: sample.error_bounds,
-            is_lagged: sample.is_lagged,
             bound: self.bound,
-            ..self.details
+            ..sample
         }
     }
 
@@ -96,13 +93,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
     collector.add_capacity(report);
     for (name, phase) in loads(report) {
-        let generator = GeneratorEffect::in_phases(report, &[phase]);
-        collector.add_phase(
-            &name,
-            phase,
-            generator.filter(|_| !has_only_jitter(report)),
-            report,
-        );
+        collector.add_phase(&name, phase, report);
     }
     if !has_success(report) {
         // Without a successful request, the latencies only show when requests were abandoned.
@@ -321,13 +312,9 @@ impl Collector {
         }
     }
 
-    fn add_phase(
-        &mut self,
-        name: &str,
-        phase: &Phase,
-        generator: Option<GeneratorEffect>,
-        report: &Report,
-    ) {
+    fn add_phase(&mut self, name: &str, phase: &Phase, report: &Report) {
+        let generator =
+            GeneratorEffect::in_phases(report, &[phase]).filter(|_| !has_only_jitter(report));
         let Series { failed, sent, .. } = phase.overall;
         self.add_quantiles(name, &Population::from_load(phase, report), generator, true);
         self.add_error_ratio(name, failed, sent, true);

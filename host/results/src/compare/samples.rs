@@ -49,8 +49,9 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    /// Send lag blocks a gate only if the load generator `is_saturated`.
-    pub(crate) fn from_estimate(
+    /// Sets the value and its bounds. Send lag blocks a gate only if the load generator `is_saturated`.
+    pub(crate) fn with_estimate(
+        self,
         estimate: &Estimate,
         is_logarithmic: bool,
         is_saturated: bool,
@@ -69,7 +70,10 @@ impl Sample {
             error_bounds: [value - lower, upper - value],
             is_blocking: is_material && (is_saturated || !is_lagged),
             is_lagged,
-            ..Self::default()
+            // Both are factors, which a linear scale cannot express.
+            missing: self.missing.filter(|_| is_logarithmic),
+            incomplete_share: self.incomplete_share * f64::from(is_logarithmic),
+            ..self
         }
     }
 

@@ -568,12 +568,12 @@ fn history_is_inconclusive_without_valid_recent_runs() {
     );
 }
 
-/// One such run is treated as an outlier; two are a regression.
+/// One such run may be an outlier; two are a regression.
 #[test]
 fn two_consecutive_runs_without_successful_requests_are_a_regression() {
     let mut rng = NormalRng(10);
     let mut runs = nightly_runs(&[0.020; 12], &mut rng);
-    for (night, outcome) in [(11, Outcome::Passed), (10, Outcome::Failed)] {
+    for (night, outcome) in [(11, Outcome::Inconclusive), (10, Outcome::Failed)] {
         let run = &mut runs[night];
         run.verdict = "invalid".to_owned();
         run.findings

@@ -9,13 +9,15 @@ use super::footnote::Footnote;
 use crate::{
     compare::{
         capacity::{CAPACITIES, Capacity},
-        metric_extraction::{benchmark_results::own_metrics, incomplete_share_of_cost, loads},
-        samples::{has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
+        metric_extraction::{
+            benchmark_results::is_benchmark_metric, incomplete_share_of_cost, loads,
+        },
+        samples::{Sample, has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
     estimate::{Estimate, Uncertainty, served_rate},
     lower_bound::is_lower_bound,
-    threshold::{ColumnValue, MissingWork, ThresholdSpec, quote},
+    threshold::{ColumnValue, ThresholdSpec, quote},
     user_results::is_user_result,
 };
 
@@ -32,16 +34,13 @@ pub struct ColumnSpec {
 /// The value of a column in one run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reading {
-    /// The bounds of a latency do not include `missing`.
+    /// The bounds of a latency do not include its missing work.
     pub(super) estimate: Estimate,
-    pub(super) missing: Option<MissingWork>,
-    /// For a cost per object, the share of the objects that did not finish.
-    pub(super) incomplete_share: f64,
+    /// The properties of the sample that do not depend on the scale of the column.
+    pub(super) details: Sample,
     pub(super) unit: String,
     pub(super) bound: Option<Bound>,
     pub(super) footnote: Option<Footnote>,
-    /// The denominator of an error ratio.
-    pub(super) trials: Option<f64>,
     /// Whether the run's load generator was saturated.
     pub(super) is_saturated: bool,
 }
@@ -133,12 +132,15 @@ impl ColumnSpec {
             footnote: reason
                 .map(|reason| Footnote::from_reason(*reason, [estimate.lower, estimate.upper]))
                 .or(caveat.map(Footnote::Text)),
-            trials: spec.trials(report),
-            incomplete_share: incomplete_share_of_cost(|name| spec.is_on(name), report),
+            details: Sample {
+                trials: spec.trials(report),
+                incomplete_share: incomplete_share_of_cost(|name| spec.is_on(name), report),
+                missing,
+                ..Sample::default()
+            },
             is_saturated: is_saturated(report),
             unit,
             estimate: latency.map_or(estimate, |latency| without_jitter(latency, report)),
-            missing,
         })
     }
 }
@@ -268,7 +270,10 @@ fn workload_columns(report: &Report) -> Vec<String> {
         });
         let mut columns = latency.map_or_else(
             || {
-                own_metrics(report)
+                report
+                    .metrics
+                    .iter()
+                    .filter(|metric| is_benchmark_metric(metric))
                     .take(MAX_SUBJECTS)
                     .map(|metric| metric.name.clone())
                     .collect()

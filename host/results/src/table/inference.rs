@@ -100,12 +100,9 @@ impl ColumnTest {
             let peak = bound.map(|_| Estimate::exact(reading.estimate.value));
             all.0.push(Sample {
                 bound,
-                trials: reading.trials,
-                missing: reading.missing.filter(|_| self.is_logarithmic),
-                incomplete_share: reading.incomplete_share * f64::from(self.is_logarithmic),
                 repetition: run.repetition,
                 run: index,
-                ..Sample::from_estimate(
+                ..reading.details.with_estimate(
                     peak.as_ref().unwrap_or(&reading.estimate),
                     self.is_logarithmic,
                     reading.is_saturated,

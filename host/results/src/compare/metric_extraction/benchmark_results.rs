@@ -20,32 +20,32 @@ const MIN_LATENCY_CHANGE: f64 = 0.025;
 /// Each of two recovery times is known only to a second.
 const MIN_RECOVERY_CHANGE: f64 = 2.0;
 
-/// Returns the metrics that a benchmark has reported, as opposed to those of loads, servers and components.
-pub(crate) fn own_metrics(report: &Report) -> impl Iterator<Item = &Metric> {
-    report.metrics.iter().filter(|metric| {
-        let spec = ThresholdSpec::parse_column(&metric.name);
-        !metric.name.ends_with("_ci95")
-            && spec
-                .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
-    })
+/// True for a metric that a benchmark has reported, as opposed to those of loads, servers and components.
+pub(crate) fn is_benchmark_metric(metric: &Metric) -> bool {
+    !metric.name.ends_with("_ci95")
+        && ThresholdSpec::parse_column(&metric.name)
+            .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
 }
 
 impl Collector {
     pub(super) fn add_benchmark_results(&mut self, report: &Report) {
         // Phases and controllers have rows of their own, and the steps of a search differ between runs.
-        let mut results = Vec::from_iter(own_metrics(report).filter(|result| {
+        let mut results = Vec::from_iter(report.metrics.iter().filter(|result| {
             result.name != metric::RECONCILE_THROUGHPUT
                 && result.label("phase").or(result.label("part")).is_none()
         }));
         // The first value of a row counts. A row for each series of a percentile would widen all other intervals.
         results.sort_by(|a, b| a.name.cmp(&b.name).then(b.value.total_cmp(&a.value)));
-        for result in results {
-            self.add_benchmark_result(result);
+        let groups = results.chunk_by(|a, b| a.name == b.name);
+        for group in groups.filter(|group| is_benchmark_metric(group[0])) {
+            for (rank, result) in group.iter().enumerate() {
+                self.add_benchmark_result(result, rank == 0);
+            }
         }
     }
 
     /// Returns `None` unless it is known which direction is better.
-    fn add_benchmark_result(&mut self, result: &Metric) -> Option<()> {
+    fn add_benchmark_result(&mut self, result: &Metric, is_highest: bool) -> Option<()> {
         let series = || format!("{}{}", result.name, format_labels(&result.labels));
         let is_recovery = result.name == INCIDENT_RECOVERY;
         let (name, measure, min_change) = match result.unit.as_str() {
@@ -64,8 +64,8 @@ impl Collector {
         let observation = self.add(&name, measure, value, false)?;
         observation.set_unit(&result.unit);
         observation.role = Role::BenchmarkResult;
-        // A load that does not recover has no recovery time.
-        observation.is_expected = is_recovery;
+        // A load that does not recover has no recovery time. A throughput of 0 has no row, but is normal in a low percentile.
+        observation.is_expected = is_recovery || is_highest;
         observation.details.substituted = substituted;
         observation.details.min_effect = (1.0 + min_change / value).max(MIN_FACTOR).ln();
         Some(())

@@ -9,7 +9,7 @@ fn samples(values: [f64; 3], lag: f64) -> Samples {
     let sample = |value: f64| {
         let estimate =
             Estimate::exact(value).widen(value - lag, value, Uncertainty::SendLag { seconds: lag });
-        Sample::from_estimate(&estimate, true, true)
+        Sample::default().with_estimate(&estimate, true, true)
     };
     Samples(values.map(sample).to_vec())
 }
