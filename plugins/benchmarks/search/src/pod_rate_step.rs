@@ -164,6 +164,9 @@ impl PodWorkload {
                 .iter()
                 .any(|threshold| threshold.contains(metric::POD_STARTUP.as_str()));
         if failures.is_empty() {
+            failures.extend(check_rising_startup(&tracker, rate));
+        }
+        if failures.is_empty() {
             failures.extend(self.creation_rate.check_backlog(
                 &created,
                 rate,
@@ -215,6 +218,16 @@ impl PodWorkload {
         cluster::delete_all(kind, scope)?;
         tracker.wait("present", 0, WAIT_TIMEOUT_MS)
     }
+}
+
+/// Returns a failure if the startup latency rose steadily. A long startup hides such a backlog in the number of pending pods.
+fn check_rising_startup(tracker: &Tracker, rate: f64) -> Option<String> {
+    let times_ns = workload::tracked_objects::objects(tracker)
+        .filter_map(|pod| Some((pod.sent_ns, pod.stamps.first()?.received_ns)));
+    let seconds = operator_workload::added_delay_seconds(times_ns.collect(), rate)?;
+    Some(format!(
+        "the backlog of starting pods is growing ({seconds:.2} s of added delay)"
+    ))
 }
 
 /// Returns the number of additional pods that the cluster's nodes can run.

@@ -3,12 +3,12 @@
 /// The objects are divided into this many groups, in the order of their requests.
 const GROUPS: usize = 4;
 const MIN_GROUP_SIZE: usize = 5;
-/// The lowest latency of each group must exceed the median of the previous group by this margin.
+/// The median latency of the last group must exceed that of the first group by this margin.
 const MIN_RISE_SECONDS: f64 = 0.05;
 
 /// Returns how much the latency rose, if it rose steadily. After a stall, the latency falls again instead.
 /// `times_ns` has the timestamps of each object's request and of its watch event.
-pub(crate) fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f64> {
+pub fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f64> {
     if rate <= 0.0 || times_ns.len() < GROUPS * MIN_GROUP_SIZE {
         return None;
     }
@@ -25,22 +25,20 @@ pub(crate) fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> O
     steady_rise(latencies.collect())
 }
 
-/// Returns the difference between the medians of the last and the first group, if each group is above the previous one.
+/// Returns the difference between the medians of the last and the first group, if each group is above the median of the
+/// previous group.
 fn steady_rise(mut seconds: Vec<f64>) -> Option<f64> {
     let size = seconds.len() / GROUPS;
     let mut medians: Vec<f64> = Vec::new();
     for group in seconds.chunks_exact_mut(size) {
         group.sort_by(f64::total_cmp);
         let min = *group.first()?;
-        if medians
-            .last()
-            .is_some_and(|median| min < median + MIN_RISE_SECONDS)
-        {
+        if medians.last().is_some_and(|median| min <= *median) {
             return None;
         }
         medians.push(*group.get(size / 2)?);
     }
-    Some(medians.last()? - medians.first()?)
+    Some(medians.last()? - medians.first()?).filter(|rise| *rise > MIN_RISE_SECONDS)
 }
 
 #[cfg(test)]
@@ -60,8 +58,9 @@ mod tests {
 
     #[test]
     fn detects_a_controller_that_is_slower_than_the_rate() {
-        assert!(is_growing(70, 0, 0));
+        assert!(is_growing(54, 0, 0));
         assert!(is_growing(500, 0, 0));
+        assert!(!is_growing(51, 0, 0));
         assert!(!is_growing(50, 0, 0));
     }
 

@@ -31,6 +31,7 @@ use workload::{dry_run_preview, namespaces};
 
 use controller_metrics::Controller;
 use file::Goal;
+pub use backlog::added_delay_seconds;
 pub use file::OperatorFile;
 pub use lifecycle::Measurement;
 pub use stage::StageResult;
