@@ -37,6 +37,12 @@ fn deployment(name: &str) -> String {
     )
 }
 
+fn daemon_set(name: &str) -> String {
+    deployment(name)
+        .replace("Deployment", "DaemonSet")
+        .replace("  replicas: 2\n", "")
+}
+
 fn add_own_threshold(kube_burner: &mut Workload) {
     kube_burner.file["global"]["measurements"][0]["thresholds"] =
         json!([{"conditionType": "Ready", "metric": "P99", "threshold": "1h"}]);
@@ -229,6 +235,53 @@ fn ready_pods_do_not_stand_in_for_uncreated_pods() {
     workload.template += &format!("---\n{}", deployment("d-{{.Iteration}}"));
     let (statuses, text) = run(&workload, &[STALLED_CONTROLLERS], &["p50 < 1h"]);
     assert_eq!(statuses, ["NOT EVALUATED"], "{text}");
+}
+
+#[test]
+fn daemon_sets_plan_one_pod_for_each_eligible_node() {
+    let mut workload = clusterloader2("1s");
+    workload.template = daemon_set("{{.Name}}");
+    let (_, text) = run(&workload, &[STALLED_CONTROLLERS], &[]);
+    assert!(text.contains("did not create 6 pods"), "{text}");
+
+    let mut workload = kube_burner(false, "1h");
+    workload.template = daemon_set("d-{{.Iteration}}");
+    add_own_threshold(&mut workload);
+    let (statuses, text) = run(&workload, &[HEALTHY], &["p99 < 1h"]);
+    assert_eq!(statuses, ["PASS"], "{text}");
+    assert!(text.contains("RESULT: PASS"), "{text}");
+}
+
+#[test]
+fn churn_keeps_the_planned_pods() {
+    let with_churn = |waits, mode: &str| {
+        let mut workload = kube_burner(waits, "1m");
+        workload.template += &format!("---\n{}", deployment("d-{{.Iteration}}"));
+        let job = &mut workload.file["jobs"][0];
+        job["namespacedIterations"] = true.into();
+        job["churnConfig"] = json!({"cycles": 1, "percent": 20, "mode": mode});
+        workload
+    };
+    for mode in ["namespaces", "objects"] {
+        let (statuses, text) = run(&with_churn(true, mode), &[HEALTHY], &["max < 1h"]);
+        assert_eq!(statuses, ["PASS"], "{text}");
+    }
+    let workload = with_churn(false, "namespaces");
+    let (statuses, text) = run(&workload, &[STALLED_CONTROLLERS], &["p50 < 1h"]);
+    assert_ne!(statuses, ["PASS"], "{text}");
+}
+
+#[test]
+fn custom_resources_without_any_pod_are_inconclusive() {
+    let mut workload = kube_burner(false, "1m");
+    workload.template =
+        "apiVersion: example.com/v1\nkind: Thing\nmetadata:\n  name: t-{{.Iteration}}\n".into();
+    let crd = json!({"objectTemplate": "crd.yaml", "replicas": 1, "runOnce": true});
+    let objects = workload.file["jobs"][0]["objects"].as_array_mut().unwrap();
+    objects.insert(0, crd);
+    add_own_threshold(&mut workload);
+    let (_, text) = run(&workload, &[HEALTHY], &[]);
+    assert!(text.contains("RESULT: INCONCLUSIVE"), "{text}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Measures the pauses of this process. A pause delays the timestamps of a benchmark's objects, as send lag delays a load.
 
 use std::{
-    sync::{Arc, atomic::AtomicBool},
+    sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
 
@@ -22,8 +22,6 @@ const NOTICEABLE_SECONDS: f64 = 0.5;
 #[derive(Debug, Default)]
 pub(super) struct PauseDetector {
     state: Mutex<State>,
-    /// True if a pause explains the failure of a threshold that the plugin evaluates itself.
-    pub(super) has_voided_threshold: AtomicBool,
 }
 
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! Runs the benchmark plugin and reports how it ended.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -190,14 +190,8 @@ impl PluginOutcome {
             Self::Returned(verdict) => {
                 // A threshold that was not evaluated never passes.
                 if verdict.passed
-                    && host
-                        .recorder
-                        .pauses
-                        .has_voided_threshold
-                        .load(Ordering::Relaxed)
+                    && let Some(message) = host.recorder.unevaluated_threshold()
                 {
-                    let message =
-                        "a pause of kperf-host may have raised a latency above its threshold";
                     add_finding(
                         Severity::Error,
                         code::BENCHMARK_FAILED,

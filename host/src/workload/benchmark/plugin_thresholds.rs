@@ -85,7 +85,7 @@ impl PluginThresholds {
         specs.retain(|spec| !spec.options().is_empty() || spec.needs_api_calls());
         self.check(&specs)?;
         if !specs.is_empty() {
-            self.live.add_part(part, specs);
+            self.live.add_part(part, &specs);
         }
         Ok(())
     }
@@ -194,8 +194,6 @@ impl PluginThresholds {
             kperf_text::seconds(seconds),
             Uncertainty::SendLag { seconds }.remedy()
         );
-        let pauses = &recorder.pauses;
-        pauses.has_voided_threshold.store(true, Ordering::Relaxed);
         recorder.add_finding_once(
             Severity::Warning,
             code::BENCHMARK_THRESHOLD_INCONCLUSIVE,

@@ -197,6 +197,14 @@ impl Recorder {
         state.add_finding(truncated_finding(severity, code, message), subject);
     }
 
+    /// Returns the message of the first threshold that the plugin has reported as not evaluated.
+    pub(crate) fn unevaluated_threshold(&self) -> Option<String> {
+        let state = self.state.lock();
+        let mut findings = state.results.findings.iter();
+        let finding = findings.find(|finding| finding.code == code::THRESHOLD_NOT_EVALUATED)?;
+        Some(finding.message.clone())
+    }
+
     /// Lists the thresholds that the plugin has announced, but not evaluated.
     pub(crate) fn report_pending_thresholds(&self) {
         let mut state = self.state.lock();
