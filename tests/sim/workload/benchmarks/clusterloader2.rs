@@ -282,6 +282,12 @@ fn job_latency_uses_whole_seconds_by_default() {
         0,
         "{whole_seconds}"
     );
+    let threshold = "--threshold=create_to_complete min > 1ms";
+    let text = kperf.run(&["merge", "r.json", threshold]).text();
+    assert!(
+        text.contains("min > 1ms") && !text.contains("FAIL"),
+        "{text}"
+    );
     let exact = latencies(&["--set", "definition=watch-2026"]);
     assert_ne!(
         exact["max_ns"].as_u64().unwrap() % 1_000_000_000,
