@@ -163,15 +163,24 @@ impl ThresholdSpec {
 
     /// Formats the error for a threshold that matches no result of a run.
     pub fn rejection(&self, problem: &str) -> String {
-        let location = self
-            .location()
-            .map_or_else(String::new, |location| format!("{location}: "));
-        kperf_text::line(&match &self.column {
-            Some(column) => format!("the column `{column}` would be empty: {problem}"),
-            None => format!(
-                "{location}the threshold `{}` can never pass: {problem}",
-                self.expression
-            ),
+        match &self.column {
+            Some(column) => {
+                kperf_text::line(&format!("the column `{column}` would be empty: {problem}"))
+            }
+            None => self.describe_error("can never pass", problem),
+        }
+    }
+
+    /// Formats the error for a threshold whose options a run does not support.
+    pub fn unsupported(&self, problem: &str) -> String {
+        self.describe_error("is not supported", problem)
+    }
+
+    fn describe_error(&self, verdict: &str, problem: &str) -> String {
+        let message = format!("the threshold `{}` {verdict}: {problem}", self.expression);
+        kperf_text::line(&match &self.location {
+            Some(location) => format!("{location}: {message}"),
+            None => message,
         })
     }
 
@@ -197,41 +206,22 @@ impl ThresholdSpec {
         ))
     }
 
-    pub fn location(&self) -> Option<&str> {
-        self.location.as_deref()
-    }
-
     /// True if the threshold refers to a server-side metric.
     pub fn is_server_threshold(&self) -> bool {
-        let Subject::Named(Selector {
-            name: Some(name), ..
-        }) = &self.subject
-        else {
-            return false;
-        };
+        let name = self.metric_name().unwrap_or_default();
         name.starts_with("server_") || name.starts_with("server-")
     }
 
     /// True if the threshold refers to a metric of a load, rather than to a server-side metric or a benchmark's
     /// objects.
     pub fn is_load_threshold(&self) -> bool {
-        match &self.subject {
-            Subject::Latency(..) | Subject::Errors(_) => true,
-            Subject::Named(_) => {
-                !self.is_server_threshold() && self.unknown_load_metric().is_none()
-            }
-        }
+        !self.is_server_threshold() && self.unknown_load_metric().is_none()
     }
 
     /// Returns the name that the threshold refers to if loads have no such metric or counter. The threshold could then
     /// never pass in a load test.
     pub fn unknown_load_metric(&self) -> Option<&str> {
-        let Subject::Named(Selector {
-            name: Some(name), ..
-        }) = &self.subject
-        else {
-            return None;
-        };
+        let name = self.metric_name()?;
         let is_known = match self.statistic {
             Statistic::Value => {
                 self.is_server_threshold()

@@ -23,16 +23,9 @@ pub struct LiveThresholds {
 
 #[derive(Debug)]
 struct State {
-    specs: Vec<ThresholdSpec>,
     monitor: Monitor,
     /// The parts of a benchmark, such as the steps of a search, whose thresholds do not affect the rest of the run.
-    parts: BTreeMap<String, Monitored>,
-}
-
-#[derive(Debug)]
-struct Monitored {
-    specs: Vec<ThresholdSpec>,
-    monitor: Monitor,
+    parts: BTreeMap<String, Monitor>,
 }
 
 impl LiveThresholds {
@@ -45,7 +38,6 @@ impl LiveThresholds {
         stop: &StopSignal,
     ) -> Self {
         let state = State {
-            specs: specs.to_vec(),
             monitor: Monitor::new(specs, interval),
             parts: BTreeMap::new(),
         };
@@ -59,41 +51,34 @@ impl LiveThresholds {
 
     /// Adds a threshold to the run, unless the run already has it.
     pub fn add(&self, spec: ThresholdSpec) {
-        let mut state = self.state.lock();
-        if state
-            .specs
-            .iter()
-            .all(|known| known.expression() != spec.expression())
-        {
-            state.monitor.add(&spec);
-            state.specs.push(spec);
+        let monitor = &mut self.state.lock().monitor;
+        let mut known = monitor.specs().iter();
+        if known.all(|known| known.expression() != spec.expression()) {
+            monitor.add(spec);
         }
     }
 
     /// Monitors a part of the run. An abort ends only that part.
-    pub fn add_part(&self, part: String, specs: Vec<ThresholdSpec>) {
-        let monitor = Monitor::new(&specs, self.interval);
-        self.state
-            .lock()
-            .parts
-            .insert(part, Monitored { specs, monitor });
+    pub fn add_part(&self, part: String, specs: &[ThresholdSpec]) {
+        let monitor = Monitor::new(specs, self.interval);
+        self.state.lock().parts.insert(part, monitor);
     }
 
     /// The thresholds that decide the result of the run.
     #[must_use]
     pub fn run_specs(&self) -> Vec<ThresholdSpec> {
-        self.state.lock().specs.clone()
+        self.state.lock().monitor.specs().to_vec()
     }
 
     /// The thresholds of the run, and those of its parts, each restricted to its part.
     #[must_use]
     pub fn specs(&self) -> Vec<ThresholdSpec> {
         let state = self.state.lock();
-        let of_parts = state
-            .parts
-            .iter()
-            .flat_map(|(name, part)| part.specs.iter().filter_map(|spec| spec.in_load(name).ok()));
-        state.specs.iter().cloned().chain(of_parts).collect()
+        let mut specs = state.monitor.specs().to_vec();
+        for (name, part) in &state.parts {
+            specs.extend(part.specs().iter().flat_map(|spec| spec.in_load(name)));
+        }
+        specs
     }
 
     /// The planned length of an interval.
@@ -129,7 +114,7 @@ impl LiveThresholds {
     #[must_use]
     pub fn monitors(&self, distribution: &str, part: Option<&str>) -> bool {
         let state = self.state.lock();
-        let part = part.and_then(|part| Some(&state.parts.get(part)?.monitor));
+        let part = part.and_then(|part| state.parts.get(part));
         part.into_iter()
             .chain([&state.monitor])
             .any(|monitor| monitor.monitors(distribution))
@@ -148,9 +133,7 @@ impl LiveThresholds {
             self.stop.stop();
         }
         part.and_then(|part| state.parts.get_mut(part))
-            .is_some_and(|part| {
-                part.monitor.observe_objects(progress, elapsed) || part.monitor.has_aborted()
-            })
+            .is_some_and(|part| part.observe_objects(progress, elapsed) || part.has_aborted())
     }
 
     /// Evaluates the metrics that the components have so far in a part or, with `None`, in the whole run. Returns true if
@@ -164,7 +147,7 @@ impl LiveThresholds {
         let mut state = self.state.lock();
         if let Some(part) = part {
             let part = state.parts.get_mut(part);
-            return part.is_some_and(|part| part.monitor.observe_components(metrics, elapsed));
+            return part.is_some_and(|part| part.observe_components(metrics, elapsed));
         }
         let aborts = !self.stop.is_stopped() && state.monitor.observe_components(metrics, elapsed);
         if aborts {
@@ -204,11 +187,11 @@ impl LiveThresholds {
         let Some(part) = state.parts.get(part) else {
             return Vec::new();
         };
-        if part.monitor.has_aborted() {
+        if part.has_aborted() {
             report.ended = EndState::Interrupted.to_string();
         }
-        part.monitor.clone().finish(report);
-        part.specs.clone()
+        part.clone().finish(report);
+        part.specs().to_vec()
     }
 }
 
@@ -265,8 +248,7 @@ impl LoadFeed {
         let part = state.parts.get_mut(&interval.phase);
         let can_abort = !self.stop.is_stopped();
         let aborts_part = part.is_some_and(|part| {
-            part.monitor.observe(interval, &kind_of, can_abort)
-                || can_abort && part.monitor.has_aborted()
+            part.observe(interval, &kind_of, can_abort) || can_abort && part.has_aborted()
         });
         if aborts_part {
             self.stop.stop();

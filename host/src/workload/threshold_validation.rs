@@ -122,12 +122,8 @@ impl<'a> PlannedLoad<'a> {
     pub fn check_thresholds(&self, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
         let names = LazyCell::new(|| self.names(None));
         for threshold in thresholds {
-            let location = threshold
-                .location()
-                .map_or_else(String::new, |location| format!("{location}: "));
-            let expression = kperf_text::line(threshold.expression());
             if let Some(problem) = window_problem(threshold, self.interval) {
-                bail!("{location}the threshold `{expression}` is not supported: {problem}");
+                bail!(threshold.unsupported(&problem));
             }
             let may_be_query =
                 self.has_queries && !threshold.has_statistic() && threshold.load().is_none();

@@ -25,10 +25,8 @@ pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) -> Vec<Option<F
             None => (evaluation.to_threshold(), evaluation.finding(report)),
         });
     }
-    live.retain(|live| {
-        let mut evaluations = evaluations.iter();
-        evaluations.all(|evaluation| evaluation.spec.expression() != live.expression)
-    });
+    let evaluated = Vec::from_iter(evaluations.iter().map(|own| own.spec.expression()));
+    live.retain(|live| !evaluated.contains(&&*live.expression));
     results.extend(live.into_iter().map(|live| review(live, report)));
     let (thresholds, findings): (Vec<_>, Vec<_>) = results.into_iter().unzip();
     report.thresholds = thresholds;

@@ -101,24 +101,25 @@ impl Monitor {
             specs: Vec::new(),
             abort: None,
         };
-        specs.iter().for_each(|spec| monitor.add(spec));
+        specs.iter().cloned().for_each(|spec| monitor.add(spec));
         monitor
     }
 
     /// Monitors one more threshold, if it has options.
-    pub fn add(&mut self, spec: &ThresholdSpec) {
+    pub fn add(&mut self, spec: ThresholdSpec) {
         self.specs.push(spec.clone());
         if !spec.options.is_empty() {
             self.thresholds.push(MonitoredThreshold {
-                spec: spec.clone(),
+                spec,
                 timeline: Timeline::new(self.interval),
                 trackers: BTreeMap::new(),
             });
         }
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.thresholds.is_empty()
+    /// All thresholds, including those without options.
+    pub fn specs(&self) -> &[ThresholdSpec] {
+        &self.specs
     }
 
     /// Announces a load that may run concurrently with others. Until [`Monitor::end_load`], thresholds on the whole run
@@ -158,7 +159,7 @@ impl Monitor {
         kind_of: &dyn Fn(&str) -> SeriesKind,
         can_abort: bool,
     ) -> bool {
-        if self.is_empty() {
+        if self.thresholds.is_empty() {
             return false;
         }
         self.loads.push(load, interval);

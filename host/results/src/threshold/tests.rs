@@ -514,7 +514,7 @@ fn threshold_on_an_unknown_phase_lists_the_phases() {
     };
     let spec = ThresholdSpec::parse(r#"errors count == 0 in "reads""#).unwrap();
     let result = &super::evaluate(&report, &[spec])[0];
-    assert!(!result.passed && result.reason.ends_with(r#"only "reads during""#));
+    assert!(!result.passed && result.reason.ends_with(r#"one of "reads during""#));
 }
 
 #[test]

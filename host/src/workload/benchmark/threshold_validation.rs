@@ -68,10 +68,6 @@ impl PlannedBenchmark {
 
     pub(super) fn check_thresholds(&self, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
         for threshold in thresholds {
-            let location = threshold
-                .location()
-                .map_or_else(String::new, |location| format!("{location}: "));
-            let expression = kperf_text::line(threshold.expression());
             let name = threshold
                 .metric_name()
                 .unwrap_or_default()
@@ -89,10 +85,7 @@ impl PlannedBenchmark {
                 bail!(threshold.rejection(&problem));
             }
             if let Some(problem) = self.options_problem(threshold, &name) {
-                bail!(
-                    "{location}the threshold `{expression}` is not supported: {}",
-                    kperf_text::line(&problem)
-                );
+                bail!(threshold.unsupported(&problem));
             }
         }
         Ok(())
