@@ -106,12 +106,12 @@ impl Host {
             findings: findings.collect(),
         };
         // A mean hides the short pause that makes a percentile fail.
-        if let Some(message) = self.thresholds.parts.inconclusive(part) {
-            diagnosis.is_generator_limited = true;
+        if let Some(explanation) = self.thresholds.parts.inconclusive(part) {
+            diagnosis.is_generator_limited |= explanation.is_generator_limited;
             diagnosis.findings.push(DiagnosisFinding {
                 severity: Severity::Warning.to_string(),
                 code: code::BENCHMARK_THRESHOLD_INCONCLUSIVE.to_string(),
-                message,
+                message: explanation.message,
             });
         }
         Ok(diagnosis)

@@ -4,15 +4,21 @@ use std::collections::BTreeMap;
 
 use kperf_report::{Finding, Report};
 use parking_lot::Mutex;
-use run_result::ThresholdStatus;
+use run_result::{InvalidMeasurement, ThresholdStatus};
 
 /// A plugin chooses the names of its parts.
 const MAX_PARTS: usize = 4096;
 
 enum PartResult {
     Failed,
-    /// Holds the explanation.
-    Inconclusive(String),
+    Inconclusive(Explanation),
+}
+
+/// Why a threshold of a part was inconclusive.
+#[derive(Clone)]
+pub(super) struct Explanation {
+    pub(super) message: String,
+    pub(super) is_generator_limited: bool,
 }
 
 /// The parts in which a threshold failed, or was inconclusive although it has a value.
@@ -32,7 +38,11 @@ impl PartResults {
                     parts.insert(part.to_owned(), PartResult::Failed);
                 }
                 (ThresholdStatus::NotEvaluated, Some(finding)) if threshold.measured.is_some() => {
-                    let result = PartResult::Inconclusive(finding.message.clone());
+                    let result = PartResult::Inconclusive(Explanation {
+                        message: finding.message.clone(),
+                        is_generator_limited: InvalidMeasurement::of(threshold, report)
+                            == Some(InvalidMeasurement::GeneratorSaturated),
+                    });
                     parts.entry(part.to_owned()).or_insert(result);
                 }
                 _ => {}
@@ -41,7 +51,7 @@ impl PartResults {
     }
 
     /// Returns the explanation if no threshold of the part has failed, but one was inconclusive.
-    pub(super) fn inconclusive(&self, part: &str) -> Option<String> {
+    pub(super) fn inconclusive(&self, part: &str) -> Option<Explanation> {
         match self.0.lock().get(part)? {
             PartResult::Inconclusive(explanation) => Some(explanation.clone()),
             PartResult::Failed => None,
@@ -52,7 +62,9 @@ impl PartResults {
     pub(super) fn only_inconclusive(&self) -> Option<String> {
         let parts = self.0.lock();
         let explanations = parts.iter().map(|(part, result)| match result {
-            PartResult::Inconclusive(explanation) => Some(format!("{part}: {explanation}")),
+            PartResult::Inconclusive(Explanation { message, .. }) => {
+                Some(format!("{part}: {message}"))
+            }
             PartResult::Failed => None,
         });
         explanations.collect::<Option<Vec<_>>>()?.pop()

@@ -95,7 +95,7 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
     };
     (diagnosis.cause, diagnosis.cause_share) = (None, 0.0);
     let mut findings = diagnosis.findings.iter();
-    diagnosis.is_generator_limited =
+    diagnosis.is_generator_limited &=
         findings.any(|finding| finding.code == code::BENCHMARK_THRESHOLD_INCONCLUSIVE);
     Ok(diagnosis)
 }
