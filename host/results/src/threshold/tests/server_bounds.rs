@@ -122,6 +122,7 @@ fn idle_time_of_the_scrapes_bounds_cpu_times_and_means() {
             metric("component_metric", 10.0, "per-second", &jobs("rate")),
         ]);
         report.length_ns = length_ms * 1_000_000;
+        report.overall = series("overall", &[1; 100], 0);
         for (expression, expected) in [
             ("server_cpu < 2.1s", above_limit),
             ("server_cpu < 1.9s", Fail),
