@@ -29,9 +29,9 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::Variables;
 use workload::{dry_run_preview, namespaces};
 
+pub use backlog::added_delay_seconds;
 use controller_metrics::Controller;
 use file::Goal;
-pub use backlog::added_delay_seconds;
 pub use file::OperatorFile;
 pub use lifecycle::Measurement;
 pub use stage::StageResult;
