@@ -115,7 +115,7 @@ fn history_does_not_pass_if_its_newest_run_is_invalid() {
             let mut runs = vec![with_failures(load(20.0), 0); 10];
             invalidate(&mut runs[invalid]);
             let kperf = kperf!();
-            write_series(&kperf, "nightly", runs.into_iter());
+            write_series(&kperf, "nightly", runs);
             let output = kperf.run(&["compare", "--history", "nightly"]);
             let text = output.assert_exit_code(exit_code).text();
             assert_eq!(

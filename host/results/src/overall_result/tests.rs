@@ -76,7 +76,7 @@ fn failed_requests_are_not_blamed_on_the_load_generator() {
 }
 
 #[test]
-fn threshold_on_a_phase_after_an_abort_says_that_it_never_started() {
+fn threshold_on_a_phase_after_an_abort_reports_that_it_never_started() {
     let specs = [ThresholdSpec::parse(r#"response p99 < 1s in "peak""#).unwrap()];
     let reason = |report: &Report| crate::threshold::evaluate(report, &specs).remove(0).reason;
     let mut report = load_report(100, "http/500");
