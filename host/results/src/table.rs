@@ -150,7 +150,8 @@ impl TableBuilder {
             }
         }
         let (mut gated, mut titles): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
-        gated.extend(self.compared.values().flatten().flat_map(measures));
+        let first_runs = self.compared.values().filter_map(|runs| runs.first());
+        gated.extend(first_runs.flat_map(measures));
         titles.retain(|_| self.chosen > 0);
         unused_tolerance_findings(&self.tolerances, &gated, &titles)
     }

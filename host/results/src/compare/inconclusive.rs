@@ -11,7 +11,7 @@ use super::{
     component_rows,
     effect::MATERIAL_ERROR_INCREASE,
     list_if_any,
-    metric_extraction::{has_success, incomplete_share},
+    metric_extraction::{benchmark_results::benchmark_result_names, has_success, incomplete_share},
     run_selection::{has_ended_early, run_name, valid, without_success},
 };
 use crate::{
@@ -110,6 +110,8 @@ pub(super) enum MissingResults {
     EarlyEnd(usize),
     /// This many runs failed with incomplete work, which is over one run more than the baseline's share explains.
     IncompleteWork(usize),
+    /// This many runs, at least two, lack a result that the benchmark reported in every run before the change.
+    BenchmarkResult(usize),
     /// The newest run of a history was excluded, or had no successful request. It is the subject of the gate.
     NewestRun,
     ControllerMemory,
@@ -152,8 +154,23 @@ impl MissingResults {
         if let Some(runs) = excess(|runs| runs.iter().filter(|run| has_ended_early(run)).count()) {
             return Some(Self::EarlyEnd(runs));
         }
-        Self::in_benchmarks(&valid(before), &valid(after))
+        let (valid_before, valid_after) = (valid(before), valid(after));
+        Self::in_benchmarks(&valid_before, &valid_after)
+            .or_else(|| Self::in_benchmark_results(&valid_before, &valid_after))
             .or_else(|| Self::in_components(&Vec::from_iter(before), &Vec::from_iter(after)))
+    }
+
+    fn in_benchmark_results(before: &[&Report], after: &[&Report]) -> Option<Self> {
+        let names = before.iter().copied().map(benchmark_result_names);
+        let expected = names.reduce(|mut common, names| {
+            common.retain(|name| names.contains(name));
+            common
+        })?;
+        let names = after.iter().copied().map(benchmark_result_names);
+        let runs = names
+            .filter(|names| expected.iter().any(|name| !names.contains(name)))
+            .count();
+        (runs > 1).then_some(Self::BenchmarkResult(runs))
     }
 
     fn in_components(before: &[&Report], after: &[&Report]) -> Option<Self> {
@@ -225,6 +242,10 @@ impl fmt::Display for MissingResults {
                 let runs = kperf_text::count(*runs, "run");
                 write!(f, "{runs} after the change failed with unfinished work")
             }
+            Self::BenchmarkResult(runs) => write!(
+                f,
+                "{runs} runs after the change lack a result of the benchmark, such as a recovery time"
+            ),
             Self::NewestRun => f.write_str("the newest run is invalid"),
             Self::ControllerMemory => {
                 f.write_str("the controller's peak memory is missing after the change")

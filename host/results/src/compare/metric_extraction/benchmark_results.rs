@@ -5,7 +5,7 @@
 //! therefore counts.
 
 use kperf_report::{Metric, Report};
-use run_result::names::metric::INCIDENT_RECOVERY;
+use run_result::names::metric::{INCIDENT_RECOVERY, SEARCH_STEP};
 
 use super::{Collector, HALF_A_SECOND, QUANTILES, Role};
 use crate::{
@@ -27,45 +27,57 @@ pub(crate) fn is_benchmark_metric(metric: &Metric) -> bool {
             .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
 }
 
+/// The names of the rows that [`Collector::add_benchmark_results`] adds.
+pub(in crate::compare) fn benchmark_result_names(report: &Report) -> Vec<String> {
+    let mut collector = Collector(Vec::new());
+    collector.add_benchmark_results(report);
+    collector.0.into_iter().map(|result| result.name).collect()
+}
+
 impl Collector {
     pub(super) fn add_benchmark_results(&mut self, report: &Report) {
-        // Phases and controllers have rows of their own, and the steps of a search differ between runs.
+        // Searches, phases and controllers have rows of their own.
+        if report.metric(SEARCH_STEP).is_some() {
+            return;
+        }
         let mut results = Vec::from_iter(report.metrics.iter().filter(|result| {
             result.name != metric::RECONCILE_THROUGHPUT
                 && result.label("phase").or(result.label("part")).is_none()
         }));
-        // The first value of a row counts. A row for each series of a percentile would widen all other intervals.
+        // The first value of a row counts. A row for each series would widen all other intervals, and a low percentile of
+        // a throughput falls if the same work is done in bursts.
         results.sort_by(|a, b| a.name.cmp(&b.name).then(b.value.total_cmp(&a.value)));
         let groups = results.chunk_by(|a, b| a.name == b.name);
-        for group in groups.filter(|group| is_benchmark_metric(group[0])) {
-            for (rank, result) in group.iter().enumerate() {
-                self.add_benchmark_result(result, rank == 0);
-            }
+        let groups = groups.filter(|group| is_benchmark_metric(group[0]));
+        for result in groups.flatten() {
+            self.add_benchmark_result(result);
         }
     }
 
     /// Returns `None` unless it is known which direction is better.
-    fn add_benchmark_result(&mut self, result: &Metric, is_highest: bool) -> Option<()> {
-        let series = || format!("{}{}", result.name, format_labels(&result.labels));
+    fn add_benchmark_result(&mut self, result: &Metric) -> Option<()> {
         let is_recovery = result.name == INCIDENT_RECOVERY;
-        let (name, measure, min_change) = match result.unit.as_str() {
-            "objects-per-second" => (series(), Measure::Throughput, 0.0),
-            "seconds" if is_recovery => (series(), Measure::Value, MIN_RECOVERY_CHANGE),
+        let (measure, min_change) = match result.unit.as_str() {
+            "objects-per-second" => (Measure::Throughput, 0.0),
+            "seconds" if is_recovery => (Measure::Value, MIN_RECOVERY_CHANGE),
             "seconds" => {
                 let quantile: f64 = result.label("quantile")?.parse().ok()?;
                 let (measure, _) = QUANTILES.into_iter().find(|(_, q)| *q == quantile)?;
-                let name = format!("highest {}", result.name);
-                (name, measure, MIN_LATENCY_CHANGE)
+                (measure, MIN_LATENCY_CHANGE)
             }
             _ => return None,
+        };
+        let name = match is_recovery {
+            true => format!("{}{}", result.name, format_labels(&result.labels)),
+            false => format!("highest {}", result.name),
         };
         let substituted = (is_recovery && result.value < HALF_A_SECOND).then_some(result.value);
         let value = substituted.map_or(result.value, |_| HALF_A_SECOND);
         let observation = self.add(&name, measure, value, false)?;
         observation.set_unit(&result.unit);
         observation.role = Role::BenchmarkResult;
-        // A load that does not recover has no recovery time. A throughput of 0 has no row, but is normal in a low percentile.
-        observation.is_expected = is_recovery || is_highest;
+        // A load that does not recover has no recovery time, and a throughput of 0 has no row.
+        observation.is_expected = true;
         observation.details.substituted = substituted;
         observation.details.min_effect = (1.0 + min_change / value).max(MIN_FACTOR).ln();
         Some(())
