@@ -130,7 +130,7 @@ pub(crate) fn is_saturated(report: &Report) -> bool {
 fn is_resolution(estimate: &Estimate) -> bool {
     // The range must be closed on its worse side.
     estimate.reasons.iter().all(|reason| match reason {
-        Uncertainty::HistogramBucket | Uncertainty::TimestampResolution => {
+        Uncertainty::HistogramBucket | Uncertainty::TimestampResolution | Uncertainty::IdleTime => {
             estimate.upper.is_finite()
         }
         Uncertainty::SearchPrecision => estimate.lower > 0.0,
