@@ -6,7 +6,9 @@ use kperf_report::{Finding, Phase, Report, Severity};
 use run_result::experiment::Bound;
 
 use super::{
-    Measure, component_rows,
+    Measure,
+    capacity::{CAPACITIES, Capacity},
+    component_rows,
     metric_extraction::{loads, observations},
 };
 use crate::names::code;
@@ -86,6 +88,16 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                     None => "fully sampled",
                 };
                 record(&mut settings, peak.measure.title(&peak.name), side, value);
+            }
+            for names in CAPACITIES {
+                if let Some(Capacity { unit, .. }) = Capacity::from_report(report, names) {
+                    record(
+                        &mut settings,
+                        "the unit of the capacity".to_owned(),
+                        side,
+                        unit,
+                    );
+                }
             }
             let components = measured_components(report);
             record(

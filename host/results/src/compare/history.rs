@@ -178,7 +178,8 @@ fn discontinued_metrics_finding(series: &[MetricSeries], runs: usize) -> Option<
     Some(Finding::warning(code::COMPARE_GONE, message))
 }
 
-/// Returns findings about run conditions, such as the kernel, that changed at the same time as a metric.
+/// Returns findings about run conditions, such as the kernel, that changed at the same time as a metric. A change of the
+/// settings is always reported, because a lighter load can hide a regression.
 fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
     let mut changes: Vec<usize> = trends
         .iter()
@@ -187,13 +188,16 @@ fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
         .collect();
     changes.sort_unstable_by_key(|run| Reverse(*run));
     changes.dedup();
-    let changes = changes.into_iter().take(MAX_CHECKED_CHANGES);
-    let findings = changes.flat_map(|index| {
+    changes.truncate(MAX_CHECKED_CHANGES);
+    let settings = Vec::from_iter(runs.iter().copied().map(comparability::chosen_settings));
+    let last_change = (1..runs.len()).rfind(|run| settings[*run] != settings[run - 1]);
+    changes.extend(last_change.filter(|run| !changes.contains(run)));
+    let findings = changes.into_iter().flat_map(|index| {
         let (before, after) = runs.split_at(index);
         let before = before
             .get(index.saturating_sub(MIN_SEGMENT_LEN)..)
             .unwrap_or_default();
-        let after = after.get(..MIN_SEGMENT_LEN).unwrap_or_default();
+        let after = after.get(..MIN_SEGMENT_LEN).unwrap_or(after);
         let since = run_name(runs[index]);
         comparability::differences(before, after)
             .into_iter()
