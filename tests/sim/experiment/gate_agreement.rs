@@ -8,7 +8,7 @@ use super::{
     gate_evidence::{assert_comparisons, compare, with_failures, with_latencies},
     report_tables::{BASELINE, load, tabulate, with_metric, write_runs},
     run_variation::write_series,
-    table_uncertainty::with_phase,
+    table_uncertainty::{edit_run, with_phase},
 };
 
 /// Checks the outcomes of `compare` and of a table, and returns the table's report.
@@ -100,6 +100,103 @@ fn large_changes_in_the_results_of_a_benchmark_are_regressions() {
     ] {
         let build = |index: usize| with_metric(load(20.0), name, values[index / 5], unit, labels);
         assert_comparisons(build, exit_code);
+    }
+}
+
+#[test]
+fn only_the_highest_value_of_a_throughput_is_compared() {
+    let build = |index: usize| {
+        let [median, max] = [[20.0, 20.0], [0.0, 60.0]][index / 5];
+        [("perc50", median), ("max", max)]
+            .into_iter()
+            .fold(load(20.0), |report, (label, value)| {
+                with_metric(
+                    report,
+                    "speed",
+                    value,
+                    "objects-per-second",
+                    &json!({"value": label}),
+                )
+            })
+    };
+    assert_comparisons(build, 0);
+}
+
+#[test]
+fn steps_of_a_search_are_no_results_of_their_own() {
+    let build = |index: usize| {
+        let (rate, unit) = ([10.0, 30.0][index / 5], "objects-per-second");
+        let mut report = with_metric(load(20.0), "search_step", rate, unit, &json!({}));
+        report = with_metric(report, "highest_rate", rate, unit, &json!({}));
+        match index / 5 {
+            0 => with_metric(report, "lowest_rate_missed", 11.0, unit, &json!({})),
+            _ => report,
+        }
+    };
+    assert_comparisons(build, 0);
+}
+
+#[test]
+fn recovery_time_that_several_candidates_lack_is_inconclusive() {
+    for (lacking, outcome) in [(1, Outcome::Passed), (4, Outcome::Inconclusive)] {
+        let kperf = write_runs(&["a", "b"], |_, noise| {
+            let labels = json!({"load": "reads"});
+            with_metric(
+                load(20.0 * noise),
+                "incident_recovery",
+                0.0,
+                "seconds",
+                &labels,
+            )
+        });
+        for run in 0..lacking {
+            edit_run(&kperf, "b", run, |report| {
+                let metrics = report["metrics"].as_array_mut().unwrap();
+                metrics.retain(|metric| metric["name"] != "incident_recovery");
+            });
+        }
+        assert_outcome(&kperf, &["--tolerance=10%"], &[], outcome);
+    }
+}
+
+#[test]
+fn idle_time_of_the_scrapes_does_not_block_a_gate() {
+    for (cores, exit_code) in [(1.0, 0), (2.0, 3)] {
+        let kperf = write_runs(&["a", "b"], |index, _| {
+            let (mut report, labels) = (load(20.0), json!({}));
+            report["length_ns"] = json!(2_000_000_000);
+            report = with_metric(report, "server_observed_time", 2.5, "seconds", &labels);
+            with_metric(
+                report,
+                "server_cores_used",
+                [1.0, cores][index],
+                "cores",
+                &labels,
+            )
+        });
+        let flags = [BASELINE, "--tolerance=10%", "--column=server_cores_used"];
+        tabulate(&kperf, &flags, exit_code);
+    }
+}
+
+#[test]
+fn history_warns_about_changed_settings_without_a_change_point() {
+    for last_rate in ["100", "10"] {
+        let kperf = kperf!();
+        let runs = (0..10).map(|run| {
+            let mut report = with_phase(with_failures(load(20.0), 0));
+            report["phases"][0]["settings"]["rate"] =
+                json!(if run == 9 { last_rate } else { "100" });
+            report
+        });
+        write_series(&kperf, "nightly", runs);
+        let output = kperf.run(&["compare", "--history", "nightly"]);
+        let text = output.assert_exit_code(0).text();
+        assert_eq!(
+            text.contains("conditions differ"),
+            last_rate == "10",
+            "{text}"
+        );
     }
 }
 

@@ -121,7 +121,8 @@ pub fn wait(limit_ns: u64, count_uncreated: impl Fn() -> u64) -> Result<(), Fail
 /// Makes a run inconclusive whose threshold on pods has no samples, although the run has created custom resources.
 pub fn report_owners_without_pods(subject: &str) {
     let message = format!(
-        "{subject}: no pod was measured, although the run created custom resources that may own pods; check their controller"
+        "{subject}: no pod was measured, although the run created custom resources that may own pods; \
+         check their controller, or remove the measurement if they have no pods"
     );
     crate::finding_subjects::report_unevaluated_threshold(subject, &message);
 }
