@@ -11,7 +11,7 @@
       meaning: "The dry run does not list all objects that the run would change."
       fix: "If a list request failed, add the permission."
     - code: inconclusive
-      severity: [info]
+      severity: [info, warning]
       meaning: "A benchmark, such as a search or an incident, has no result. `benchmark/failed` has the reason."
       fix: "Fix the cause, and repeat the run."
     - code: not-measured

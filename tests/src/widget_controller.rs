@@ -52,6 +52,8 @@ pub enum Behaviour {
     FailsUpdates,
     /// First creates a Widget with the same labels, which becomes ready before its parent.
     CreatesChildren,
+    /// Never reconciles the Widget with the index 0.
+    IgnoresFirstObject,
 }
 
 /// Reconciles all Widgets until it is dropped. The CRD may be created later.
@@ -147,7 +149,9 @@ impl State {
         );
         let is_deleted = metadata["deletionTimestamp"].is_string();
         let is_new = metadata["generation"] == 1 && !is_deleted;
-        if self.behaviour == Behaviour::OnlyCreates && !is_new {
+        if (self.behaviour == Behaviour::OnlyCreates && !is_new)
+            || (self.behaviour == Behaviour::IgnoresFirstObject && text("name").ends_with("-0"))
+        {
             return Ok(());
         }
         if self.behaviour == Behaviour::CreatesChildren

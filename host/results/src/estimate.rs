@@ -19,7 +19,10 @@ pub use self::{
     idle_time::idle_time_note,
     uncertainty::{MissingCause, Uncertainty},
 };
-use crate::lower_bound::{bound_of, has_restarted};
+use crate::{
+    lower_bound::{bound_of, has_restarted},
+    names::metric::RECONCILE_THROUGHPUT,
+};
 
 /// A measured value, and the bounds of the true value. Most values are exact.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -73,6 +76,9 @@ impl Estimate {
             }
             Some(Bound::AtMost) if Bucket::is_quantile(metric) => {
                 estimate.widen(0.0, value, Uncertainty::HistogramBucket)
+            }
+            Some(Bound::AtMost) if metric.name == RECONCILE_THROUGHPUT => {
+                estimate.widen(0.0, value, Uncertainty::UnfinishedObjects)
             }
             Some(Bound::AtMost) => estimate.widen(0.0, value, Uncertainty::ScrapeGap),
             Some(Bound::Partial) => estimate.widen(

@@ -17,6 +17,8 @@ pub enum Uncertainty {
         noun: &'static str,
         cause: MissingCause,
     },
+    /// A throughput or a cost per object also counts the objects that did not finish.
+    UnfinishedObjects,
     /// A quantile comes from a histogram of a server or of a component.
     HistogramBucket,
     /// A latency is the difference of two timestamps in whole seconds.
@@ -78,6 +80,9 @@ impl Uncertainty {
                 MissingCause::Abandoned => "run the load to its end",
                 MissingCause::NeverSent => "use --client auto, or lower the rate",
             },
+            Self::UnfinishedObjects => {
+                "fix the cause that the warnings about the objects name, or allow more time for them to finish"
+            }
             Self::HistogramBucket => {
                 "use the mean, a client-side latency, or a limit with `<=` at a boundary of a bucket"
             }
@@ -128,6 +133,7 @@ impl fmt::Display for Uncertainty {
                     MissingCause::NeverSent => write!(f, "scheduled {noun} were never sent"),
                 }
             }
+            Self::UnfinishedObjects => f.write_str("some objects did not finish"),
             Self::HistogramBucket => f.write_str("a histogram shows only the bucket of a quantile"),
             Self::TimestampResolution => {
                 f.write_str("the objects' timestamps have only whole seconds")

@@ -9,6 +9,7 @@ use run_result::{
 
 use super::{
     layout::{Layout, Row, Table, Tone},
+    metrics::cost_sign,
     number_format::{self, NO_VALUE},
 };
 
@@ -28,7 +29,9 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     ];
     let rows = components.iter().map(|component| {
         let cell = |(_, name, statistic): Column| match component.metric(name, statistic) {
-            Some(metric) => format_with_bound(metric, format_value),
+            Some(metric) => {
+                cost_sign(metric, report).to_owned() + &format_with_bound(metric, format_value)
+            }
             None => NO_VALUE.to_owned(),
         };
         let mut row = Row::new(component.title(), columns.map(cell));

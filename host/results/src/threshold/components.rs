@@ -150,7 +150,7 @@ impl ThresholdSpec {
         if let Some(problem) = self.component_problem().or(self.type_problem(metrics)) {
             return self.without_value(Some(problem));
         }
-        let values = self.component_measurements(report);
+        let values = self.bound_costs(self.component_measurements(report), report);
         // In a merged report, a component may lack data in only one of the runs.
         let has_no_data = |name| {
             metrics.iter().any(|metric| {

@@ -35,7 +35,7 @@ impl ThresholdSpec {
     }
 
     pub(super) fn evaluate_with(&self, report: &Report, failures: Failures) -> Evaluation {
-        let values = self.measurements(report, failures);
+        let values = self.bound_costs(self.measurements(report, failures), report);
         // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
         if self.unit == Unit::Cores && !values.is_empty() {
             let mut spec = self.clone();
@@ -153,10 +153,15 @@ impl Evaluation {
                         | MissingCause::Pending
                         | MissingCause::Untimed,
                     ..
-                } if self.is_within_limit() => 1,
+                }
+                | Uncertainty::UnfinishedObjects
+                    if self.is_within_limit() =>
+                {
+                    1
+                }
                 // This reason is recorded only if it exceeds the effect of the send lag.
                 Uncertainty::LastResponse => 1,
-                Uncertainty::MissingSamples { .. } => 3,
+                Uncertainty::MissingSamples { .. } | Uncertainty::UnfinishedObjects => 3,
                 _ => 2,
             }),
         }
@@ -261,6 +266,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         Uncertainty::GeneratorFailed => Some(InvalidMeasurement::GeneratorFailed),
         Uncertainty::MissingSamples { .. } => Some(InvalidMeasurement::MissingSamples),
         Uncertainty::HistogramBucket
+        | Uncertainty::UnfinishedObjects
         | Uncertainty::TimestampResolution
         | Uncertainty::ScrapeGap
         | Uncertainty::PartialPeriod

@@ -9,6 +9,7 @@ use super::{
     workflows,
 };
 use crate::{
+    compare::metric_extraction::incomplete_share_of_cost,
     estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, served_rate},
     histogram::quantile_seconds,
     lower_bound::{AT_MOST, BOUND_LABEL, lacks_time_before_restart},
@@ -119,6 +120,25 @@ impl ThresholdSpec {
             measurement.estimate = self.count_unfinished_as_failed(estimate, report);
         }
         measurements
+    }
+
+    /// A cost per object may be as high as the cost per finished object. Tables and comparisons apply this bound in their test.
+    pub(super) fn bound_costs(
+        &self,
+        mut values: Vec<Measurement>,
+        report: &Report,
+    ) -> Vec<Measurement> {
+        let finished = 1.0 - incomplete_share_of_cost(|name| self.is_on(name), report);
+        for Measurement { estimate, .. } in &mut values {
+            let upper = match finished > 0.0 {
+                true => estimate.upper / finished,
+                false => f64::INFINITY,
+            };
+            let value = estimate.value;
+            *estimate =
+                std::mem::take(estimate).widen(value, upper, Uncertainty::UnfinishedObjects);
+        }
+        values
     }
 
     /// Without a backlog, the throughput of an open loop may be as high as its scheduled rate.

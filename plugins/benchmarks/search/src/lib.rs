@@ -52,8 +52,8 @@ pub(crate) struct StepResult {
     failures: Vec<String>,
     /// The reasons in `failures` that are only inconclusive thresholds.
     inconclusive: Vec<String>,
-    /// Whether a retry would give the same result.
-    is_final: bool,
+    /// Whether objects are missing, which makes a retry expensive.
+    is_incomplete: bool,
     evidence: bottleneck::Evidence,
 }
 

@@ -132,7 +132,7 @@ impl OperatorSteps {
                 .iter()
                 .any(|threshold| threshold.contains(metric::CREATE_TO_READY.as_str()));
         Ok(StepResult {
-            is_final: !is_complete && create.requests.failed == 0,
+            is_incomplete: !is_complete && create.requests.failed == 0,
             failures,
             inconclusive: evaluation.inconclusive,
             evidence: Evidence {

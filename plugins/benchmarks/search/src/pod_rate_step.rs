@@ -177,7 +177,7 @@ impl PodWorkload {
         tracker.stop();
         self.delete(&kind, &scope)?;
         Ok(StepResult {
-            is_final: has_timed_out,
+            is_incomplete: has_timed_out,
             failures,
             inconclusive: evaluation.inconclusive,
             evidence: Evidence {

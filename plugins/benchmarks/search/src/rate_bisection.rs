@@ -4,7 +4,8 @@
 //!
 //! Every machine stalls occasionally, which looks like overload. So a failing rate is retried immediately. Before it
 //! counts as the upper bound, it is retried between two passing tries of the highest passing rate, which show that the
-//! machine was not stalled.
+//! machine was not stalled. A step with missing objects may have waited for minutes, so it is retried only as the upper
+//! bound, and with a smaller margin.
 
 /// The lowest rate to try. A threshold that fails at 1 req/s does not depend on the rate.
 const MIN_RATE: f64 = 1.0;
@@ -28,8 +29,8 @@ pub(crate) enum StepOutcome {
     Passed,
     /// A threshold failed.
     Failed,
-    /// A threshold failed, and a retry would not change that.
-    FailedPermanently,
+    /// Objects are missing, which makes a retry expensive.
+    Incomplete,
 }
 
 /// The outcomes of all tries at one rate.
@@ -38,31 +39,26 @@ struct Tally {
     rate: f64,
     passes: u32,
     failures: u32,
-    is_permanent_failure: bool,
-    has_passed_last_try: bool,
+    last_outcome: Option<StepOutcome>,
 }
 
 impl Tally {
     fn add(&mut self, outcome: StepOutcome) {
-        self.has_passed_last_try = outcome == StepOutcome::Passed;
-        self.is_permanent_failure |= outcome == StepOutcome::FailedPermanently;
-        if self.has_passed_last_try {
-            self.passes += 1;
-        } else {
-            self.failures += 1;
+        self.last_outcome = Some(outcome);
+        match outcome {
+            StepOutcome::Passed => self.passes += 1,
+            StepOutcome::Failed | StepOutcome::Incomplete => self.failures += 1,
         }
     }
 
     /// A tie counts as passing, because a stall can fail a try but cannot pass one.
     fn is_failing(&self) -> bool {
-        self.is_permanent_failure || self.failures > self.passes
+        self.failures > self.passes
     }
 
     /// Returns true if this failing rate must be retried to reach `margin`.
     fn needs_retry(&self, margin: u32) -> bool {
-        !self.is_permanent_failure
-            && self.failures < self.passes + margin
-            && self.failures + self.passes < MAX_TRIES
+        self.failures < self.passes + margin && self.failures + self.passes < MAX_TRIES
     }
 }
 
@@ -122,13 +118,19 @@ impl RateSearch {
         self.tallies.iter().find(|tally| tally.is_failing())
     }
 
+    /// Returns true if the lowest failing rate may have failed only because of a transient fault.
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.upper_bound()
+            .is_some_and(|upper| upper.needs_retry(MARGIN_TO_BISECT))
+    }
+
     /// Returns true if the bounds are a usable result although there is no time left to confirm them.
     pub(crate) fn is_close(&self) -> bool {
-        // A single failure may be noise. A rate that passed but has failed since is not a valid bound either.
+        // A rate that passed but has failed since is not a valid bound.
         let bounds = self.lower_bound().zip(self.upper_bound());
         bounds.is_some_and(|(lower, upper)| {
-            lower.has_passed_last_try
-                && !upper.needs_retry(MARGIN_TO_BISECT)
+            lower.last_outcome == Some(StepOutcome::Passed)
+                && !self.is_unconfirmed()
                 && upper.rate / lower.rate <= 1.0 + self.precision.max(FALLBACK_PRECISION)
         })
     }
@@ -168,17 +170,21 @@ impl RateSearch {
         let Some(upper) = self.upper_bound() else {
             return self.untried_rate();
         };
-        if upper.needs_retry(MARGIN_TO_BISECT) {
+        let is_expensive = upper.last_outcome == Some(StepOutcome::Incomplete);
+        if self.is_unconfirmed() && !is_expensive {
             return Some(upper.rate);
         }
         if let Some(rate) = self.untried_rate() {
             return Some(rate);
         }
         let lower = self.lower_bound()?;
-        if !self.is_rechecked && !upper.is_permanent_failure {
+        if !self.is_rechecked {
             return Some(lower.rate);
         }
-        let margin = MARGIN_TO_CONFIRM + self.outvoted_tries().min(MAX_EXTRA_MARGIN);
+        let margin = match is_expensive {
+            true => MARGIN_TO_BISECT,
+            false => MARGIN_TO_CONFIRM + self.outvoted_tries().min(MAX_EXTRA_MARGIN),
+        };
         upper.needs_retry(margin).then_some(upper.rate)
     }
 

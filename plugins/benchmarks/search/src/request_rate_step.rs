@@ -301,7 +301,7 @@ impl RequestWorkload {
             },
             failures,
             inconclusive: evaluation.inconclusive,
-            is_final: false,
+            is_incomplete: false,
         })
     }
 

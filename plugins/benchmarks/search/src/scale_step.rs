@@ -204,8 +204,7 @@ impl<'c> GrowthWorkload<'c> {
         checkpoint()?;
         let evaluation = period.evaluate(&["reached mean"])?;
         evaluation.ensure_measured(failures.is_empty())?;
-        // If nodes or objects could not be created, an immediate retry would fail too.
-        let is_final = !failures.is_empty() && !matches!(self.grow, Grow::Watchers(_));
+        let is_incomplete = !failures.is_empty() && !matches!(self.grow, Grow::Watchers(_));
         let mut evidence = Evidence {
             part,
             symptom: Symptom::Other,
@@ -224,7 +223,7 @@ impl<'c> GrowthWorkload<'c> {
         Ok(StepResult {
             failures,
             inconclusive: evaluation.inconclusive,
-            is_final,
+            is_incomplete,
             evidence,
         })
     }
@@ -293,7 +292,7 @@ impl<'c> GrowthWorkload<'c> {
         let new_names: Vec<String> = (existing..size).map(|_| self.new_name()).collect();
         let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
         let outcome = run_bulk(&self.create_phase_name(name), &new_names, create)?;
-        let is_complete = outcome.succeeded == new_names.len() as u64;
+        let is_created = outcome.succeeded == new_names.len() as u64;
         self.objects.borrow_mut().extend(new_names);
         let mut failures = Vec::new();
         if outcome.failed > 0 {
@@ -327,8 +326,8 @@ impl<'c> GrowthWorkload<'c> {
         }
         report_latencies(&tracker, existing, name);
         tracker.stop();
-        if !is_complete {
-            // Some of the new objects do not exist, so the next step must not count them.
+        if !is_created || !failures.is_empty() {
+            // A new object that is absent or stuck would fail the next steps too.
             self.shrink(existing, &kind, &scope)?;
         }
         Ok(failures)

@@ -10,6 +10,10 @@ use crate::{
     rate_bisection::{RateSearch, StepOutcome},
 };
 
+/// The host truncates labels to 256 bytes, even within a word.
+const MAX_REASON_BYTES: usize = 250;
+const UNCONFIRMED: &str =
+    "the upper bound is unconfirmed, because the search ended before it could repeat that step";
 const TIMED_OUT: EarlyStop = EarlyStop::Exhausted("the time limit was reached");
 const UNSTABLE: EarlyStop = EarlyStop::Exhausted(
     "results are unstable: the same rate both passes and fails; stop other workloads on the server's machine",
@@ -102,7 +106,7 @@ pub(crate) fn search(
         };
         let outcome = match &result {
             passed if passed.failures.is_empty() => StepOutcome::Passed,
-            failed if failed.is_final => StepOutcome::FailedPermanently,
+            failed if failed.is_incomplete => StepOutcome::Incomplete,
             _ => StepOutcome::Failed,
         };
         rate_search.record(rate, outcome);
@@ -168,7 +172,12 @@ pub(crate) fn search(
     if let Some(warning) = rate_search.highest_passed().and_then(short_step_warning) {
         verdict.message.push_str(&format!(". Warning: {warning}"));
     }
-    if !verdict.passed {
+    if rate_search.highest_passed().is_some() && rate_search.is_unconfirmed() {
+        verdict
+            .message
+            .push_str(&format!(". Warning: {UNCONFIRMED}"));
+        findings::warning(code::INCONCLUSIVE, UNCONFIRMED);
+    } else if !verdict.passed {
         findings::info(code::INCONCLUSIVE, "the search did not find the capacity");
     }
     Ok(verdict)
@@ -180,7 +189,12 @@ fn report_step(name: &str, value: f64, unit: &str, step: &StepResult) {
     } else {
         "fail"
     };
-    let reason = step.failures.join(", ");
+    let mut reason = step.failures.join(", ");
+    if reason.len() > MAX_REASON_BYTES {
+        let spaces = reason.match_indices(' ').map(|(index, _)| index);
+        let end = spaces.take_while(|index| *index <= MAX_REASON_BYTES).last();
+        reason.replace_range(end.unwrap_or(reason.len()).., " …");
+    }
     let labels = [
         ("step", name),
         ("result", result),

@@ -262,7 +262,7 @@ fn object_count_search_stops_when_pods_do_not_become_ready() {
     );
     let grow = ["search", "--grow", "pod.yaml", "--condition", "Ready"];
     let steps = ["--from", "60", "--to", "1000", "--precision", "100"];
-    let threshold = ["--threshold", "reached p50 < 5s", "--output", "json=r.json"];
+    let threshold = ["--threshold", "reached p50 < 3s", "--output", "json=r.json"];
     let target = ["--kubeconfig", sim.kubeconfig()];
     let run = kperf.run(&[&grow[..], &steps, &threshold, &target].concat());
     let run = run.assert_exit_code(0);
@@ -271,6 +271,8 @@ fn object_count_search_stops_when_pods_do_not_become_ready() {
     assert!(run.text().contains(expected), "{}", run.stdout);
     let report = kperf.json("r.json");
     assert_eq!(metric(&report, "highest_count", &[]), Some(60.0));
+    let confirmation = [("step", "120 objects again"), ("result", "fail")];
+    assert_eq!(metric(&report, "search_step", &confirmation), Some(120.0));
 
     // Most of these 30 objects were created before the last step, so they have no latency sample in it.
     let steps = ["--from", "20", "--to", "30"];

@@ -339,6 +339,42 @@ fn reports_metrics_that_the_api_proxy_serves() {
 }
 
 #[test]
+fn unfinished_objects_bound_costs_and_throughput() {
+    // A finished object is reconciled three times.
+    let cost = 3.0 * planted::CPU_SECONDS_PER_RECONCILE;
+    let run = |behaviour, timeout: &str, limit: f64, exit_code| {
+        let mut testbed = Testbed::new();
+        let controller = testbed.start_controller(behaviour);
+        testbed.file["metrics"] = json!({"url": controller.metrics_url(), "controller": "widget"});
+        testbed.file["timeout"] = json!(timeout);
+        testbed.file["thresholds"] = json!([
+            format!("controller_cpu_per_object < {limit}s"),
+            format!("component_cpu_per_object < {limit}s"),
+            "reconcile_throughput{operation=\"create\"} > 0.001",
+        ]);
+        testbed.run("run", &[], exit_code)
+    };
+    let is_marked = |output: &ProcessOutput| {
+        let mut lines = output.stdout.lines();
+        lines.any(|line| line.contains("controller_cpu_per_object") && line.contains('≥'))
+    };
+    let (output, _) = run(Behaviour::GenerationInStatus, "60s", 1.05 * cost, 0);
+    assert!(!is_marked(&output), "{}", output.stdout);
+
+    // The measured cost is at most five sixths of the true cost.
+    let (output, report) = run(Behaviour::IgnoresFirstObject, "3s", 0.95 * cost, 3);
+    assert!(is_marked(&output), "{}", output.stdout);
+    for index in 0..3 {
+        let threshold = &report["thresholds"][index];
+        let reason = threshold["reason"].as_str().unwrap_or_default();
+        assert!(
+            reason.ends_with("because some objects did not finish"),
+            "{threshold}"
+        );
+    }
+}
+
+#[test]
 fn search_evaluates_the_file_thresholds_in_each_step() {
     let mut testbed = Testbed::new();
     let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
@@ -370,6 +406,33 @@ fn search_evaluates_the_file_thresholds_in_each_step() {
         message.contains("`update_to_reconciled p50 < 40ms` failed"),
         "{message}"
     );
+}
+
+#[test]
+fn summary_distinguishes_inconclusive_steps() {
+    let kperf = kperf!();
+    let text = fs::read_to_string(repo_root().join("tests/data/summary/search.json")).unwrap();
+    let mut report: Value = serde_json::from_str(&text).unwrap();
+    for (reason, is_inconclusive) in [
+        ("threshold `a < 1` is inconclusive", true),
+        (
+            "threshold `a < 1` failed (measured 2), threshold `b < 1` is inconclusive",
+            false,
+        ),
+    ] {
+        for metric in report["metrics"].as_array_mut().unwrap() {
+            if metric["labels"]["result"] == "fail" {
+                metric["labels"]["reason"] = json!(reason);
+            }
+        }
+        kperf.write("r.json", &report.to_string());
+        let summary = kperf.run(&["report", "r.json"]).stdout;
+        assert_eq!(
+            summary.contains("\n  inconclusive  "),
+            is_inconclusive,
+            "{summary}"
+        );
+    }
 }
 
 #[test]

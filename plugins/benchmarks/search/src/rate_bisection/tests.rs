@@ -75,23 +75,44 @@ fn rate_fails_if_most_of_its_tries_failed() {
     }
 }
 
-#[test]
-fn permanent_failure_outweighs_earlier_passes() {
-    let mut rates = RateSearch::new(100.0, 1000.0, 0.03);
-    rates.record(100.0, StepOutcome::Passed);
-    rates.record(100.0, StepOutcome::Passed);
-    rates.record(100.0, StepOutcome::FailedPermanently);
-    assert_eq!(rates.highest_passed(), None);
-    assert_eq!(rates.next(), Some(25.0));
+/// Returns the rates of a search in which objects are missing above 40/s, and in the step with this index.
+fn rates_with_missing_objects(transient_step: Option<usize>) -> Vec<f64> {
+    let mut search = RateSearch::new(20.0, 1000.0, 0.5);
+    let mut rates = Vec::new();
+    while let Some(rate) = search.next() {
+        let outcome = match rate > 40.0 || transient_step == Some(rates.len()) {
+            true => StepOutcome::Incomplete,
+            false => StepOutcome::Passed,
+        };
+        search.record(rate, outcome);
+        rates.push(rate);
+    }
+    assert_eq!(search.highest_passed(), Some(40.0), "{rates:?}");
+    assert!(!search.is_unconfirmed(), "{rates:?}");
+    rates
 }
 
 #[test]
-fn permanent_failure_is_not_retried() {
+fn incomplete_step_is_retried_only_as_the_upper_bound() {
+    assert_eq!(
+        rates_with_missing_objects(None),
+        [20.0, 40.0, 80.0, 56.6, 40.0, 56.6]
+    );
+}
+
+#[test]
+fn transient_missing_objects_do_not_lower_the_capacity() {
+    for step in 0..6 {
+        rates_with_missing_objects(Some(step));
+    }
+}
+
+#[test]
+fn single_incomplete_step_is_no_result() {
     let mut rates = RateSearch::new(100.0, 1000.0, 1.0);
     rates.record(100.0, StepOutcome::Passed);
-    rates.record(200.0, StepOutcome::FailedPermanently);
-    assert_eq!(rates.next(), None);
-    assert_eq!(rates.lowest_failed(), Some(200.0));
+    rates.record(200.0, StepOutcome::Incomplete);
+    assert!(rates.is_unconfirmed() && !rates.is_close());
 }
 
 #[test]
@@ -116,7 +137,7 @@ fn search_over_counts_tries_only_integer_values() {
         let outcome = if size <= 14.0 {
             StepOutcome::Passed
         } else {
-            StepOutcome::FailedPermanently
+            StepOutcome::Incomplete
         };
         sizes.record(size, outcome);
     }
