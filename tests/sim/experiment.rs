@@ -9,5 +9,6 @@ mod gate_agreement;
 mod gate_evidence;
 mod report_tables;
 mod run_variation;
+mod table_gate_scope;
 mod table_messages;
 mod table_uncertainty;

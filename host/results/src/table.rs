@@ -2,6 +2,7 @@
 
 mod columns;
 mod conclusion;
+mod duration;
 pub mod factors;
 mod footnote;
 mod gate;
@@ -32,6 +33,8 @@ const FIRST_COLUMN_SHARE: f64 = 0.7;
 
 /// A label of the table's document: the number of gated changes that could hide a regression. Absent if there are none.
 pub(crate) const INCONCLUSIVE_LABEL: &str = "inconclusive";
+/// A label of the table's document: the measure in which `compare` found a regression, or else could not rule one out.
+pub(crate) const MEASURE_LABEL: &str = "measure";
 
 /// A run, and its reading for each column that was known when the run was added.
 type Record = (Run, Vec<Option<Reading>>);
@@ -184,6 +187,9 @@ impl TableBuilder {
         if gate.undecided > 0 {
             labels.insert(INCONCLUSIVE_LABEL.to_owned(), gate.undecided.to_string());
         }
+        if let Some(measure) = gate.regressed_measure.or(gate.undecided_measure) {
+            labels.insert(MEASURE_LABEL.to_owned(), measure.to_string());
+        }
         let answer = self.result(&table, gate, advisor, fail_on_inconclusive);
         (table, answer, labels)
     }
@@ -325,20 +331,17 @@ impl TableBuilder {
                 format!("{problem}; fix the cause in the footnotes, then {remedy}")
             })
             .or(gate.inconclusive_reason);
+        let is_noisy = gate.noise_note.is_some() || gate.comparison_note.is_some();
         let outcome = match has_criteria || self.has_any_thresholds {
-            _ if problem.is_some() || is_strict && gate.noise_note.is_some() => {
-                Outcome::Inconclusive
-            }
+            _ if problem.is_some() || is_strict && is_noisy => Outcome::Inconclusive,
             true => Outcome::Passed,
             false => Outcome::Completed,
         };
+        let headline = table.conclusions.first().cloned();
+        let notes = [gate.noise_note, headline, gate.comparison_note];
         let mut parts = match problem {
             Some(problem) => vec![problem],
-            None => Vec::from_iter(
-                gate.noise_note
-                    .into_iter()
-                    .chain(table.conclusions.first().cloned()),
-            ),
+            None => notes.into_iter().flatten().collect(),
         };
         // The note on the noise of the first column may be the headline.
         parts.dedup();

@@ -2,6 +2,7 @@
 
 use kperf_report::Outcome;
 use kperf_text::count;
+use run_result::comparison::RowKind;
 
 use super::{Cause, Measure, Row, Verdict, metric_extraction::is_capacity};
 
@@ -35,19 +36,31 @@ impl Row {
     /// Names the row in the result line, which must be short and must not quote reports.
     fn quantity(&self) -> &'static str {
         match self.measure {
-            Measure::OverallLatency => "overall latency",
             Measure::P50 | Measure::P99 if !self.is_primary => "a request latency",
-            Measure::P50 => "p50 latency",
-            Measure::P99 => "p99 latency",
-            Measure::Mean => "an internal latency",
-            Measure::ErrorRatio => "error ratio",
             _ if is_capacity(&self.name) => "capacity",
-            Measure::Rate | Measure::Throughput => "throughput",
-            Measure::Cpu | Measure::Cores | Measure::EtcdCpu => "CPU usage",
-            Measure::Memory => "memory usage",
-            Measure::Requests => "requests per object",
-            Measure::Size => "size",
-            Measure::Value => "a metric",
+            _ if self.name == RowKind::RECONCILE_ERRORS.in_scope("controller") => {
+                "reconcile error ratio"
+            }
+            measure => measure.quantity(),
+        }
+    }
+}
+
+impl Measure {
+    /// Names the measure in the result line.
+    pub(crate) fn quantity(self) -> &'static str {
+        match self {
+            Self::OverallLatency => "overall latency",
+            Self::P50 => "p50 latency",
+            Self::P99 => "p99 latency",
+            Self::Mean => "an internal latency",
+            Self::ErrorRatio => "error ratio",
+            Self::Rate | Self::Throughput => "throughput",
+            Self::Cpu | Self::Cores | Self::EtcdCpu => "CPU usage",
+            Self::Memory => "memory usage",
+            Self::Requests => "requests per object",
+            Self::Size => "size",
+            Self::Value => "a metric",
         }
     }
 }

@@ -5,7 +5,7 @@ use kperf_formats::latency_component::Component;
 use kperf_report::Report;
 use run_result::{experiment::Bound, named, names::metric};
 
-use super::footnote::Footnote;
+use super::{duration::measured_seconds, footnote::Footnote};
 use crate::{
     compare::{
         capacity::{CAPACITIES, Capacity},
@@ -24,6 +24,15 @@ use crate::{
 pub(super) const RUN_DURATION: &str = "run_duration";
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
+/// These metrics of a benchmark are no results: times since the start of the run include the set-up, and a threshold is a
+/// setting.
+const NON_RESULTS: [&str; 5] = [
+    metric::JOB_START.as_str(),
+    metric::STEP_START.as_str(),
+    metric::CHURN_START.as_str(),
+    metric::CHURN_END.as_str(),
+    metric::THRESHOLD.as_str(),
+];
 
 #[derive(Clone, Debug)]
 pub struct ColumnSpec {
@@ -100,7 +109,7 @@ impl ColumnSpec {
             return capacity(report, *names);
         }
         if spec.is_on(RUN_DURATION) && report.metric(RUN_DURATION).is_none() {
-            return Some(Reading::exact(report.length_ns as f64 / 1e9, "seconds"));
+            return Some(Reading::exact(measured_seconds(report), "seconds"));
         }
         let ColumnValue {
             value,
@@ -274,6 +283,7 @@ fn workload_columns(report: &Report) -> Vec<String> {
                     .metrics
                     .iter()
                     .filter(|metric| is_benchmark_metric(metric))
+                    .filter(|metric| !NON_RESULTS.contains(&metric.name.as_str()))
                     .take(MAX_SUBJECTS)
                     .map(|metric| metric.name.clone())
                     .collect()

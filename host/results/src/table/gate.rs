@@ -7,7 +7,7 @@ use run_result::experiment::{Row, RunStatus, Table};
 
 use super::{noise::Advisor, slopes};
 use crate::compare::{
-    Cause, Tolerance, abbreviate_list, compare_as_one_of,
+    Cause, Measure, Tolerance, abbreviate_list, compare_as_one_of,
     effect::{Effect, InconclusiveReason},
     samples::is_quorum,
 };
@@ -22,6 +22,12 @@ pub(super) struct Gate {
     pub(super) noise_note: Option<String>,
     /// The number of changes that could hide a regression.
     pub(super) undecided: usize,
+    /// Like `noise_note`, for the primary metrics of `compare`.
+    pub(super) comparison_note: Option<String>,
+    /// The most relevant measure in which `compare` found a regression.
+    pub(super) regressed_measure: Option<Measure>,
+    /// The most relevant measure in which `compare` could not rule out a regression.
+    pub(super) undecided_measure: Option<Measure>,
 }
 
 impl Gate {
@@ -78,27 +84,48 @@ impl Gate {
             Some([baseline, row]).zip(reports.get(&baseline.levels).zip(reports.get(&row.levels)))
         }));
         for (rows, (before, after)) in &pairs {
-            let comparison = compare_as_one_of(pairs.len(), before, after, tolerances);
+            let mut comparison = compare_as_one_of(pairs.len(), before, after, tolerances);
             let [baseline, variant] = rows.map(|row| table.variant_name(row));
             let context = format!("with {variant}, compared with {baseline}");
-            if comparison.outcome() == Outcome::Failed {
-                let changes = comparison.rows_by_relevance().into_iter();
-                let regressions =
-                    changes
-                        .filter(|change| change.is_regression())
-                        .filter_map(|change| {
-                            Some(format!(
-                                "{}: {}",
-                                change.title(),
-                                change.describe_regression()?
-                            ))
-                        });
-                let regressions = abbreviate_list(regressions.collect());
-                self.regression
-                    .get_or_insert(format!("regression {context}, in {regressions}"));
-            } else if let Some(reason) = comparison.inconclusive_reason() {
-                self.inconclusive_reason
-                    .get_or_insert(format!("{context}, {reason}"));
+            let outcome = comparison.outcome();
+            if outcome == Outcome::Passed {
+                // The note names only a few metrics, so those that worsened most come first.
+                comparison.rows.sort_by(|a, b| {
+                    let [a, b] = [a, b].map(|row| row.measure.sign() * row.change);
+                    b.total_cmp(&a)
+                });
+                comparison.fail_on_inconclusive();
+            }
+            let reason = comparison.inconclusive_reason();
+            let mut changes = comparison.rows_by_relevance();
+            match outcome {
+                Outcome::Failed => {
+                    changes.retain(|change| change.is_regression());
+                    self.regressed_measure = self
+                        .regressed_measure
+                        .or(changes.first().map(|change| change.measure));
+                    let regressions = changes.iter().filter_map(|change| {
+                        Some(format!(
+                            "{}: {}",
+                            change.title(),
+                            change.describe_regression()?
+                        ))
+                    });
+                    let regressions = abbreviate_list(regressions.collect());
+                    self.regression
+                        .get_or_insert(format!("regression {context}, in {regressions}"));
+                }
+                Outcome::Inconclusive => {
+                    let reason = reason.map_or_else(|| comparison.summary(), str::to_owned);
+                    self.inconclusive_reason
+                        .get_or_insert(format!("{context}, {reason}"));
+                }
+                _ if self.comparison_note.is_none() => {
+                    self.comparison_note = reason.map(|reason| format!("{context}, {reason}"));
+                    let undecided = changes.iter().find(|change| change.may_hide_regression);
+                    self.undecided_measure = undecided.map(|change| change.measure);
+                }
+                _ => {}
             }
         }
     }

@@ -15,7 +15,10 @@ use super::{
     sanitise_and_wrap::break_words,
     write_findings,
 };
-use crate::table::INCONCLUSIVE_LABEL;
+use crate::{
+    compare::Measure,
+    table::{INCONCLUSIVE_LABEL, MEASURE_LABEL},
+};
 
 /// Of an estimate, an interval or a change. Together, they leave space for the name of the variant.
 const MAX_VALUE_WIDTH: usize = 18;
@@ -131,14 +134,13 @@ pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -
     let changes = table.cells().filter_map(|cell| cell.change);
     let regressions = changes.filter(|change| change.exceeds_tolerance).count();
     let runs = kperf_text::count(total, "run");
-    let mut documents = report.documents.iter();
-    let inconclusive = documents.find_map(|document| {
-        document
-            .labels
-            .get(INCONCLUSIVE_LABEL)?
-            .parse::<usize>()
-            .ok()
-    });
+    let label = |name: &str| {
+        let mut documents = report.documents.iter();
+        documents.find_map(|document| document.labels.get(name))
+    };
+    // The labels are parsed, because the result line must not quote a file.
+    let inconclusive = label(INCONCLUSIVE_LABEL).and_then(|count| count.parse::<usize>().ok());
+    let quantity = label(MEASURE_LABEL).and_then(|name| name.parse().ok().map(Measure::quantity));
     if let (RunResult::Pass, Some(inconclusive)) = (result, inconclusive) {
         let gated = table
             .columns
@@ -148,16 +150,19 @@ pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -
         let changes = kperf_text::count(changes, "change");
         return format!("no significant regression; {inconclusive} of {changes} inconclusive");
     }
-    match result {
+    match (result, quantity) {
         _ if regressions > 0 && failed > 0 => {
             let regressions = kperf_text::count(regressions, "regression");
             format!("{regressions}; {failed} of {runs} failed")
         }
         _ if regressions > 0 => kperf_text::count(regressions, "regression"),
         _ if failed > 0 => format!("{failed} of {runs} failed"),
-        RunResult::Fail => "regression in a metric without a column".to_owned(),
+        (RunResult::Fail, _) => format!("regression in {}", quantity.unwrap_or("a metric")),
+        (RunResult::Pass, Some(quantity)) => {
+            format!("no significant regression; {quantity} inconclusive")
+        }
         _ if valid < total => format!("{valid} of {runs} valid"),
-        RunResult::Inconclusive => "too little evidence".to_owned(),
+        (RunResult::Inconclusive, _) => "too little evidence".to_owned(),
         _ => format!("{}, {runs}", kperf_text::count(rows().len(), "variant")),
     }
 }
