@@ -167,9 +167,10 @@ pub(crate) fn compare_as_one_of(
         comparison.findings.extend(finding);
     }
     if comparison.outcome() == Outcome::Passed {
-        comparison.missing_results = MissingResults::detect(input.0, input.1);
+        comparison.missing_results = MissingResults::detect(input.0, input.1, tolerances);
         let finding = comparison
             .missing_results
+            .as_ref()
             .map(MissingResults::finding)
             .or_else(|| inconclusive::unconfirmed_finding(comparison.rows.iter()));
         comparison.findings.extend(finding);
@@ -202,7 +203,12 @@ fn compare_runs(
     let mut findings = comparability::differences(before, after);
     findings.extend(comparability::check_interleaved(before, after));
 
-    let mut metrics = collect_samples(before, after);
+    let all_runs = [before, after].concat();
+    let [old, new] = [before, after].map(run_selection::unfinished);
+    let complete_runs = (runs.0 - old.len(), runs.1 - new.len());
+    let skipped = Vec::from_iter(old.into_iter().chain(new.iter().map(|run| runs.0 + run)));
+    findings.extend(run_selection::unfinished_finding(&all_runs, &skipped));
+    let mut metrics = collect_samples(before, after, &skipped);
     let mut primary = metrics.iter().filter(|metric| metric.is_primary).peekable();
     let has_primary = primary.peek().is_some();
     let is_shared = primary.any(|metric| !metric.before.is_empty() && !metric.after.is_empty());
@@ -212,7 +218,7 @@ fn compare_runs(
     }
     // A metric that is absent after the change counts as missing only if every run before the change had it.
     metrics.retain(|metric| {
-        !metric.after.is_empty() || metric.is_expected && metric.before.len() == runs.0
+        !metric.after.is_empty() || metric.is_expected && metric.before.len() >= complete_runs.0
     });
     let (mut existing, new): (Vec<MetricSamples>, Vec<MetricSamples>) = metrics
         .into_iter()
@@ -223,7 +229,7 @@ fn compare_runs(
         Finding::info(code::COMPARE_NEW, message)
     }));
 
-    let mut overall = overall_latency(&existing, runs);
+    let mut overall = overall_latency(&existing, complete_runs);
     let lagged = overall
         .iter_mut()
         .chain(&mut existing)
@@ -255,7 +261,6 @@ fn compare_runs(
     });
     let deciding = rows.iter().filter(|row| !row.is_informational);
     let outliers = BTreeSet::from_iter(deciding.flat_map(|row| &row.outliers));
-    let all_runs = [before, after].concat();
     let outliers = outliers.into_iter().map(|run| all_runs[*run]);
     findings.extend(inconclusive::outlier_finding(Cause::Outliers, outliers));
     let measures = Vec::from_iter(rows.iter().map(|row| row.measure));

@@ -236,10 +236,10 @@ pub(super) fn assert_comparisons(build: impl Fn(usize) -> Value, exit_code: i32)
 
 #[test]
 fn repeated_failures_with_stuck_objects_do_not_pass() {
-    for (first_stuck, exit_code) in [(5, 3), (9, 0), (0, 0)] {
+    for (first_stuck, exit_code) in [(5, 3), (9, 3), (0, 0)] {
         let build = |index| operator_run(u32::from(index >= first_stuck), 0.015);
         for text in assert_comparisons(build, exit_code) {
-            let is_reported = text.contains("5 runs after the change failed with unfinished");
+            let is_reported = text.contains("after the change failed with unfinished");
             assert_eq!(is_reported, exit_code == 3, "{text}");
             assert!(!text.contains("improvement since"), "{text}");
             assert!(!text.contains("improvement controller"), "{text}");
@@ -249,7 +249,7 @@ fn repeated_failures_with_stuck_objects_do_not_pass() {
 
 #[test]
 fn repeated_failures_with_failed_creates_do_not_pass() {
-    for (first_failed, exit_code) in [(8, 3), (9, 0), (0, 0)] {
+    for (first_failed, exit_code) in [(8, 3), (9, 3), (0, 0)] {
         let build = |index| {
             let has_failed = index >= first_failed;
             let mut report = with_failures(operator_run(0, 0.015), u64::from(has_failed));
@@ -407,7 +407,7 @@ fn component_that_lost_its_metrics_does_not_pass() {
         }
     };
     for text in assert_comparisons(build, 3) {
-        assert!(text.contains("component has no metrics"), "{text}");
+        assert!(text.contains("lack `c: peak memory`"), "{text}");
     }
 }
 
@@ -481,8 +481,80 @@ fn controller_memory_of_only_the_baseline_does_not_pass() {
         }
     };
     for text in assert_comparisons(build, 3) {
-        assert!(text.contains("peak memory is missing"), "{text}");
+        assert!(text.contains("lack `controller: peak memory`"), "{text}");
         assert!(!text.contains("measured components"), "{text}");
         assert!(!text.contains("without a baseline"), "{text}");
+    }
+}
+
+#[test]
+fn failed_baseline_run_does_not_hide_a_cost_regression() {
+    for (cpu, exit_code) in [(0.03, 3), (0.015, 0)] {
+        let build = |index| match index {
+            1 => operator_run(12, 0.015),
+            0..5 => operator_run(0, 0.015),
+            _ => operator_run(0, cpu),
+        };
+        for text in assert_comparisons(build, exit_code) {
+            assert_eq!(
+                text.contains("FAIL (CPU usage 2.0× higher"),
+                exit_code == 3,
+                "{text}"
+            );
+            assert!(text.contains("count only in the error ratios"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn run_without_a_distribution_does_not_change_the_overall_latency() {
+    for (after_ms, exit_code) in [(900.0, 3), (100.0, 0)] {
+        let build = |index| match index {
+            1 => with_latencies(&[]),
+            0..5 => with_latencies(&[("create_to_ready", 100.0)]),
+            _ => with_latencies(&[("create_to_ready", after_ms)]),
+        };
+        for text in assert_comparisons(build, exit_code) {
+            assert_eq!(
+                text.contains("overall latency 3.0× higher"),
+                exit_code == 3,
+                "{text}"
+            );
+        }
+    }
+}
+
+#[test]
+fn lost_cost_does_not_pass_unless_it_is_zero() {
+    for (name, title) in [
+        ("controller_cpu_per_object", "CPU per object"),
+        ("controller_requests_per_object", "requests per object"),
+    ] {
+        for (after, exit_code) in [(None, 3), (Some(0.0), 0), (Some(2.0), 0)] {
+            let build = |index| match if index < 5 { Some(2.0) } else { after } {
+                Some(cost) => with_metric(load(20.0), name, cost, "count", &json!({})),
+                None => load(20.0),
+            };
+            for text in assert_comparisons(build, exit_code) {
+                let is_named = text.contains(&format!("lack `controller: {title}`"));
+                assert_eq!(is_named, exit_code == 3, "{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn one_failed_run_passes_only_among_ten_or_if_the_baseline_has_one() {
+    for (runs, baseline_stuck, exit_code) in [(3, 0, 3), (3, 2, 0), (10, 0, 0)] {
+        let kperf = kperf!();
+        for (side, stuck) in [("before", baseline_stuck), ("after", 2)] {
+            for run in 0..runs {
+                let mut report = operator_run(if run == 0 { stuck } else { 0 }, 0.015);
+                report["run_id"] = json!(format!("{side}-{run}"));
+                kperf.write(&format!("{side}/{run}.json"), &report.to_string());
+            }
+        }
+        let output = kperf.run(&["compare", "before", "--", "after"]);
+        let _ = output.assert_exit_code(exit_code);
     }
 }

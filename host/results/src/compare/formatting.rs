@@ -67,7 +67,7 @@ impl Comparison {
     }
 
     fn describe_changes(&self) -> String {
-        if let Some(missing) = self.missing_results {
+        if let Some(missing) = &self.missing_results {
             return format!("inconclusive: {missing}");
         }
         if has_unresolved_metrics(&self.findings) {
@@ -206,7 +206,11 @@ impl Row {
 
     /// Describes a regression, for example `22.5ms before, 748ms after (33× higher)`; `None` if none is likely.
     pub(crate) fn describe_regression(&self) -> Option<String> {
-        let value = |value| Amount::new(value, &self.unit).to_string();
+        let value = |value| {
+            let text = Amount::new(value, &self.unit).to_string();
+            text.replace("requests-per-second", "req/s")
+                .replace("-per-second", "/s")
+        };
         let before = value(self.before);
         match self.verdict {
             Verdict::Missing => Some(format!("{before} before, missing after")),

@@ -11,7 +11,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use kperf_report::{Finding, Outcome, Report};
 
-use self::series::{MetricSeries, collect_series, trends};
+use self::series::{MetricSeries, collect_series, skipped_runs, trends};
 use super::{
     Cause, Measure, Row, Tolerance,
     change_points::MIN_SEGMENT_LEN,
@@ -92,6 +92,10 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         )
     });
     let mut findings = run_selection::exclusion_findings(reports, &included, "in the history");
+    findings.extend(run_selection::unfinished_finding(
+        &included,
+        &skipped_runs(&included),
+    ));
     findings.extend(outlier_finding(&series, &included));
     let is_newest_worse = trends
         .iter()
@@ -122,9 +126,10 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     }
     if history.outcome() == Outcome::Passed {
         let rows = history.trends.iter().map(|trend| &trend.last);
-        history.missing_results = MissingResults::in_history(reports, &included);
+        history.missing_results = MissingResults::in_history(reports, &included, tolerances);
         let finding = history
             .missing_results
+            .as_ref()
             .map(MissingResults::finding)
             .or_else(|| inconclusive::unconfirmed_finding(rows));
         history.findings.extend(finding);

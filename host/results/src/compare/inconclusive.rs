@@ -1,23 +1,23 @@
 //! Handles comparisons whose runs cannot rule out a regression.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
-use kperf_report::{Finding, Outcome, Report};
-use run_result::{ThresholdRow, ThresholdStatus};
+use kperf_report::{Finding, Report};
 
 use super::{
-    Cause, Measure, Row, Verdict,
-    change_points::MIN_SEGMENT_LEN,
-    component_rows,
+    Cause, Measure, Row, Tolerance, Verdict,
     effect::MATERIAL_ERROR_INCREASE,
     list_if_any,
-    metric_extraction::{benchmark_results::benchmark_result_names, has_success, incomplete_share},
-    run_selection::{has_ended_early, run_name, valid, without_success},
+    metric_extraction::{has_success, required_metrics},
+    run_selection::{
+        has_ended_early, has_failed_with_incomplete_work, run_name, unfinished, valid,
+        without_success,
+    },
 };
-use crate::{
-    component_metrics::components,
-    names::{code, metric},
-};
+use crate::names::code;
+
+/// From this many runs, a single failure need not be due to the change, even if the baseline has none.
+const MIN_RUNS_FOR_ONE_FAILURE: usize = 10;
 
 impl Row {
     pub(super) fn prevents_pass(&self) -> bool {
@@ -102,48 +102,27 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
 }
 
 /// Results that the runs after the change lack. The remaining results cannot stand in for them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum MissingResults {
     /// This many runs had no successful request, which is a larger share than before the change.
     Outage(usize),
     /// This many runs ended early, which is a larger share than before the change.
     EarlyEnd(usize),
-    /// This many runs failed with incomplete work, which is over one run more than the baseline's share explains.
+    /// This many runs failed with incomplete work, which is more than the baseline explains.
     IncompleteWork(usize),
-    /// This many runs, at least two, lack a result that the benchmark reported in every run before the change.
-    BenchmarkResult(usize),
+    /// The titles of the gated metrics that the baseline has, and that the runs after the change have lost.
+    Metrics(String),
     /// The newest run of a history was excluded, or had no successful request. It is the subject of the gate.
     NewestRun,
-    ControllerMemory,
-    ComponentMetrics,
-}
-
-/// True if a benchmark has failed, unless it has merely exceeded a threshold of its own file: the rows compare those values.
-fn has_failed_with_incomplete_work(report: &Report) -> bool {
-    let mut findings = report.findings.iter();
-    if !findings.any(|finding| finding.code == code::BENCHMARK_FAILED) {
-        return false;
-    }
-    let has_failed_bulk = report
-        .phases
-        .iter()
-        .any(|phase| phase.is_bulk() && phase.overall.failed > 0);
-    let has_failed_threshold = ThresholdRow::from_report(report)
-        .iter()
-        .any(|row| row.threshold.is_none() && row.status == ThresholdStatus::Failed);
-    // An inconclusive benchmark, such as a search whose steps have all passed, has the same finding.
-    let has_other_failure =
-        report.answer.outcome() == Some(Outcome::Failed) && !has_failed_threshold;
-    has_failed_bulk || incomplete_share(report) > 0.0 || has_other_failure
-}
-
-fn lacks_controller_memory(report: &Report) -> bool {
-    run_result::named(report, metric::CONTROLLER_PEAK_MEMORY).count() == 0
 }
 
 impl MissingResults {
     /// `before` and `after` are all input runs.
-    pub(super) fn detect(before: &[Report], after: &[Report]) -> Option<Self> {
+    pub(super) fn detect(
+        before: &[Report],
+        after: &[Report],
+        tolerances: &[Tolerance],
+    ) -> Option<Self> {
         let excess = |count: fn(&[Report]) -> usize| {
             let [old, new] = [before, after].map(count);
             (new * before.len() > old * after.len()).then_some(new)
@@ -154,38 +133,22 @@ impl MissingResults {
         if let Some(runs) = excess(|runs| runs.iter().filter(|run| has_ended_early(run)).count()) {
             return Some(Self::EarlyEnd(runs));
         }
-        let (valid_before, valid_after) = (valid(before), valid(after));
-        Self::in_benchmarks(&valid_before, &valid_after)
-            .or_else(|| Self::in_benchmark_results(&valid_before, &valid_after))
-            .or_else(|| Self::in_components(&Vec::from_iter(before), &Vec::from_iter(after)))
-    }
-
-    fn in_benchmark_results(before: &[&Report], after: &[&Report]) -> Option<Self> {
-        let names = before.iter().copied().map(benchmark_result_names);
-        let expected = names.reduce(|mut common, names| {
-            common.retain(|name| names.contains(name));
-            common
-        })?;
-        let names = after.iter().copied().map(benchmark_result_names);
-        let runs = names
-            .filter(|names| expected.iter().any(|name| !names.contains(name)))
-            .count();
-        (runs > 1).then_some(Self::BenchmarkResult(runs))
-    }
-
-    fn in_components(before: &[&Report], after: &[&Report]) -> Option<Self> {
-        let has_metrics = |runs: &[&Report], name: &str| {
-            let mut rows = runs.iter().copied().flat_map(component_rows::from_report);
-            rows.any(|(.., metric)| metric.label("component") == Some(name))
-        };
-        components(&after.first()?.metrics)
-            .any(|name| has_metrics(before, name) && !has_metrics(after, name))
-            .then_some(Self::ComponentMetrics)
+        let (before, after) = (valid(before), valid(after));
+        Self::in_failed_runs(&before, &after).or_else(|| {
+            let [before, after] = [before, after].map(|runs| without_unfinished(&runs));
+            Self::in_metrics(&[&before[..], &after[..]].concat(), tolerances, |_| {
+                before.len()
+            })
+        })
     }
 
     /// Compares the most recent runs that all lack a result with the earlier runs. `runs` are the included runs of
     /// `input`, in order.
-    pub(super) fn in_history(input: &[Report], runs: &[&Report]) -> Option<Self> {
+    pub(super) fn in_history(
+        input: &[Report],
+        runs: &[&Report],
+        tolerances: &[Tolerance],
+    ) -> Option<Self> {
         let newest = runs.last()?;
         if !has_success(newest)
             || input
@@ -194,34 +157,67 @@ impl MissingResults {
         {
             return Some(Self::NewestRun);
         }
-        let since = |is_affected: fn(&Report) -> bool| {
-            let last_unaffected = runs.iter().rposition(|run| !is_affected(run))?;
-            let (before, after) = runs.split_at(last_unaffected + 1);
-            Self::in_benchmarks(before, after).filter(|_| after.len() >= MIN_SEGMENT_LEN)
-        };
-        let (earlier, recent) = runs.split_at(runs.len().checked_sub(MIN_SEGMENT_LEN)?);
-        since(has_failed_with_incomplete_work)
-            .or_else(|| since(lacks_controller_memory))
-            .or_else(|| Self::in_components(earlier, recent))
+        let last_passed = runs
+            .iter()
+            .rposition(|run| !has_failed_with_incomplete_work(run));
+        let (before, after) = runs.split_at(last_passed.map_or(runs.len(), |run| run + 1));
+        Self::in_failed_runs(before, after)
+            .or_else(|| Self::in_metrics(&without_unfinished(runs), tolerances, |last| last + 1))
     }
 
-    fn in_benchmarks(before: &[&Report], after: &[&Report]) -> Option<Self> {
-        let count = |is_affected: fn(&Report) -> bool| {
-            [before, after].map(|runs| runs.iter().filter(|run| is_affected(run)).count())
-        };
-        let [old, new] = count(has_failed_with_incomplete_work);
-        if new.saturating_sub(1) * before.len() > old * after.len() {
-            return Some(Self::IncompleteWork(new));
+    fn in_failed_runs(before: &[&Report], after: &[&Report]) -> Option<Self> {
+        let [old, new] = [before, after].map(|runs| {
+            runs.iter()
+                .filter(|run| has_failed_with_incomplete_work(run))
+                .count()
+        });
+        let allowance = usize::from(old > 0 || after.len() >= MIN_RUNS_FOR_ONE_FAILURE);
+        (new.saturating_sub(allowance) * before.len() > old * after.len())
+            .then_some(Self::IncompleteWork(new))
+    }
+
+    /// `baseline_len` returns the number of runs before the change, given the index of the last run that has a metric.
+    fn in_metrics(
+        runs: &[&Report],
+        tolerances: &[Tolerance],
+        baseline_len: impl Fn(usize) -> usize,
+    ) -> Option<Self> {
+        let newest = runs.last()?;
+        let mut metrics: BTreeMap<(String, bool), Vec<usize>> = BTreeMap::new();
+        for (run, report) in runs.iter().enumerate() {
+            for metric in required_metrics(report, newest, tolerances) {
+                let key = (metric.measure.title(&metric.name), metric.is_expected);
+                metrics.entry(key).or_default().push(run);
+            }
         }
-        let [old, new] = count(lacks_controller_memory);
-        (old < before.len() && new == after.len()).then_some(Self::ControllerMemory)
+        let lost = metrics
+            .iter()
+            .filter_map(|((title, is_expected), present)| {
+                let baseline = baseline_len(*present.last()?);
+                let before = present.partition_point(|run| *run < baseline);
+                let after = present.len() - before;
+                // A benchmark omits a result that it did not reach, whereas a failed scrape is no result.
+                let is_lost = if *is_expected {
+                    before == baseline
+                } else {
+                    after == 0
+                };
+                (is_lost && runs.len() - baseline - after > 1).then(|| format!("`{title}`"))
+            });
+        list_if_any(lost).map(Self::Metrics)
     }
 
-    pub(super) fn finding(self) -> Finding {
+    pub(super) fn finding(&self) -> Finding {
         let message =
             format!("{self}; fix the cause, and replace these reports with those of new runs");
         Finding::warning(code::COMPARE_INCONCLUSIVE, message)
     }
+}
+
+fn without_unfinished<'a>(runs: &[&'a Report]) -> Vec<&'a Report> {
+    let skipped = unfinished(runs);
+    let indices = (0..runs.len()).filter(|run| !skipped.contains(run));
+    indices.map(|run| runs[run]).collect()
 }
 
 impl fmt::Display for MissingResults {
@@ -242,17 +238,8 @@ impl fmt::Display for MissingResults {
                 let runs = kperf_text::count(*runs, "run");
                 write!(f, "{runs} after the change failed with unfinished work")
             }
-            Self::BenchmarkResult(runs) => write!(
-                f,
-                "{runs} runs after the change lack a result of the benchmark, such as a recovery time"
-            ),
+            Self::Metrics(titles) => write!(f, "runs after the change lack {titles}"),
             Self::NewestRun => f.write_str("the newest run is invalid"),
-            Self::ControllerMemory => {
-                f.write_str("the controller's peak memory is missing after the change")
-            }
-            Self::ComponentMetrics => {
-                f.write_str("an observed component has no metrics after the change")
-            }
         }
     }
 }

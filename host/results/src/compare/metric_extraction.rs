@@ -6,7 +6,7 @@ mod scraped_metrics;
 use std::{collections::BTreeMap, iter::zip};
 
 use kperf_formats::report_names::{FindingCode, MetricName};
-use kperf_report::{Distribution, Finding, Histogram, Phase, Report, Series};
+use kperf_report::{Distribution, Finding, Histogram, Metric, Phase, Report, Series};
 use run_result::{
     comparison::RowKind,
     expected_statuses,
@@ -17,12 +17,13 @@ use run_result::{
 };
 
 use super::{
-    Measure,
+    Measure, Tolerance,
     capacity::{CAPACITIES, Capacity},
     effect::MATERIAL_ERROR_INCREASE,
     samples::{Sample, has_only_jitter, is_saturated},
 };
 use crate::{
+    component_metrics::{component_of, components},
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
     names::{code, metric},
     series_aggregation::sum_by_name,
@@ -136,6 +137,39 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     collector.add_server_metrics(report);
     collector.add_controller_metrics(report);
     collector.add_component_metrics(report);
+    collector.add_benchmark_results(report);
+    collector.0
+}
+
+/// The gated metrics that a healthy later run has too, whatever their values. The `newest` run decides which components
+/// are still observed. Scraping the server is optional, and its rows depend on the traffic.
+pub(super) fn required_metrics(
+    report: &Report,
+    newest: &Report,
+    tolerances: &[Tolerance],
+) -> Vec<Observation> {
+    let observed = Vec::from_iter(components(&newest.metrics));
+    let metrics = report.metrics.iter().filter(|metric| {
+        component_of(metric, &report.metrics).is_none_or(|name| observed.contains(&name))
+    });
+    // A cost of 0 has no row, but it was measured.
+    let nonzero = Report {
+        metrics: metrics
+            .map(|metric| Metric {
+                value: 1.0,
+                ..metric.clone()
+            })
+            .collect(),
+        ..Report::default()
+    };
+    let mut collector = Collector(Vec::new());
+    collector.add_controller_metrics(&nonzero);
+    collector.add_component_metrics(&nonzero);
+    // An error counter may not exist until the first error, and the throughput is not scraped.
+    collector.0.retain(|Observation { measure, .. }| {
+        !matches!(measure, Measure::ErrorRatio | Measure::Throughput)
+            && !measure.is_informational(tolerances)
+    });
     collector.add_benchmark_results(report);
     collector.0
 }

@@ -8,7 +8,7 @@ use super::{
     effect::Criteria,
     metric_extraction::{Observation, Role, is_capacity, observations},
     repetition,
-    samples::{Sample, Samples},
+    samples::{Sample, Samples, is_quorum},
     significance::{self, Sampling},
     tolerance, tolerates_failures,
 };
@@ -143,28 +143,43 @@ impl MetricSamples {
     }
 }
 
-/// The overall latency: the geometric mean of the primary latency metrics of each run. Includes only metrics that every
-/// run has.
+/// The overall latency: the geometric mean of the primary latency metrics of each run. A few runs that lack one of these
+/// metrics are omitted. Otherwise, only the metrics that every run has are included.
 pub(super) fn overall_latency(
     metrics: &[MetricSamples],
     runs: (usize, usize),
 ) -> Option<MetricSamples> {
-    let latencies: Vec<&MetricSamples> = metrics
-        .iter()
-        .filter(|metric| metric.is_in_overall_latency())
-        .filter(|metric| (metric.before.len(), metric.after.len()) == runs)
-        .collect();
-    let mean_per_run = |side: fn(&MetricSamples) -> &Samples, runs: usize| {
-        let mean = |run: usize| {
-            Sample::mean(&Vec::from_iter(
-                latencies.iter().map(|metric| side(metric).0[run]),
-            ))
-        };
-        Samples((0..runs).map(mean).collect())
+    let is_complete = |metric: &MetricSamples| (metric.before.len(), metric.after.len()) == runs;
+    let has_quorum = |metric: &MetricSamples| {
+        is_quorum(metric.before.len(), runs.0)
+            && (runs.1 == 0 || is_quorum(metric.after.len(), runs.1))
     };
-    (!latencies.is_empty()).then(|| MetricSamples {
-        before: mean_per_run(|metric| &metric.before, runs.0),
-        after: mean_per_run(|metric| &metric.after, runs.1),
+    let mut latencies = Vec::from_iter(metrics.iter().filter(|metric| {
+        metric.is_in_overall_latency()
+            && (is_complete(metric) || metric.is_expected && has_quorum(metric))
+    }));
+    mean_latency(&latencies).filter(has_quorum).or_else(|| {
+        latencies.retain(|metric| is_complete(metric));
+        mean_latency(&latencies)
+    })
+}
+
+/// Covers the runs that have all `latencies`.
+fn mean_latency(latencies: &[&MetricSamples]) -> Option<MetricSamples> {
+    let first = latencies.first()?;
+    let mean_per_run = |side: fn(&MetricSamples) -> &Samples| {
+        let means = side(first).0.iter().filter_map(|Sample { run, .. }| {
+            let samples = latencies.iter().map(|metric| {
+                let mut samples = side(metric).0.iter().copied();
+                samples.find(|sample| sample.run == *run)
+            });
+            Some(Sample::mean(&samples.collect::<Option<Vec<_>>>()?))
+        });
+        Samples(means.collect())
+    };
+    Some(MetricSamples {
+        before: mean_per_run(|metric| &metric.before),
+        after: mean_per_run(|metric| &metric.after),
         name: OVERALL_LATENCY_NAME.to_owned(),
         measure: Measure::OverallLatency,
         unit: Measure::OverallLatency.unit().to_owned(),
@@ -174,11 +189,19 @@ pub(super) fn overall_latency(
     })
 }
 
-pub(super) fn collect_samples(before: &[&Report], after: &[&Report]) -> Vec<MetricSamples> {
+/// The `skipped` runs contribute only their error ratios.
+pub(super) fn collect_samples(
+    before: &[&Report],
+    after: &[&Report],
+    skipped: &[usize],
+) -> Vec<MetricSamples> {
     let mut metrics: Vec<MetricSamples> = Vec::new();
     for (run, report) in before.iter().chain(after).enumerate() {
         let side = usize::from(run >= before.len());
         for observation in observations(report) {
+            if observation.measure != Measure::ErrorRatio && skipped.contains(&run) {
+                continue;
+            }
             let is_same_metric = |metric: &MetricSamples| {
                 metric.measure == observation.measure && metric.name == observation.name
             };

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, LoadGeneratorStatus, Outcome, Report};
+use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::{
-    abbreviate_list, list_if_any,
-    metric_extraction::{has_success, is_capacity, observations},
+    abbreviate_list,
+    effect::MATERIAL_ERROR_INCREASE,
+    list_if_any,
+    metric_extraction::{has_success, incomplete_share, is_capacity, observations},
     samples::LAG_REMEDY,
 };
 use crate::{estimate::GeneratorEffect, names::code};
@@ -36,6 +39,44 @@ pub(super) fn has_ended_early(report: &Report) -> bool {
     };
     report.answer.outcome() == Some(Outcome::Unreachable)
         || !report.is_completed() && report.findings.iter().any(is_cause)
+}
+
+/// True if a benchmark has failed, unless it has merely exceeded a threshold of its own file: the rows compare those values.
+pub(super) fn has_failed_with_incomplete_work(report: &Report) -> bool {
+    let mut findings = report.findings.iter();
+    if !findings.any(|finding| finding.code == code::BENCHMARK_FAILED) {
+        return false;
+    }
+    let has_failed_bulk = report
+        .phases
+        .iter()
+        .any(|phase| phase.is_bulk() && phase.overall.failed > 0);
+    let has_failed_threshold = ThresholdRow::from_report(report)
+        .iter()
+        .any(|row| row.threshold.is_none() && row.status == ThresholdStatus::Failed);
+    // An inconclusive benchmark, such as a search whose steps have all passed, has the same finding.
+    let has_other_failure =
+        report.answer.outcome() == Some(Outcome::Failed) && !has_failed_threshold;
+    has_failed_bulk || incomplete_share(report) > 0.0 || has_other_failure
+}
+
+/// The indices of the failed runs that left a material share of their work unfinished, provided that two other runs
+/// remain. Their values describe only a part of the work, and their variance would hide a regression in the other runs.
+pub(super) fn unfinished(runs: &[&Report]) -> Vec<usize> {
+    let is_unfinished = |run: &Report| {
+        has_failed_with_incomplete_work(run) && incomplete_share(run) > MATERIAL_ERROR_INCREASE
+    };
+    let indices = Vec::from_iter((0..runs.len()).filter(|run| is_unfinished(runs[*run])));
+    match runs.len() - indices.len() {
+        0 | 1 => Vec::new(),
+        _ => indices,
+    }
+}
+
+pub(super) fn unfinished_finding(runs: &[&Report], skipped: &[usize]) -> Option<Finding> {
+    let names = list_if_any(skipped.iter().map(|run| run_name(runs[*run])))?;
+    let message = format!("runs with unfinished work count only in the error ratios: {names}");
+    Some(Finding::warning(code::COMPARE_LEFT_OUT, message))
 }
 
 fn is_representative(report: &Report) -> bool {

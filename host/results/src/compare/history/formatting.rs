@@ -48,7 +48,7 @@ impl History {
         } else {
             format!("{valid} of {}", kperf_text::count(total, "run"))
         };
-        if let Some(missing) = self.missing_results {
+        if let Some(missing) = &self.missing_results {
             return format!("inconclusive: {missing} ({runs})");
         }
         if has_unresolved_metrics(&self.findings) {

@@ -1,5 +1,7 @@
 //! Finds the change points in the series of one metric.
 
+use std::ops::Range;
+
 use kperf_report::Report;
 
 use super::{Change, RECENT_RUNS, Trend};
@@ -9,6 +11,7 @@ use crate::compare::{
     effect::{Criteria, MIN_OUTLIER_CHANGE},
     metric_samples::{self, MetricSamples, collect_samples},
     outliers::find_outliers,
+    run_selection,
     samples::{Sample, Samples},
     significance::{Sampling, SplitTest},
     tolerance,
@@ -18,11 +21,27 @@ use crate::statistics::line_fit::{Level, LineFit};
 /// Machines drift too, so a smaller relative change over the whole history counts as noise.
 const MIN_DRIFT: f64 = 0.1;
 
+/// The indices of the runs that count only in the error ratios. Failures that are the rule, or that continue until the
+/// newest run, are the state of the system.
+pub(super) fn skipped_runs(runs: &[&Report]) -> Vec<usize> {
+    let mut skipped = run_selection::unfinished(runs);
+    let complete = (0..runs.len()).rfind(|run| !skipped.contains(run));
+    if let Some(last) = complete.filter(|last| last + MIN_SEGMENT_LEN < runs.len()) {
+        skipped.retain(|run| *run < last);
+    }
+    let remaining = runs.len() - skipped.len();
+    if remaining <= skipped.len() || remaining < 2 * MIN_SEGMENT_LEN {
+        skipped.clear();
+    }
+    skipped
+}
+
 /// Collects the series of all metrics that occur in enough runs.
 pub(super) fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
-    let series = collect_samples(runs, &[])
+    let skipped = skipped_runs(runs);
+    let series = collect_samples(runs, &[], &skipped)
         .into_iter()
-        .map(MetricSeries::new);
+        .map(|metric| MetricSeries::new(metric, skipped.clone()));
     // A change point needs at least two runs on each side. The runs that lack a metric are one side.
     let has_enough_runs = |series: &MetricSeries| {
         let sides = if series.missing_since(runs.len()).is_some() {
@@ -69,25 +88,30 @@ pub(super) struct MetricSeries {
     /// Describes the metric, and has no samples.
     pub(super) metric: MetricSamples,
     values: Vec<Sample>,
+    /// See [`skipped_runs`].
+    skipped: Vec<usize>,
 }
 
-/// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
-/// same set of runs, choosing the set that extends to the most recent run.
+/// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that extend to
+/// the most recent run, and that occur in three quarters of the runs of the longest such metric.
 fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
     let latencies = series
         .iter()
         .filter(|series| series.metric.is_in_overall_latency());
     let runs = latencies.clone().map(|series| series.runs());
     let runs = runs.max_by_key(|runs| (runs.last().copied(), runs.len()))?;
-    let latencies = latencies.filter(|series| series.runs() == runs);
+    let latencies = latencies.filter(|series| {
+        series.runs().last() == runs.last() && 4 * series.values.len() >= 3 * runs.len()
+    });
+    let skipped = series.first()?.skipped.clone();
     let metrics = latencies
         .map(|series| series.with_samples(Samples(series.values.clone()), Samples::default()));
     metric_samples::overall_latency(&Vec::from_iter(metrics), (runs.len(), 0))
-        .map(MetricSeries::new)
+        .map(|metric| MetricSeries::new(metric, skipped))
 }
 
 impl MetricSeries {
-    fn new(mut metric: MetricSamples) -> Self {
+    fn new(mut metric: MetricSamples, skipped: Vec<usize>) -> Self {
         let Samples(mut values) = std::mem::take(&mut metric.before);
         for sample in &mut values {
             // The runs of different segments are no pairs.
@@ -95,7 +119,11 @@ impl MetricSeries {
             // One run with a bound must not disable a long history. A finding reports a change of the sampling.
             sample.bound = metric.bound;
         }
-        Self { metric, values }
+        Self {
+            metric,
+            values,
+            skipped,
+        }
     }
 
     fn with_samples(&self, before: Samples, after: Samples) -> MetricSamples {
@@ -118,9 +146,10 @@ impl MetricSeries {
     /// For an expected metric that all runs had until it disappeared for good, returns the first run without it.
     fn missing_since(&self, runs: usize) -> Option<usize> {
         let since = self.values.last()?.run + 1;
+        let count = |runs: Range<usize>| runs.filter(|run| !self.skipped.contains(run)).count();
         let is_missing = self.metric.is_expected
-            && since == self.values.len()
-            && since + MIN_SEGMENT_LEN <= runs;
+            && count(0..since) <= self.values.len()
+            && count(since..runs) >= MIN_SEGMENT_LEN;
         is_missing.then_some(since)
     }
 

@@ -27,13 +27,6 @@ pub(crate) fn is_benchmark_metric(metric: &Metric) -> bool {
             .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
 }
 
-/// The names of the rows that [`Collector::add_benchmark_results`] adds.
-pub(in crate::compare) fn benchmark_result_names(report: &Report) -> Vec<String> {
-    let mut collector = Collector(Vec::new());
-    collector.add_benchmark_results(report);
-    collector.0.into_iter().map(|result| result.name).collect()
-}
-
 impl Collector {
     pub(super) fn add_benchmark_results(&mut self, report: &Report) {
         // Searches, phases and controllers have rows of their own.
