@@ -96,7 +96,7 @@ fn rates_with_missing_objects(transient_step: Option<usize>) -> Vec<f64> {
 fn incomplete_step_is_retried_only_as_the_upper_bound() {
     assert_eq!(
         rates_with_missing_objects(None),
-        [20.0, 40.0, 80.0, 56.6, 40.0, 56.6]
+        [20.0, 40.0, 80.0, 56.6, 40.0, 56.6, 40.0]
     );
 }
 
