@@ -235,7 +235,8 @@ impl TableBuilder {
             .iter()
             .any(|column| column.spec.measure("") == Measure::ErrorRatio);
         let mut effects = Vec::new();
-        for (index, ColumnSpec { spec, title }) in self.columns.iter().enumerate() {
+        for (index, column) in self.columns.iter().enumerate() {
+            let ColumnSpec { spec, title } = column;
             let readings_of = |row: &Row| {
                 let records = self.variants[&row.levels].iter();
                 records
@@ -259,7 +260,7 @@ impl TableBuilder {
             let unit = values.first().map_or("", |reading| &reading.unit);
             let measure = spec.measure(unit);
             let is_gated = !self.tolerances.is_empty()
-                && (is_chosen || !measure.is_informational(&self.tolerances));
+                && (is_chosen || column.is_result() && !measure.is_informational(&self.tolerances));
             let share = match index {
                 0 => FIRST_COLUMN_SHARE,
                 _ => (1.0 - FIRST_COLUMN_SHARE) / (self.columns.len() - 1) as f64,

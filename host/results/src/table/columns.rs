@@ -103,6 +103,11 @@ impl ColumnSpec {
         Some(threshold)
     }
 
+    /// False for the default columns that a gate ignores, whatever the tolerances.
+    pub(super) fn is_result(&self) -> bool {
+        !NON_RESULTS.into_iter().any(|name| self.spec.is_on(name))
+    }
+
     pub(super) fn read(&self, report: &Report) -> Option<Reading> {
         let spec = &self.spec;
         if let Some(names) = CAPACITIES.iter().find(|[name, _]| spec.is_on(name)) {
@@ -283,7 +288,6 @@ fn workload_columns(report: &Report) -> Vec<String> {
                     .metrics
                     .iter()
                     .filter(|metric| is_benchmark_metric(metric))
-                    .filter(|metric| !NON_RESULTS.contains(&metric.name.as_str()))
                     .take(MAX_SUBJECTS)
                     .map(|metric| metric.name.clone())
                     .collect()
