@@ -134,9 +134,9 @@ impl ThresholdSpec {
                 true => estimate.upper / finished,
                 false => f64::INFINITY,
             };
-            let value = estimate.value;
+            let lower = estimate.lower;
             *estimate =
-                std::mem::take(estimate).widen(value, upper, Uncertainty::UnfinishedObjects);
+                std::mem::take(estimate).widen(lower, upper, Uncertainty::UnfinishedObjects);
         }
         values
     }
