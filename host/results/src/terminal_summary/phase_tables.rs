@@ -42,7 +42,6 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
             // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
             status: Some(match step.passed {
                 true => ("pass", Tone::Good),
-                false if is_inconclusive(step.reason) => ("inconclusive", Tone::Caution),
                 false => ("fail", Tone::Bad),
             }),
             detail: step.reason.to_owned(),
@@ -69,15 +68,6 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
         });
         out.limited_table(Table::new("Loads", &HEADERS, rows), MAX_ROWS);
     }
-}
-
-/// True if the reason of a step names only inconclusive thresholds. The `result` of such a step is `fail`.
-fn is_inconclusive(reason: &str) -> bool {
-    reason.strip_prefix("threshold `").is_some_and(|reasons| {
-        reasons
-            .split(", threshold `")
-            .all(|reason| reason.ends_with("` is inconclusive"))
-    })
 }
 
 pub(super) fn write_bulks(report: &Report, out: &mut Layout) {

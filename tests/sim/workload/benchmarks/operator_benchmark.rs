@@ -409,33 +409,6 @@ fn search_evaluates_the_file_thresholds_in_each_step() {
 }
 
 #[test]
-fn summary_distinguishes_inconclusive_steps() {
-    let kperf = kperf!();
-    let text = fs::read_to_string(repo_root().join("tests/data/summary/search.json")).unwrap();
-    let mut report: Value = serde_json::from_str(&text).unwrap();
-    for (reason, is_inconclusive) in [
-        ("threshold `a < 1` is inconclusive", true),
-        (
-            "threshold `a < 1` failed (measured 2), threshold `b < 1` is inconclusive",
-            false,
-        ),
-    ] {
-        for metric in report["metrics"].as_array_mut().unwrap() {
-            if metric["labels"]["result"] == "fail" {
-                metric["labels"]["reason"] = json!(reason);
-            }
-        }
-        kperf.write("r.json", &report.to_string());
-        let summary = kperf.run(&["report", "r.json"]).stdout;
-        assert_eq!(
-            summary.contains("\n  inconclusive  "),
-            is_inconclusive,
-            "{summary}"
-        );
-    }
-}
-
-#[test]
 fn compare_knows_the_direction_of_each_metric() {
     let mut testbed = Testbed::new();
     let controller = testbed.start_controller(Behaviour::GenerationInStatus);
