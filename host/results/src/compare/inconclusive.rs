@@ -13,6 +13,7 @@ use super::{
         has_ended_early, has_failed_with_incomplete_work, run_name, unfinished, valid,
         without_success,
     },
+    samples::is_quorum,
 };
 use crate::names::code;
 
@@ -171,7 +172,7 @@ impl MissingResults {
                 .filter(|run| has_failed_with_incomplete_work(run))
                 .count()
         });
-        let allowance = usize::from(old > 0 || after.len() >= MIN_RUNS_FOR_ONE_FAILURE);
+        let allowance = usize::from(old > 0 && new == 1 || after.len() >= MIN_RUNS_FOR_ONE_FAILURE);
         (new.saturating_sub(allowance) * before.len() > old * after.len())
             .then_some(Self::IncompleteWork(new))
     }
@@ -200,7 +201,7 @@ impl MissingResults {
                 let is_lost = if *is_expected {
                     before == baseline
                 } else {
-                    after == 0
+                    after == 0 && is_quorum(before, baseline)
                 };
                 (is_lost && runs.len() - baseline - after > 1).then(|| format!("`{title}`"))
             });

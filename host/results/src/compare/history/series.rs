@@ -22,13 +22,11 @@ use crate::statistics::line_fit::{Level, LineFit};
 const MIN_DRIFT: f64 = 0.1;
 
 /// The indices of the runs that count only in the error ratios. Failures that are the rule, or that continue until the
-/// newest run, are the state of the system.
+/// newest run, are the state of the system. The newest runs always count, because a change point needs them all.
 pub(super) fn skipped_runs(runs: &[&Report]) -> Vec<usize> {
     let mut skipped = run_selection::unfinished(runs);
-    let complete = (0..runs.len()).rfind(|run| !skipped.contains(run));
-    if let Some(last) = complete.filter(|last| last + MIN_SEGMENT_LEN < runs.len()) {
-        skipped.retain(|run| *run < last);
-    }
+    let last_complete = (0..runs.len()).rfind(|run| !skipped.contains(run));
+    skipped.retain(|run| Some(*run) < last_complete && run + MIN_SEGMENT_LEN < runs.len());
     let remaining = runs.len() - skipped.len();
     if remaining <= skipped.len() || remaining < 2 * MIN_SEGMENT_LEN {
         skipped.clear();
