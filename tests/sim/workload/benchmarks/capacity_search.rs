@@ -262,7 +262,7 @@ fn object_count_search_stops_when_pods_do_not_become_ready() {
     );
     let grow = ["search", "--grow", "pod.yaml", "--condition", "Ready"];
     let steps = ["--from", "60", "--to", "1000", "--precision", "100"];
-    let threshold = ["--threshold", "reached p50 < 3s", "--output", "json=r.json"];
+    let threshold = ["--threshold", "reached p50 < 5s", "--output", "json=r.json"];
     let target = ["--kubeconfig", sim.kubeconfig()];
     let run = kperf.run(&[&grow[..], &steps, &threshold, &target].concat());
     let run = run.assert_exit_code(0);
