@@ -204,6 +204,17 @@ pub(crate) fn is_own_request_type(report: &Report, requests: &Metric) -> bool {
         })
 }
 
+/// Returns whether a series has this verb and resource, or `None` if its name does not show the request type.
+pub(crate) fn has_request_type(
+    series_name: &str,
+    verb: Option<&str>,
+    resource: Option<&str>,
+) -> Option<bool> {
+    let request = RequestType::from_series_name(series_name)?;
+    let has_verb = verb.is_none_or(|verb| request.verb == canonical_verb(verb));
+    Some(has_verb && resource.is_none_or(|resource| request.resource == resource))
+}
+
 /// Unifies the verbs for which series names and the server's metrics differ.
 fn canonical_verb(verb: &str) -> &str {
     match verb {

@@ -33,6 +33,10 @@ pub enum Uncertainty {
     IdleTime,
     /// The throughput includes the wait for the last response, which matters in a short run.
     LastResponse,
+    /// A measured load of an incident has no recovery time.
+    RecoveryNotObserved,
+    /// A period of an incident has too few responses for a statistic.
+    TooFewResponses,
     /// The capacity lies between two steps of a search.
     SearchPrecision,
 }
@@ -95,6 +99,8 @@ impl Uncertainty {
             Self::Restart => "find the cause of the restart, and repeat the run",
             Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
             Self::LastResponse => "run the load for much longer than its latency",
+            Self::RecoveryNotObserved => "set a longer `periods.after`",
+            Self::TooFewResponses => "fix the errors of the load, or raise its rate",
             Self::SearchPrecision => "lower --precision",
         }
     }
@@ -149,6 +155,10 @@ impl fmt::Display for Uncertainty {
             Self::LastResponse => {
                 f.write_str("the throughput includes the wait for the last response")
             }
+            Self::RecoveryNotObserved => {
+                f.write_str("the run ended before a recovery was observed")
+            }
+            Self::TooFewResponses => f.write_str("a period has too few successful responses"),
             Self::SearchPrecision => f.write_str("a search finds only a range"),
         }
     }

@@ -35,7 +35,8 @@ impl ThresholdSpec {
     }
 
     pub(super) fn evaluate_with(&self, report: &Report, failures: Failures) -> Evaluation {
-        let values = self.bound_costs(self.measurements(report, failures), report);
+        let mut values = self.bound_costs(self.measurements(report, failures), report);
+        values.extend(self.omitted_measurements(report));
         // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
         if self.unit == Unit::Cores && !values.is_empty() {
             let mut spec = self.clone();
@@ -184,7 +185,7 @@ impl Evaluation {
         threshold.unit.clone_from(&measurement.unit);
         threshold.reason = match self.uncertainty() {
             // Without a reason, a lower bound would look like the true value.
-            None if self.decision == Decision::Fail && measurement.is_scraped_lower_bound() => {
+            None if self.decision == Decision::Fail && measurement.is_lower_bound() => {
                 describe_bounds(measurement)
             }
             None => String::new(),
@@ -273,6 +274,8 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::Restart
         | Uncertainty::IdleTime
         | Uncertainty::LastResponse
+        | Uncertainty::RecoveryNotObserved
+        | Uncertainty::TooFewResponses
         | Uncertainty::SearchPrecision => None,
     }
 }

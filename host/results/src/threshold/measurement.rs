@@ -23,7 +23,7 @@ pub(super) struct Measurement {
     /// The bucket of an interpolated quantile. As in Prometheus, a threshold uses the interpolated value, so the bucket is
     /// not part of `estimate`.
     pub(super) bucket: Option<Bucket>,
-    /// The observed component that the value describes.
+    /// The observed component or the load that the value describes.
     pub(super) component: Option<String>,
 }
 
@@ -64,11 +64,11 @@ impl Measurement {
         measurement
     }
 
-    pub(super) fn is_scraped_lower_bound(&self) -> bool {
-        use Uncertainty::{HistogramBucket, Restart, ScrapeGap};
+    pub(super) fn is_lower_bound(&self) -> bool {
+        use Uncertainty::{HistogramBucket, RecoveryNotObserved, Restart, ScrapeGap};
         matches!(
             *self.estimate.reasons,
-            [HistogramBucket | ScrapeGap | Restart]
+            [HistogramBucket | ScrapeGap | Restart | RecoveryNotObserved]
         ) && self.estimate.upper.is_infinite()
     }
 

@@ -138,6 +138,10 @@ impl<'a> Population<'a> {
             metric::WORKFLOW => Self::from_workflow(distribution, report),
             metric::API_CALL_LATENCY => Self::from_api_calls(distribution, report),
             metric::USER_RESPONSE => Self::from_user(distribution, report),
+            metric::WATCH_DELIVERY => Self {
+                unfinished: distribution.missing,
+                ..Self::new("event deliveries", &distribution.times)
+            },
             _ => Self::from_objects(distribution, report),
         }
     }
@@ -297,7 +301,7 @@ impl ThresholdSpec {
     pub(super) fn bound_by_failures(&self, estimate: Estimate, report: &Report) -> Estimate {
         let error_ratio = |series: &Series| series.failed as f64 / series.sent.max(1) as f64;
         let (ratio, tolerated, noun) = if self.is_on_server_latency() {
-            (error_ratio(&report.overall), MAJORITY, "requests")
+            (self.selected_error_ratio(report), MAJORITY, "requests")
         } else if let Some((ratio, tolerated)) = self.error_ratio_of_metric(report) {
             (ratio, tolerated, "requests")
         } else if self.is_on(metric::WATCH_DELIVERY) && self.is_latency() {

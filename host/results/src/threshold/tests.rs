@@ -1,4 +1,5 @@
 mod missing_work;
+mod selected_work;
 mod server_bounds;
 mod uncertainty;
 

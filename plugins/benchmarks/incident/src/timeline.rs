@@ -247,10 +247,12 @@ fn stop_incident(
             ActiveDisruption::Load(name, load) => {
                 let outcome = load.stop()?;
                 if outcome.succeeded == 0 || outcome.end_state() == Some(EndState::Failed) {
-                    incomplete.push(format!(
+                    let message = format!(
                         "{name}: the disruptive load failed: {} of {} requests succeeded. {}",
                         outcome.succeeded, outcome.sent, outcome.reason
-                    ));
+                    );
+                    // The reason may be empty, and the conclusion adds its own full stop.
+                    incomplete.push(message.trim_end_matches(['.', ' ']).to_owned());
                 }
             }
             ActiveDisruption::Command(program) => {
