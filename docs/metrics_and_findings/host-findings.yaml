@@ -98,6 +98,10 @@
       severity: [info]
       meaning: "The server closed watches. It does so if the client reads too slowly, and after 30 minutes or more."
       fix: "If the run was shorter, lower the rate of events or the number of watches."
+    - code: target/watches-stalled
+      severity: [warning]
+      meaning: "Watches stayed open but stopped delivering events while writes continued. The missing events count as slow in `watch_delivery`."
+      fix: "Check the server's watch cache and any proxy in front of the server."
     - code: run/timeout
       severity: [error]
       meaning: "The load reached `--timeout`."

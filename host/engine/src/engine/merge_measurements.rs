@@ -295,6 +295,7 @@ impl Merger {
             }
             add_counters(&mut self.counters, pending.counters);
             self.deliveries.match_events();
+            self.deliveries.count_missing();
             let series: Vec<Series> = pending.series.into_values().collect();
             let start_ns = std::mem::replace(&mut self.last_end_ns, pending.end_ns);
             self.next_index += 1;
@@ -345,6 +346,7 @@ impl Merger {
             shards: self.reports,
             raw: self.raw,
             watch_delivery: self.deliveries.latencies,
+            missing_watch_events: self.deliveries.missing,
             is_replay: self.is_replay,
             end_reason: self.end_reason,
         }

@@ -3,6 +3,11 @@
 //! The response to a write and the corresponding watch event carry the same `resourceVersion`. Shards record the
 //! versions with timestamps. The engine matches them once per interval, because the write and the watch may be on
 //! different shards.
+//!
+//! A watch has stalled if it received events and then nothing until its end, although writes in its scope continued.
+//! The events of those writes are counted as missing.
+
+mod scope;
 
 use std::{
     cell::RefCell,
@@ -14,6 +19,8 @@ use std::{
 
 use http::Method;
 
+use self::scope::ApiPath;
+pub(crate) use self::scope::Scope;
 use crate::{
     histogram::TimeHistogram,
     request::{ExchangeKind, Template},
@@ -26,6 +33,8 @@ const MAX_TRACKED_WRITES: usize = 1 << 18;
 const MAX_LEAD: Duration = Duration::from_secs(5);
 /// Maximum number of events that wait for the response to their write.
 const MAX_UNMATCHED_EVENTS: usize = 1 << 20;
+/// An event may still be in flight for this long, or for twice the highest measured latency if that is longer.
+const MIN_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// A `resourceVersion` and the index of its resource. A server may store some resources in a separate etcd.
 type Version = (u64, u32);
@@ -33,9 +42,32 @@ type Version = (u64, u32);
 /// The resource versions that a shard recorded in one interval.
 #[derive(Debug, Default)]
 pub(crate) struct RecordedVersions {
-    /// The version and send time of each write.
-    writes: Vec<(Version, Instant)>,
+    writes: Vec<(Version, Write)>,
     events: Vec<ReceivedEvent>,
+    silent_watches: Vec<SilentWatch>,
+}
+
+/// A successful write.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Write {
+    pub(crate) sent_at: Instant,
+    pub(crate) ended_at: Instant,
+    pub(crate) scope: Option<Scope>,
+}
+
+/// The state of a watch that has received an event.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WatchProgress {
+    pub(crate) highest_version: u64,
+    pub(crate) last_read_at: Instant,
+}
+
+/// A watch that received nothing for some time before it ended.
+#[derive(Clone, Copy, Debug)]
+struct SilentWatch {
+    scope: Scope,
+    progress: WatchProgress,
+    ended_at: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -76,9 +108,24 @@ impl VersionLog {
         })
     }
 
-    pub(crate) fn record_write(&self, version: u64, sent_at: Instant) {
+    pub(crate) fn record_write(&self, version: u64, write: Write) {
         let mut versions = self.versions.borrow_mut();
-        versions.writes.push(((version, self.resource), sent_at));
+        versions.writes.push(((version, self.resource), write));
+    }
+
+    pub(crate) fn record_watch_end(
+        &self,
+        scope: Scope,
+        progress: WatchProgress,
+        ended_at: Instant,
+    ) {
+        if ended_at.saturating_duration_since(progress.last_read_at) > MIN_GRACE_PERIOD {
+            self.versions.borrow_mut().silent_watches.push(SilentWatch {
+                scope,
+                progress,
+                ended_at,
+            });
+        }
     }
 
     pub(crate) fn record_events(
@@ -107,39 +154,64 @@ fn is_watch(template: &Template) -> bool {
 
 /// API group and resource in the path of a template.
 fn resource(template: &Template) -> Option<(&str, &str)> {
-    let mut parts = template.path.path().split('/').skip(1);
-    let group = match parts.next()? {
-        "api" => "",
-        "apis" => parts.next()?,
-        _ => return None,
-    };
-    let _version = parts.next()?;
-    let resource = parts.next()?;
-    let in_namespace = parts.nth(1).filter(|_| resource == "namespaces");
-    Some((group, in_namespace.unwrap_or(resource)))
+    ApiPath::parse(template.path.path()).map(|path| path.resource)
 }
 
 /// The write-to-watch latencies of a phase.
 #[derive(Debug, Default)]
 pub(crate) struct DeliveryTracker {
-    /// When each write was sent.
-    writes: BTreeMap<Version, Instant>,
+    writes: BTreeMap<Version, Write>,
     /// Events without a known write.
     unmatched: Vec<ReceivedEvent>,
+    silent_watches: Vec<SilentWatch>,
     pub(crate) latencies: TimeHistogram,
+    /// Number of events that stalled watches never received.
+    pub(crate) missing: u64,
 }
 
 impl DeliveryTracker {
     /// Drains the versions that a shard recorded. The shard reuses the buffers for the next interval.
     pub(crate) fn add(&mut self, versions: &mut RecordedVersions) {
-        for (version, sent_at) in versions.writes.drain(..) {
+        for (version, write) in versions.writes.drain(..) {
             // A later no-op write returns the object's current version, so the first write wins.
-            self.writes.entry(version).or_insert(sent_at);
+            self.writes.entry(version).or_insert(write);
         }
         while self.writes.len() > MAX_TRACKED_WRITES {
             self.writes.pop_first();
         }
         self.unmatched.append(&mut versions.events);
+        self.silent_watches.append(&mut versions.silent_watches);
+    }
+
+    /// Counts the missing events of the watches that have ended since the last call.
+    pub(crate) fn count_missing(&mut self) {
+        for watch in mem::take(&mut self.silent_watches) {
+            self.missing += self.overdue_events(&watch);
+        }
+    }
+
+    fn overdue_events(&self, watch: &SilentWatch) -> u64 {
+        let WatchProgress {
+            highest_version,
+            last_read_at,
+        } = watch.progress;
+        // A no-op write returns a version that the watch has already passed.
+        let undelivered = self
+            .writes
+            .range((highest_version, u32::MAX)..)
+            .rev()
+            .map(|(_, write)| write)
+            .take_while(|write| write.ended_at > last_read_at)
+            .filter(|write| write.sent_at > last_read_at && write.ended_at <= watch.ended_at)
+            .filter(|write| write.scope.is_some_and(|scope| watch.scope.contains(scope)));
+        // The age of an event is measured up to the last write, because a paused load generator reads no events.
+        let Some(last_sent_at) = undelivered.clone().map(|write| write.sent_at).max() else {
+            return 0;
+        };
+        let grace_period = MIN_GRACE_PERIOD.max(Duration::from_nanos(self.latencies.max()) * 2);
+        undelivered
+            .filter(|write| last_sent_at.saturating_duration_since(write.ended_at) > grace_period)
+            .count() as u64
     }
 
     /// Records the latency of each event whose write is known by now.
@@ -152,7 +224,7 @@ impl DeliveryTracker {
         let mut unmatched = mem::take(&mut self.unmatched);
         unmatched.retain(|event| match self.writes.get(&event.version) {
             None => now.saturating_duration_since(event.received_at) < MAX_LEAD,
-            Some(&sent_at) => {
+            Some(&Write { sent_at, .. }) => {
                 if event.watch_start <= sent_at && sent_at <= event.received_at {
                     latencies_ns.push((event.received_at - sent_at).as_nanos() as u64);
                 }

@@ -12,7 +12,7 @@ use super::{
     response_capture::Capture,
     watch_event_counter::WatchScanner,
 };
-use crate::request::ExchangeKind;
+use crate::{measure::watch_latency::WatchProgress, request::ExchangeKind};
 
 /// Until a template has received a valid gzip response, this many bytes of each body are decoded even if the content is
 /// not needed. This detects a proxy that corrupts every response, at a cost that does not grow with the number of
@@ -33,6 +33,8 @@ pub(crate) struct BodyReader {
     gzip_error: Option<GzipError>,
     /// True if the client ends the response before the server does.
     is_cancelled: bool,
+    /// Set only if the versions of the watch's events are recorded.
+    pub(super) progress: Option<WatchProgress>,
 }
 
 impl BodyReader {
@@ -86,6 +88,7 @@ impl BodyReader {
             gzip: None,
             gzip_error: None,
             is_cancelled: false,
+            progress: None,
         };
         let verify_bytes = if is_success && !request.has_valid_gzip.get() {
             VERIFIED_GZIP_BYTES

@@ -13,6 +13,7 @@ use super::{
     timestamping_socket::ReceiveTimestamp,
 };
 use crate::{
+    measure::watch_latency::{Scope, VersionLog, WatchProgress, Write},
     non_api_response::{ExpectedContent, UnexpectedType, is_api_type},
     request::ExchangeKind,
 };
@@ -186,14 +187,20 @@ impl Exchange {
         self.is_held()
     }
 
+    /// Returns the path without the target's prefix, and the query.
+    fn path_and_query(&self) -> (&str, &str) {
+        let uri = self.path.as_ref().unwrap_or(&self.request.path);
+        let path = uri.path().get(self.request.path_prefix_bytes..);
+        (path.unwrap_or_default(), uri.query().unwrap_or_default())
+    }
+
     #[cold]
     fn check_headers(
         &self,
         content_type: Option<&[u8]>,
     ) -> Result<ExpectedContent, UnexpectedType> {
         let request = &self.request;
-        let path = self.path.as_ref().unwrap_or(&request.path).path();
-        let path = path.get(request.path_prefix_bytes..).unwrap_or_default();
+        let (path, _) = self.path_and_query();
         let accept = request.headers.get(ACCEPT).map(|value| value.as_bytes());
         ExpectedContent::from_request(&request.method, path).check_headers(
             accept.unwrap_or_default(),
@@ -232,7 +239,16 @@ impl Exchange {
         let step = body.consume(chunk);
         if let Some(versions) = &self.request.versions {
             let received_at = timestamp.received_after(self.sent_at);
-            versions.record_events(body.take_versions(), received_at, self.headers_at);
+            let mut highest = body.progress.map(|progress| progress.highest_version);
+            let received = body
+                .take_versions()
+                .inspect(|version| highest = highest.max(Some(*version)));
+            versions.record_events(received, received_at, self.headers_at);
+            // The kernel's timestamp would make a watch with a backlog in the load generator appear silent.
+            body.progress = highest.map(|highest_version| WatchProgress {
+                highest_version,
+                last_read_at: Instant::now(),
+            });
         }
         step
     }
@@ -270,17 +286,36 @@ impl Exchange {
         }
     }
 
+    /// Records the end of a write or a watch for the measurement of watch delivery.
+    fn record_end(&self, versions: &VersionLog, end: &ExchangeEnd, ended_at: Instant) {
+        let Some(body) = &self.body else {
+            return;
+        };
+        let (path, query) = self.path_and_query();
+        if let (ExchangeEnd::Complete, Some(version)) = (end, body.written_version()) {
+            let write = Write {
+                sent_at: self.sent_at,
+                ended_at,
+                scope: Scope::from_write(&self.request.method, path),
+            };
+            versions.record_write(version, write);
+        }
+        // A watch with a limited read rate falls behind on purpose.
+        if let (Some(progress), None) = (body.progress, self.request.bytes_per_second)
+            && let Some(scope) = Scope::from_watch(path, query)
+        {
+            versions.record_watch_end(scope, progress, ended_at);
+        }
+    }
+
     /// `ended_at` is when the last bytes were received, or when the exchange was cancelled.
     pub(crate) fn complete(mut self, end: ExchangeEnd, ended_at: Instant) -> Completion {
         let end = match end {
             ExchangeEnd::Complete => self.check_complete(),
             end => end,
         };
-        if let (ExchangeEnd::Complete, Some(versions), Some(body)) =
-            (&end, &self.request.versions, &self.body)
-            && let Some(version) = body.written_version()
-        {
-            versions.record_write(version, self.sent_at);
+        if let Some(versions) = &self.request.versions {
+            self.record_end(versions, &end, ended_at);
         }
         Completion {
             client: self.client,

@@ -1,7 +1,6 @@
 //! Converts the engine's result of one phase to the report's format.
 
 use kperf_engine::{
-    histogram::TimeHistogram,
     measure::{self, SelfCheckResult, SelfCheckStatus},
     phase_result::{EndReason, PhaseResult, Samples, counter},
 };
@@ -77,6 +76,7 @@ impl MeasuredPhase {
         let report = phase(result, settings);
         findings.extend(backlog::finding(&report));
         findings.extend(ended_watches(result));
+        findings.extend(stalled_watches(result));
         findings.extend(server_message_findings(&result.server_messages));
         Self {
             report,
@@ -87,7 +87,7 @@ impl MeasuredPhase {
             },
             findings,
             users: result.users.iter().map(series).collect(),
-            distributions: watch_delivery(&result.watch_delivery)
+            distributions: watch_delivery(result)
                 .into_iter()
                 .chain(workflow_results::distributions(&result.workflows))
                 .collect(),
@@ -153,13 +153,24 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
     })
 }
 
+fn stalled_watches(result: &PhaseResult) -> Option<report::Finding> {
+    (result.missing_watch_events > 0).then(|| {
+        let message = format!(
+            "watches stalled while writes continued: at least {} never arrived. Missing events count as slow in `watch_delivery`. Check the server's watch cache and any proxy in front of the server",
+            kperf_text::count_as(result.missing_watch_events, "event", "events")
+        );
+        report::Finding::with_severity(Severity::Warning, code::TARGET_WATCHES_STALLED, message)
+    })
+}
+
 /// The latency from a write to its watch events, for loads that both write and watch a resource.
-fn watch_delivery(times: &TimeHistogram) -> Option<report::Distribution> {
-    (!times.is_empty()).then(|| report::Distribution {
+fn watch_delivery(result: &PhaseResult) -> Option<report::Distribution> {
+    let (times, missing) = (&result.watch_delivery, result.missing_watch_events);
+    (!times.is_empty() || missing > 0).then(|| report::Distribution {
         name: metric::WATCH_DELIVERY.to_string(),
         labels: report::Labels::new(),
         times: histogram(times),
-        missing: 0,
+        missing,
     })
 }
 

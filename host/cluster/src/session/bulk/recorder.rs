@@ -228,6 +228,7 @@ impl Recorder {
                 shards: Vec::new(),
                 raw: None,
                 watch_delivery: TimeHistogram::default(),
+                missing_watch_events: 0,
                 users: Vec::new(),
                 workflows: Vec::new(),
                 generator_counters: BTreeMap::new(),

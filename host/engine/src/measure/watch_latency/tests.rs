@@ -5,6 +5,17 @@ const WATCH: ExchangeKind = ExchangeKind::Watch {
     hold: Duration::from_secs(1),
 };
 
+const PODS: &str = "/api/v1/namespaces/a/pods";
+const POD: &str = "/api/v1/namespaces/a/pods/p";
+
+fn patch(path: &str, sent_at: Instant) -> Write {
+    Write {
+        sent_at,
+        ended_at: sent_at + Duration::from_millis(10),
+        scope: Scope::from_write(&Method::PATCH, path),
+    }
+}
+
 fn version_log(
     template: &Template,
     versions: &Rc<RefCell<RecordedVersions>>,
@@ -62,8 +73,8 @@ fn matches_watch_events_to_writes_in_either_order() {
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert!(deliveries.latencies.is_empty(), "no write is known");
-    log.record_write(5, after(10));
-    log.record_write(5, after(35));
+    log.record_write(5, patch(POD, after(10)));
+    log.record_write(5, patch(POD, after(35)));
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert_eq!(deliveries.latencies, [20_000_000].into_iter().collect());
@@ -71,4 +82,71 @@ fn matches_watch_events_to_writes_in_either_order() {
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert_eq!(deliveries.latencies.len(), 2);
+}
+
+/// Returns the missing events of a watch of `PODS` that ends at `end_ms`. The versions 1 to 10 are written to `path`, one
+/// every 400 ms. The watch last reads at `read_ms`, and has then received `highest_version`.
+fn missing_events(path: &str, highest_version: u64, read_ms: u64, end_ms: u64) -> u64 {
+    let log = VersionLog {
+        resource: 0,
+        versions: Rc::default(),
+    };
+    let start = Instant::now();
+    let after = |ms| start + Duration::from_millis(ms);
+    for version in 1..=10 {
+        log.record_write(version, patch(path, after(version * 400)));
+    }
+    let progress = WatchProgress {
+        highest_version,
+        last_read_at: after(read_ms),
+    };
+    let scope = Scope::from_watch(PODS, "watch=true").unwrap();
+    log.record_watch_end(scope, progress, after(end_ms));
+    let mut deliveries = DeliveryTracker::default();
+    deliveries.add(&mut log.versions.borrow_mut());
+    deliveries.count_missing();
+    deliveries.missing
+}
+
+#[test]
+fn counts_overdue_events_of_stalled_watch() {
+    // The versions 8 to 10 may still be in flight.
+    assert_eq!(missing_events(POD, 2, 820, 4100), 5);
+    assert_eq!(missing_events(&format!("{POD}/status"), 2, 820, 4100), 5);
+}
+
+#[test]
+fn healthy_watches_have_no_missing_events() {
+    for (case, path, highest_version, read_ms, end_ms) in [
+        ("all delivered", POD, 10, 4020, 9000),
+        ("delayed", POD, 2, 4020, 4100),
+        ("no-op writes", POD, 10, 0, 4100),
+        ("closed early", POD, 2, 820, 2100),
+        ("paused load generator", POD, 9, 3620, 60_000),
+        (
+            "other namespace",
+            "/api/v1/namespaces/b/pods/p",
+            2,
+            820,
+            4100,
+        ),
+        (
+            "other resource",
+            "/api/v1/namespaces/a/secrets/p",
+            2,
+            820,
+            4100,
+        ),
+        ("collection", PODS, 2, 820, 4100),
+    ] {
+        let missing = missing_events(path, highest_version, read_ms, end_ms);
+        assert_eq!(missing, 0, "{case}");
+    }
+}
+
+#[test]
+fn watches_of_selected_objects_have_no_scope() {
+    assert!(Scope::from_watch(PODS, "labelSelector=a&watch=true").is_none());
+    assert!(Scope::from_watch(PODS, "watch=true&fieldSelector=a").is_none());
+    assert!(Scope::from_watch(POD, "watch=true").is_none());
 }

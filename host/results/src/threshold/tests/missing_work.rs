@@ -225,3 +225,20 @@ fn watch_delivery_does_not_pass_if_watches_or_writes_failed() {
         assert_eq!(first_passes(&report, &["watch_delivery p99 < 1s"]), passes);
     }
 }
+
+#[test]
+fn missing_watch_events_count_as_slow() {
+    for (missing, threshold, passes) in [
+        (0, "watch_delivery max < 1s", true),
+        (10, "watch_delivery max < 1s", false),
+        (10, "watch_delivery p99 < 1s", false),
+        (10, "watch_delivery p50 < 1s", true),
+    ] {
+        let report = Report {
+            series: vec![series("PATCH /x", &[MS; 300], 0)],
+            distributions: vec![distribution("watch_delivery", &[], &[MS; 100], missing)],
+            ..Report::default()
+        };
+        assert_eq!(first_passes(&report, &[threshold]), passes, "{threshold}");
+    }
+}
