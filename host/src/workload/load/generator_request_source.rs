@@ -56,6 +56,8 @@ pub struct WeightedGenerator {
     pub origin: Option<Arc<EntryOrigin>>,
     /// The index of this runner and the number of runners. `None` outside of runner groups.
     pub runner: Option<(u32, u32)>,
+    /// Whether the runners share one load, instead of each sending the whole load.
+    pub is_split: bool,
     /// The values of `$run` and `$namespace`, which the generator receives as labels.
     pub scope: RunScope,
 }
@@ -90,6 +92,9 @@ impl WeightedGenerator {
         if let Some((index, count)) = self.runner {
             context.labels.push(("runner", index.to_string()).into());
             context.labels.push(("runners", count.to_string()).into());
+        }
+        if self.is_split {
+            context.labels.push(("split", "true".to_owned()).into());
         }
         let mut generator = if self.is_builtin {
             instances.open(&self.plugin, context, &self.config)?

@@ -184,6 +184,7 @@ fn load_generator(
         discovery: Arc::new(EntryDiscovery::new(Arc::clone(kinds))),
         origin: None,
         runner: None,
+        is_split: false,
         scope: profile.scope.clone(),
     };
     let opened = open_once(profile, entry, &generator, instances)?;

@@ -294,6 +294,7 @@ fn build_job(
     interleave(&mut phases, plan, runner.index);
     for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
         entry.runner = Some((runner.index, plan.count));
+        entry.is_split = plan.total_load.is_some();
     }
     let exporter = plugins.load(shorthands::REPORT).or_exit(Exit::Plugin)?;
     job.outputs = vec![ExportTarget {

@@ -47,8 +47,7 @@ impl Generator for Watch {
         query
             .set("watch", "true")
             .set("allowWatchBookmarks", "true");
-        let shards = context.shards.max(1);
-        let share = |total: u32| total / shards + u32::from(context.shard < total % shards);
+        let share = |total| shard_share(total, context);
         let (hold, remaining) = match config.watchers {
             0 => (Duration::from_secs(config.hold_seconds.into()), None),
             total => (MAX_WATCH_DURATION, Some(share(total))),
@@ -91,6 +90,19 @@ impl Generator for Watch {
         }
         Ok(())
     }
+}
+
+/// Divides watches between the runners of a split load, and then between the shards. Like clients, each runner gets at least one.
+fn shard_share(total: u32, context: &OpenContext) -> u32 {
+    let share = |total: u32, index: u32, count: u32| {
+        total / count.max(1) + u32::from(index < total % count.max(1))
+    };
+    let number = |key| context.label(key)?.parse().ok();
+    let runner_share = match (context.label("split"), number("runner"), number("runners")) {
+        (Some(_), Some(index), Some(count)) => share(total, index, count).max(total.min(1)),
+        _ => total,
+    };
+    share(runner_share, context.shard, context.shards)
 }
 
 kperf_sdk::export_generator!(Watch);

@@ -202,3 +202,17 @@ fn merged_report_does_not_advise_an_existing_threshold() {
     let message = warnings[0]["message"].as_str().unwrap();
     assert!(!message.contains("set a threshold"), "{message}");
 }
+
+#[test]
+fn runners_share_the_watchers_and_hold_at_least_one_each() {
+    for (watchers, expected) in [(5, 5), (1, 2)] {
+        let kperf = kperf!();
+        let config = format!("{{version: v1, resource: configmaps, watchers: {watchers}}}");
+        let file = format!(
+            "{{version: 1, specs: [{{duration: 3s, client: 20, requests: [{{shares: 1, plugin: watch, config: {config}}}]}}]}}"
+        );
+        let output = run(&kperf, &file, &[]);
+        let sent = &kperf.json("r.json")["overall"]["sent"];
+        assert_eq!(*sent, expected, "{}", output.text());
+    }
+}

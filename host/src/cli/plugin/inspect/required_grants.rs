@@ -151,6 +151,7 @@ fn generator_grants(
             discovery: Arc::default(),
             origin: None,
             runner: None,
+            is_split: false,
             scope: Default::default(),
         };
         required_grants::missing_grants(&generator, &Access::default()).ok()
