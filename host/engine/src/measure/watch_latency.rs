@@ -19,11 +19,10 @@ use std::{
 
 use http::Method;
 
-use self::scope::ApiPath;
 pub(crate) use self::scope::Scope;
 use crate::{
     histogram::TimeHistogram,
-    request::{ExchangeKind, Template},
+    request::{ApiPath, ExchangeKind, Template},
 };
 
 /// Maximum number of tracked writes. An event that arrives after this many later writes is not measured.
@@ -154,7 +153,7 @@ fn is_watch(template: &Template) -> bool {
 
 /// API group and resource in the path of a template.
 fn resource(template: &Template) -> Option<(&str, &str)> {
-    ApiPath::parse(template.path.path()).map(|path| path.resource)
+    ApiPath::parse(template.path.path()).map(|path| (path.group, path.resource))
 }
 
 /// The write-to-watch latencies of a phase.
