@@ -2,7 +2,10 @@
 
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Distribution, Report};
-use run_result::user::{self, User};
+use run_result::{
+    names::metric::INCIDENT_SLOWDOWN,
+    user::{self, User},
+};
 
 use super::{MAJORITY, NEGLIGIBLE_FAILURES, Population, never_sent_ratio};
 use crate::{names::metric, threshold::ThresholdSpec};
@@ -32,7 +35,7 @@ impl ThresholdSpec {
         let failures = match &MetricName(&name) {
             metric::USER_RESPONSE => metric::USER_FAILED,
             metric::RUNNER_P99 => metric::RUNNER_FAILED,
-            metric::IMPACT_LATENCY => metric::IMPACT_ERROR_RATIO,
+            metric::IMPACT_LATENCY | INCIDENT_SLOWDOWN => metric::IMPACT_ERROR_RATIO,
             _ if name.starts_with(NETWORK_LATENCY_PREFIX) => metric::NETWORK_ERROR_RATIO,
             _ => return None,
         };
@@ -53,6 +56,7 @@ impl ThresholdSpec {
         let name = self.failure_metric().filter(|_| !self.has_statistic())?;
         let mut selector = self.selector().clone();
         let is_median = self.is_on("network_latency_p50_seconds")
+            || self.is_on(INCIDENT_SLOWDOWN)
             || (selector.labels.iter()).any(|(key, value)| key == "quantile" && value == "0.5");
         selector.labels.retain(|(key, _)| key != "quantile");
         let ratios = run_result::named(report, name)

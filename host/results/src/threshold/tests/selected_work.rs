@@ -48,6 +48,18 @@ fn load_without_a_recovery_time_passes_no_upper_limit() {
     }
 }
 
+#[test]
+fn slowdown_does_not_pass_if_most_requests_of_its_load_failed() {
+    for (error_ratio, expected) in [(0.3, Pass), (0.96, Inconclusive)] {
+        let mut report = incident(1.0, 200);
+        let labels = [("load", "a"), ("phase", "during")];
+        let errors = metric("impact_error_ratio", error_ratio, "ratio", &labels);
+        report.metrics.push(errors);
+        let decision = decide(&report, r#"incident_slowdown{load="a"} < 2"#);
+        assert_eq!(decision, expected, "{error_ratio}");
+    }
+}
+
 /// The server rejected 40 of `total` patches, and the run counted `failed` of its 40 patches as failures.
 fn patches(name: &str, failed: u64, total: f64) -> Report {
     let counted = |name: &str, sent, failed| Series {
