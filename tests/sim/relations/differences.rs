@@ -12,6 +12,12 @@ pub(super) fn is_setup_phase(name: &str) -> bool {
     matches!(name, "setup" | "create ConfigMaps") || name.starts_with("objects ")
 }
 
+/// Only a profile has a warm-up before its whole measurement. The warm-ups of a search precede each step, whose own values
+/// exclude them. The whole-run metrics of servers and components cover one continuous period, and so include the later ones.
+pub(super) fn has_one_warm_up(kind: Kind) -> bool {
+    kind.is_profile()
+}
+
 /// The command that a run with leftover objects prints. An experiment retries a failed cleanup when it is resumed.
 pub(super) fn cleanup_advice(scenario: &Scenario, run_id: &str) -> String {
     match scenario.kind {

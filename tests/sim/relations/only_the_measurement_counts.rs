@@ -29,7 +29,7 @@ fn setup_and_warm_up_change_no_result() {
             let mut scenario = Scenario {
                 requests: Requests::CreatesAndFailures,
                 has_setup: is_prepared,
-                has_warm_up: is_prepared && kind.is_profile(),
+                has_warm_up: is_prepared && differences::has_one_warm_up(kind),
                 ..Scenario::new(kind, &[])
             };
             if differences::reports_thresholds(kind) {

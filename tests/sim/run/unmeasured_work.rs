@@ -3,6 +3,7 @@
 use kperf_tests::{
     kperf,
     metrics_endpoint::{MetricsEndpoint, Response},
+    plugin_build::scripted,
     report_assertions::{finding, metric},
 };
 use serde_json::{Value, json};
@@ -94,6 +95,59 @@ fn metrics_include_a_garbage_collection_only_between_measured_jobs() {
             deleted > 0.0
         );
         assert_eq!(metric(&report, "component_cpu_per_request", &[]), Some(1.0));
+    }
+}
+
+/// The component spends one second on each created node or ConfigMap.
+#[test]
+fn cost_of_a_third_party_benchmark_never_includes_its_node_pool() {
+    let namespace = json!({"op": "namespace", "name": "kperf-$RUN"});
+    let pool = json!({"op": "pool", "name": "pool"});
+    let metadata = json!({"generateName": "m-", "namespace": "kperf-$RUN"});
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    let create = json!({"op": "create", "object": object});
+    let rows = [
+        (json!([namespace, pool, create, create]), Some(1.0)),
+        (json!([namespace, create, pool, create]), None),
+        (json!([pool]), None),
+    ];
+    for (steps, cost) in rows {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+        let log = kperf.path("audit.log");
+        let endpoint = MetricsEndpoint::start(move |_| {
+            let log = std::fs::read_to_string(&log).unwrap();
+            let events = log
+                .lines()
+                .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            let creates = events.filter(|event| {
+                let resource = &event["objectRef"]["resource"];
+                event["verb"] == "create" && (resource == "nodes" || resource == "configmaps")
+            });
+            format!(
+                "process_cpu_seconds_total {}\nprocess_resident_memory_bytes 1\n",
+                creates.count()
+            )
+        });
+        kperf.write("f.json", &json!({"steps": steps}).to_string());
+        let plugin = format!("--plugin={}", scripted("benchmark").display());
+        let observe = format!("--observe=x={}", endpoint.url());
+        let command = "run --config=f.json --grant=create:nodes -o r.json --kubeconfig";
+        let flags = [sim.kubeconfig(), &plugin, &observe];
+        let output = kperf.run(&Vec::from_iter(command.split(' ').chain(flags)));
+        output.assert_stderr_contains(&["[pool] OK"]);
+
+        let report = kperf.json("r.json");
+        assert_eq!(metric(&report, "component_cpu_per_request", &[]), cost);
+        let has_note = finding(&report, INCLUDES_UNMEASURED_WORK).is_some();
+        assert!(
+            has_note || cost.is_some(),
+            "no note explains the missing cost: {steps}"
+        );
+        assert!(
+            has_note || served(&report, "POST", "nodes") == 0.0,
+            "{steps}"
+        );
     }
 }
 

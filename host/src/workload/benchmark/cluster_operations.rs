@@ -106,6 +106,7 @@ impl ClusterHost for Host {
 
     async fn create(&self, manifest: String) -> Result<String, Failure> {
         self.check_can_perform(|| Operation::from_manifest(OperationType::Create, &manifest))?;
+        self.start_single_write().await;
         let created = self.session.create(&manifest).await;
         let object = created.map_err(to_plugin_failure)?;
         // A namespace only holds the objects whose cost is of interest.
@@ -119,6 +120,7 @@ impl ClusterHost for Host {
 
     async fn apply(&self, manifest: String) -> Result<String, Failure> {
         self.check_can_perform(|| Operation::from_manifest(OperationType::Apply, &manifest))?;
+        self.start_single_write().await;
         let object = self.count_request(self.session.apply(&manifest).await)?;
         Ok(object.to_string())
     }
@@ -159,6 +161,7 @@ impl ClusterHost for Host {
                 ..Operation::for_object(change, &gvk.api_version, &gvk.kind, &namespace, &name)
             }
         })?;
+        self.start_single_write().await;
         let patched = self.session.patch(
             &gvk.api_version,
             &gvk.kind,
@@ -176,6 +179,7 @@ impl ClusterHost for Host {
         self.check_can_perform(|| {
             Operation::for_object(OperationType::Delete, version, kind, &namespace, &name)
         })?;
+        self.start_single_write().await;
         self.count_request(self.session.delete(version, kind, &namespace, &name).await)
     }
 
@@ -183,6 +187,7 @@ impl ClusterHost for Host {
         // Only objects of the run are deleted, so the preview needs only the permission.
         self.declare_access(&[Verb::DeleteCollection], &gvk, &scope.namespace);
         self.check_can_modify()?;
+        self.start_single_write().await;
         let (version, kind) = (&gvk.api_version, &gvk.kind);
         let deleted = self
             .session

@@ -4,7 +4,13 @@
 //! and closes the period provisionally when the plugin announces its cleanup. It also counts the requests that belong to no
 //! phase, because the costs of components must cover them.
 
-use std::{mem, sync::Arc};
+use std::{
+    mem,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
 
 use kperf_cluster::api::ApiFailure;
 use kperf_report::Severity;
@@ -22,6 +28,10 @@ use crate::{
 enum Stage {
     #[default]
     Starting,
+    /// The plugin has added a node pool, and has written nothing else. The pool is set-up if other work follows.
+    AfterNodePool,
+    /// The plugin has written single objects. They are set-up only if the plugin says so, or if a warm-up follows.
+    Writing,
     SettingUp,
     Measuring,
     /// The period has ended, unless more measured work follows.
@@ -33,6 +43,8 @@ pub(super) struct WorkState {
     stage: Mutex<Stage>,
     /// Each [`MeasuredWork`] has a clone.
     running: Arc<()>,
+    /// Whether the period contains a warm-up, a deletion or a node pool.
+    has_unmeasured_work: AtomicBool,
     /// The plugin's successful requests outside its loads and bulks, since its start.
     pub(super) single_requests: Arc<Mutex<Work>>,
 }
@@ -51,6 +63,7 @@ impl Host {
             return;
         }
         self.session.retries().clear();
+        self.work.has_unmeasured_work.store(false, Relaxed);
         self.period.open_provisionally(opening).await;
         // Only a warm-up shows that the earlier activity of a third-party plugin was set-up.
         if !self.benchmark.is_builtin {
@@ -72,7 +85,7 @@ impl Host {
         let follows_setup = has_warm_up || self.benchmark.is_builtin;
         let work = self.start_measured_work(follows_setup).await;
         if has_warm_up && work.period_to_open.is_none() {
-            self.report_unmeasured_work();
+            self.add_unmeasured_work();
             // Runners do not report the requests of their warm-up.
             if self.benchmark.runners.is_some() {
                 self.add_unknown_requests();
@@ -84,14 +97,19 @@ impl Host {
     /// `follows_setup` is true if the plugin's earlier activity is set-up, whether or not the plugin has marked it.
     async fn start_measured_work(&self, follows_setup: bool) -> MeasuredWork {
         let previous = mem::replace(&mut *self.work.stage.lock(), Stage::Measuring);
-        let opens = previous == Stage::SettingUp || previous == Stage::Starting && follows_setup;
+        let opens = match previous {
+            Stage::AfterNodePool | Stage::SettingUp => true,
+            Stage::Starting | Stage::Writing => follows_setup,
+            Stage::Measuring | Stage::CleaningUp => false,
+        };
         if opens {
+            self.work.has_unmeasured_work.store(false, Relaxed);
             self.period.cancel_start().await;
-        } else if previous == Stage::Starting {
-            self.period.confirm_start();
         } else if previous == Stage::CleaningUp {
             self.period.resume();
-            self.report_unmeasured_work();
+            self.add_unmeasured_work();
+        } else if previous != Stage::Measuring {
+            self.period.confirm_start();
         }
         MeasuredWork {
             period_to_open: opens.then(|| self.period.clone()),
@@ -103,18 +121,42 @@ impl Host {
     pub(super) async fn start_unmeasured_work(&self, is_one_bulk: bool) {
         let stage = *self.work.stage.lock();
         match stage {
-            Stage::Starting => {
+            Stage::Starting | Stage::AfterNodePool | Stage::Writing => {
                 *self.work.stage.lock() = Stage::SettingUp;
                 self.period.cancel_start().await;
             }
             Stage::Measuring if is_one_bulk || Arc::strong_count(&self.work.running) > 1 => {
-                self.report_unmeasured_work();
+                self.add_unmeasured_work();
             }
             Stage::Measuring => {
                 *self.work.stage.lock() = Stage::CleaningUp;
                 self.period.close_provisionally().await;
             }
             Stage::SettingUp | Stage::CleaningUp => {}
+        }
+    }
+
+    /// Precedes a write outside a load or a bulk.
+    pub(super) async fn start_single_write(&self) {
+        let stage = *self.work.stage.lock();
+        if matches!(stage, Stage::Starting | Stage::AfterNodePool) {
+            *self.work.stage.lock() = Stage::Writing;
+        }
+        if stage == Stage::AfterNodePool {
+            self.open_period(Opening::AfterPreparation).await;
+        }
+    }
+
+    /// Precedes the creation or the deletion of a node pool, whose requests are partly those of kwok.
+    pub(super) async fn start_node_pool_work(&self) {
+        self.add_unknown_requests();
+        let stage = *self.work.stage.lock();
+        if stage != Stage::CleaningUp {
+            self.add_unmeasured_work();
+        }
+        if stage == Stage::Starting {
+            *self.work.stage.lock() = Stage::AfterNodePool;
+            self.period.cancel_start().await;
         }
     }
 
@@ -143,17 +185,15 @@ impl Host {
         }
     }
 
-    /// The period of a third-party plugin includes its set-up, so its costs include the pools that it needs.
-    pub(super) fn add_node_pool_requests(&self) {
-        if self.benchmark.is_builtin {
-            self.add_unknown_requests();
-        }
+    fn add_unmeasured_work(&self) {
+        self.work.has_unmeasured_work.store(true, Relaxed);
     }
 
-    fn report_unmeasured_work(&self) {
-        if self.period.is_monitored() {
-            let message = "the server and component metrics of the whole run include the warm-ups and deletions between its first and \
-                           its last measured request";
+    /// Follows the end of the plugin, when the period cannot be opened again.
+    pub(super) fn report_unmeasured_work(&self) {
+        if self.period.is_monitored() && self.work.has_unmeasured_work.load(Relaxed) {
+            let message = "the server and component metrics of the whole run include the warm-ups, deletions and node pools \
+                           within its measured period";
             self.recorder.add_finding_once(
                 Severity::Info,
                 code::SERVER_WINDOW_BEGINS_EARLY,

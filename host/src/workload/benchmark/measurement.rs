@@ -134,6 +134,7 @@ impl Measurement for BenchmarkMeasurement {
             return Ok(None);
         };
         let (host, benchmark) = (&self.host, &self.host.benchmark);
+        host.report_unmeasured_work();
         let (phases, mut results, run_info) = host.recorder.take(elapsed, outcome.report(host));
         retry_report::report(&host.session.retries().by_class(), &mut results);
         let missing_grants = host.session.gate().missing_grants();

@@ -113,7 +113,7 @@ impl NodesHost for Host {
             let removed = self.pools.tolerations.remove(cluster, stop).await;
             removed.map_err(to_plugin_failure)?;
         }
-        self.add_node_pool_requests();
+        self.start_node_pool_work().await;
         // Claim the name first. `add` would adopt an existing pool of the same name and size, which may belong to
         // another user, and the cleanup would delete it.
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;
@@ -134,7 +134,7 @@ impl NodesHost for Host {
             ));
         }
         let (cluster, stop) = (self.session.cluster(), self.session.stop());
-        self.add_node_pool_requests();
+        self.start_node_pool_work().await;
         let on_event = |event: &PoolEvent| self.show_pool_progress(&name, event);
         let deleted =
             nodepool::delete(cluster, &name, &PoolOptions::default(), stop, &on_event).await;

@@ -137,6 +137,15 @@ fn perform(op: &str, step: &Value) -> Result<String, Failure> {
                 outcome.sent, outcome.succeeded, outcome.ended, outcome.reason
             ))
         }
+        "pool" => nodes::add_pool(&nodes::Pool {
+            name: text("name"),
+            nodes: 2,
+            cpu: 1,
+            memory_gib: 1,
+            max_pods: 10,
+            labels: Vec::new(),
+        })
+        .map(done),
         "observe" => {
             let component = step.get("component").map(Value::to_string);
             let observer = servers::Observer::create(component.as_deref())?;
