@@ -4,14 +4,15 @@
 //! versions with timestamps. The engine matches them once per interval, because the write and the watch may be on
 //! different shards.
 //!
-//! A watch has stalled if it received events and then nothing until its end, although writes in its scope continued.
+//! A watch has stalled if it received nothing for some time until its end, although writes in its scope continued.
 //! The events of those writes are counted as missing.
 
 mod scope;
+mod selections;
 
 use std::{
     cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     mem,
     rc::Rc,
     time::{Duration, Instant},
@@ -20,6 +21,7 @@ use std::{
 use http::Method;
 
 pub(crate) use self::scope::Scope;
+use self::selections::Selections;
 use crate::{
     histogram::TimeHistogram,
     request::{ApiPath, ExchangeKind, Template},
@@ -54,17 +56,37 @@ pub(crate) struct Write {
     pub(crate) scope: Option<Scope>,
 }
 
-/// The state of a watch that has received an event.
+impl Write {
+    fn target(&self) -> Option<u64> {
+        self.scope?.subset
+    }
+}
+
+/// The state of a watch that the server has accepted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WatchProgress {
-    pub(crate) highest_version: u64,
-    pub(crate) last_read_at: Instant,
+    scope: Scope,
+    started_at: Instant,
+    highest_version: u64,
+    last_read_at: Instant,
+}
+
+impl WatchProgress {
+    pub(crate) fn start(path: &str, query: &str, started_at: Instant) -> Option<Self> {
+        // Without a version, the first events are the existing objects.
+        let version = scope::parameter(query, "resourceVersion");
+        Some(Self {
+            scope: Scope::from_watch(path, query)?,
+            started_at,
+            highest_version: version.and_then(|text| text.parse().ok()).unwrap_or(0),
+            last_read_at: Instant::now(),
+        })
+    }
 }
 
 /// A watch that received nothing for some time before it ended.
 #[derive(Clone, Copy, Debug)]
 struct SilentWatch {
-    scope: Scope,
     progress: WatchProgress,
     ended_at: Instant,
 }
@@ -75,6 +97,7 @@ struct ReceivedEvent {
     received_at: Instant,
     /// When the watch started. A watch also delivers objects that were written before its start.
     watch_start: Instant,
+    selector: Option<u64>,
 }
 
 /// Records the object versions of one resource.
@@ -112,33 +135,32 @@ impl VersionLog {
         versions.writes.push(((version, self.resource), write));
     }
 
-    pub(crate) fn record_watch_end(
-        &self,
-        scope: Scope,
-        progress: WatchProgress,
-        ended_at: Instant,
-    ) {
+    pub(crate) fn record_watch_end(&self, progress: WatchProgress, ended_at: Instant) {
         if ended_at.saturating_duration_since(progress.last_read_at) > MIN_GRACE_PERIOD {
-            self.versions.borrow_mut().silent_watches.push(SilentWatch {
-                scope,
-                progress,
-                ended_at,
-            });
+            let watch = SilentWatch { progress, ended_at };
+            self.versions.borrow_mut().silent_watches.push(watch);
         }
     }
 
+    /// Records the events in one chunk of a watch's response.
     pub(crate) fn record_events(
         &self,
+        watch: &mut WatchProgress,
         versions: impl Iterator<Item = u64>,
         received_at: Instant,
-        watch_start: Instant,
     ) {
-        let events = versions.map(|version| ReceivedEvent {
-            version: (version, self.resource),
-            received_at,
-            watch_start,
-        });
-        self.versions.borrow_mut().events.extend(events);
+        // The kernel's timestamp would make a watch with a backlog in the load generator appear silent.
+        watch.last_read_at = Instant::now();
+        let events = &mut self.versions.borrow_mut().events;
+        for version in versions {
+            watch.highest_version = watch.highest_version.max(version);
+            events.push(ReceivedEvent {
+                version: (version, self.resource),
+                received_at,
+                watch_start: watch.started_at,
+                selector: watch.scope.subset,
+            });
+        }
     }
 }
 
@@ -163,6 +185,7 @@ pub(crate) struct DeliveryTracker {
     /// Events without a known write.
     unmatched: Vec<ReceivedEvent>,
     silent_watches: Vec<SilentWatch>,
+    selections: Selections,
     pub(crate) latencies: TimeHistogram,
     /// Number of events that stalled watches never received.
     pub(crate) missing: u64,
@@ -173,7 +196,11 @@ impl DeliveryTracker {
     pub(crate) fn add(&mut self, versions: &mut RecordedVersions) {
         for (version, write) in versions.writes.drain(..) {
             // A later no-op write returns the object's current version, so the first write wins.
-            self.writes.entry(version).or_insert(write);
+            if let Entry::Vacant(entry) = self.writes.entry(version)
+                && let Some(target) = entry.insert(write).target()
+            {
+                self.selections.add_write(target);
+            }
         }
         while self.writes.len() > MAX_TRACKED_WRITES {
             self.writes.pop_first();
@@ -191,9 +218,17 @@ impl DeliveryTracker {
 
     fn overdue_events(&self, watch: &SilentWatch) -> u64 {
         let WatchProgress {
+            scope,
             highest_version,
             last_read_at,
+            ..
         } = watch.progress;
+        if !scope
+            .subset
+            .is_none_or(|selector| self.selections.is_active(selector))
+        {
+            return 0;
+        }
         // A no-op write returns a version that the watch has already passed.
         let undelivered = self
             .writes
@@ -202,15 +237,22 @@ impl DeliveryTracker {
             .map(|(_, write)| write)
             .take_while(|write| write.ended_at > last_read_at)
             .filter(|write| write.sent_at > last_read_at && write.ended_at <= watch.ended_at)
-            .filter(|write| write.scope.is_some_and(|scope| watch.scope.contains(scope)));
+            .filter(|write| write.scope.is_some_and(|written| scope.contains(written)));
         // The age of an event is measured up to the last write, because a paused load generator reads no events.
         let Some(last_sent_at) = undelivered.clone().map(|write| write.sent_at).max() else {
             return 0;
         };
         let grace_period = MIN_GRACE_PERIOD.max(Duration::from_nanos(self.latencies.max()) * 2);
-        undelivered
-            .filter(|write| last_sent_at.saturating_duration_since(write.ended_at) > grace_period)
-            .count() as u64
+        let is_overdue =
+            |write: &Write| last_sent_at.saturating_duration_since(write.ended_at) > grace_period;
+        match scope.subset {
+            None => undelivered.filter(|write| is_overdue(write)).count() as u64,
+            Some(selector) => {
+                let targets =
+                    undelivered.filter_map(|write| Some((write.target()?, is_overdue(write))));
+                self.selections.expected_events(selector, targets)
+            }
+        }
     }
 
     /// Records the latency of each event whose write is known by now.
@@ -223,9 +265,13 @@ impl DeliveryTracker {
         let mut unmatched = mem::take(&mut self.unmatched);
         unmatched.retain(|event| match self.writes.get(&event.version) {
             None => now.saturating_duration_since(event.received_at) < MAX_LEAD,
-            Some(&Write { sent_at, .. }) => {
+            Some(write) => {
+                let sent_at = write.sent_at;
                 if event.watch_start <= sent_at && sent_at <= event.received_at {
                     latencies_ns.push((event.received_at - sent_at).as_nanos() as u64);
+                }
+                if let Some((selector, target)) = event.selector.zip(write.target()) {
+                    self.selections.add_event(selector, target, event.version.0);
                 }
                 false
             }

@@ -1,7 +1,7 @@
 //! Inspects a response body when counting its bytes is not enough. Extracts watch events, the continue token of a list,
 //! the resource version of a write, captured values, and the message of an error.
 
-use std::{cell::Cell, rc::Rc};
+use std::{cell::Cell, rc::Rc, time::Instant};
 
 use super::{
     error_message::ErrorBody,
@@ -12,7 +12,10 @@ use super::{
     response_capture::Capture,
     watch_event_counter::WatchScanner,
 };
-use crate::{measure::watch_latency::WatchProgress, request::ExchangeKind};
+use crate::{
+    measure::watch_latency::{VersionLog, WatchProgress},
+    request::ExchangeKind,
+};
 
 /// Until a template has received a valid gzip response, this many bytes of each body are decoded even if the content is
 /// not needed. This detects a proxy that corrupts every response, at a cost that does not grow with the number of
@@ -203,9 +206,11 @@ impl BodyReader {
         version.parse().ok()
     }
 
-    /// Drains the resource versions of the watch events received since the last call.
-    pub(crate) fn take_versions(&mut self) -> impl Iterator<Item = u64> {
-        self.watch.iter_mut().flat_map(WatchScanner::take_versions)
+    /// Records the resource versions of the watch events received since the last call.
+    pub(super) fn record_events(&mut self, log: &VersionLog, received_at: Instant) {
+        if let (Some(watch), Some(progress)) = (&mut self.watch, &mut self.progress) {
+            log.record_events(progress, watch.take_versions(), received_at);
+        }
     }
 
     /// Returns true if a list page was too large to determine whether another page follows.

@@ -184,7 +184,15 @@ impl Exchange {
             self.retry_after = value.and_then(|value| parse_retry_after(&value));
         }
         self.body = BodyReader::new(&self.request, status, is_success, is_gzip, header);
-        self.is_held()
+        let is_held = self.is_held();
+        if is_held && self.request.versions.is_some() {
+            let (path, query) = self.path_and_query();
+            let progress = WatchProgress::start(path, query, received_at);
+            if let Some(body) = &mut self.body {
+                body.progress = progress;
+            }
+        }
+        is_held
     }
 
     /// Returns the path without the target's prefix, and the query.
@@ -238,17 +246,7 @@ impl Exchange {
         };
         let step = body.consume(chunk);
         if let Some(versions) = &self.request.versions {
-            let received_at = timestamp.received_after(self.sent_at);
-            let mut highest = body.progress.map(|progress| progress.highest_version);
-            let received = body
-                .take_versions()
-                .inspect(|version| highest = highest.max(Some(*version)));
-            versions.record_events(received, received_at, self.headers_at);
-            // The kernel's timestamp would make a watch with a backlog in the load generator appear silent.
-            body.progress = highest.map(|highest_version| WatchProgress {
-                highest_version,
-                last_read_at: Instant::now(),
-            });
+            body.record_events(versions, timestamp.received_after(self.sent_at));
         }
         step
     }
@@ -291,7 +289,7 @@ impl Exchange {
         let Some(body) = &self.body else {
             return;
         };
-        let (path, query) = self.path_and_query();
+        let (path, _) = self.path_and_query();
         if let (ExchangeEnd::Complete, Some(version)) = (end, body.written_version()) {
             let write = Write {
                 sent_at: self.sent_at,
@@ -301,10 +299,8 @@ impl Exchange {
             versions.record_write(version, write);
         }
         // A watch with a limited read rate falls behind on purpose.
-        if let (Some(progress), None) = (body.progress, self.request.bytes_per_second)
-            && let Some(scope) = Scope::from_watch(path, query)
-        {
-            versions.record_watch_end(scope, progress, ended_at);
+        if let (Some(progress), None) = (body.progress, self.request.bytes_per_second) {
+            versions.record_watch_end(progress, ended_at);
         }
     }
 

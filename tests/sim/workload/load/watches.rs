@@ -1,6 +1,18 @@
 //! Watches as load: event delivery latency, slow clients, and kubelet watches.
 
-use kperf_tests::{kperf, report_assertions::distribution};
+use std::{
+    io::{self, BufRead as _, BufReader, Read as _, Write as _},
+    net::TcpStream,
+    path::Path,
+    time::Duration,
+};
+
+use kperf_control_plane::Client;
+use kperf_tests::{
+    fault_injection::tcp_server::TcpServer,
+    kperf,
+    report_assertions::{distribution, finding},
+};
 use serde_json::{Value, json};
 
 /// ConfigMap patches, ten watches of those ConfigMaps, and one slow watch that reads 2000 bytes per second.
@@ -86,6 +98,78 @@ fn measures_watch_delivery_latency() {
     let slow = &series(&report, "WATCH /api/v1/configmaps")["received_bytes"];
     // Three seconds at the limited rate, plus the allowed burst.
     assert!((1..=7000).contains(&slow.as_u64().unwrap()), "{slow}");
+}
+
+/// Starts an HTTP/1.1 proxy that discards the events of each watch after its first `limit` bytes.
+fn stalling_proxy(kubeconfig: &Path, limit: u64) -> TcpServer {
+    let client = Client::from_kubeconfig(kubeconfig).unwrap();
+    let serve = move |mut stream: TcpStream, _| {
+        let mut reader = BufReader::new(stream.try_clone()?);
+        let lines = (&mut reader).lines().map_while(Result::ok);
+        let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+        let request_line = head.first().map_or("", String::as_str);
+        let [method, path, _] = Vec::from_iter(request_line.split(' '))[..] else {
+            return Ok(());
+        };
+        let header = |name| head.iter().find_map(|line| line.strip_prefix(name));
+        let mut body = vec![0; header("content-length: ").map_or(0, |text| text.parse().unwrap())];
+        reader.read_exact(&mut body)?;
+        let headers = [("content-type", header("content-type: ").unwrap_or_default())];
+        let body = (!body.is_empty()).then_some(body.as_slice());
+        let mut response = client
+            .open(method, path, &headers, body, Duration::from_secs(60))
+            .map_err(io::Error::other)?;
+        let status = response.status;
+        write!(
+            stream,
+            "HTTP/1.1 {status} \r\ncontent-type: application/json\r\nconnection: close\r\n\r\n"
+        )?;
+        let is_watch = path.contains("watch=true");
+        let mut forwarded = (&mut response.body).take(if is_watch { limit } else { u64::MAX });
+        io::copy(&mut forwarded, &mut stream)?;
+        io::copy(&mut response.body, &mut io::sink()).map(drop)
+    };
+    TcpServer::start(serve).unwrap()
+}
+
+#[test]
+fn stalled_watch_fails_a_threshold_on_its_delivery() {
+    for (selector, limit) in [
+        ("", 0),
+        ("", 20_000),
+        ("app=sim", 20_000),
+        ("app=sim", u64::MAX),
+    ] {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--objects=configmaps=5"]);
+        let proxy = stalling_proxy(&sim.kubeconfig, limit);
+        let patch = json!({
+            "version": "v1", "resource": "configmaps", "namespace": "ns-1", "name": "cm", "keySpaceSize": 5,
+            "patchType": "merge", "body": r#"{"data":{"k":"VALUE"}}"#, "placeholder": "VALUE",
+        });
+        let watch = json!({"version": "v1", "resource": "configmaps", "namespace": "ns-1", "selector": selector, "watchers": 1});
+        let requests = json!([{"shares": 9, "patch": patch}, {"shares": 1, "plugin": "watch", "config": watch}]);
+        let spec = json!({"rate": 50, "duration": 6, "client": 20, "disableHTTP2": true, "requests": requests});
+        kperf.write(
+            "p.yaml",
+            &json!({"version": 1, "specs": [spec]}).to_string(),
+        );
+        let server = format!("--server=http://127.0.0.1:{}", proxy.port());
+        let threshold = "--threshold=watch_delivery p90 < 1m";
+        let output = kperf.run(&["run", "p.yaml", &server, threshold, "-o", "r.json"]);
+
+        let report = kperf.json("r.json");
+        let is_stalled = limit != u64::MAX;
+        let warning = finding(&report, "target/watches-stalled");
+        assert_eq!(
+            warning.is_some(),
+            is_stalled,
+            "{selector}, {limit}: {output:?}"
+        );
+        if is_stalled || report["verdict"] != "invalid" {
+            assert_eq!(report["thresholds"][0]["passed"], !is_stalled, "{output:?}");
+        }
+    }
 }
 
 #[test]

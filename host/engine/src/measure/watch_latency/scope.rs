@@ -11,13 +11,16 @@ use crate::request::ApiPath;
 pub(crate) struct Scope {
     resource: u64,
     namespace: Option<u64>,
+    /// For a write, its object, or the collection in which it creates one. For a watch, its selectors, if it has any.
+    pub(super) subset: Option<u64>,
 }
 
 impl Scope {
-    fn from_path(path: &ApiPath<'_>) -> Self {
+    fn new(path: &ApiPath<'_>, subset: Option<u64>) -> Self {
         Self {
             resource: hash((path.group, path.resource)),
             namespace: path.namespace.map(hash),
+            subset,
         }
     }
 
@@ -26,23 +29,28 @@ impl Scope {
         let path = ApiPath::parse(path)?;
         let returns_object = (path.name.is_some() || *method == Method::POST)
             && matches!(path.subresource, "" | "status" | "scale");
-        returns_object.then(|| Self::from_path(&path))
+        let target = (path.group, path.resource, path.namespace, path.name);
+        returns_object.then(|| Self::new(&path, Some(hash(target))))
     }
 
-    /// Returns `None` if the watch selects only some of the objects.
-    pub(crate) fn from_watch(path: &str, query: &str) -> Option<Self> {
-        let path = ApiPath::parse(path)?;
-        let has_selector = query
-            .split('&')
-            .filter_map(|parameter| parameter.split_once("Selector="))
-            .any(|(_, selector)| !selector.is_empty());
-        (path.name.is_none() && !has_selector).then(|| Self::from_path(&path))
+    pub(super) fn from_watch(path: &str, query: &str) -> Option<Self> {
+        let parsed = ApiPath::parse(path)?;
+        let selectors = ["labelSelector", "fieldSelector"].map(|name| parameter(query, name));
+        let selects = parsed.name.is_some() || selectors.iter().any(Option::is_some);
+        Some(Self::new(&parsed, selects.then(|| hash((path, selectors)))))
     }
 
     pub(super) fn contains(self, other: Self) -> bool {
         self.resource == other.resource
             && (self.namespace.is_none() || self.namespace == other.namespace)
     }
+}
+
+/// Returns the value of a query parameter, unless it is empty.
+pub(super) fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
+    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    let (_, value) = pairs.find(|(key, value)| *key == name && !value.is_empty())?;
+    Some(value)
 }
 
 fn hash(value: impl Hash) -> u64 {

@@ -16,6 +16,10 @@ fn patch(path: &str, sent_at: Instant) -> Write {
     }
 }
 
+fn watch(query: &str, started_at: Instant) -> WatchProgress {
+    WatchProgress::start(PODS, query, started_at).unwrap()
+}
+
 fn version_log(
     template: &Template,
     versions: &Rc<RefCell<RecordedVersions>>,
@@ -67,9 +71,9 @@ fn matches_watch_events_to_writes_in_either_order() {
     let start = Instant::now();
     let after = |ms| start + Duration::from_millis(ms);
     // Of these four events, only the first is a change that this load made after the watch started.
-    log.record_events([5].into_iter(), after(30), after(0));
-    log.record_events([5].into_iter(), after(40), after(20));
-    log.record_events([4, 6].into_iter(), after(40), after(0));
+    log.record_events(&mut watch("", after(0)), [5].into_iter(), after(30));
+    log.record_events(&mut watch("", after(20)), [5].into_iter(), after(40));
+    log.record_events(&mut watch("", after(0)), [4, 6].into_iter(), after(40));
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert!(deliveries.latencies.is_empty(), "no write is known");
@@ -78,7 +82,7 @@ fn matches_watch_events_to_writes_in_either_order() {
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert_eq!(deliveries.latencies, [20_000_000].into_iter().collect());
-    log.record_events([5].into_iter(), after(60), after(0));
+    log.record_events(&mut watch("", after(0)), [5].into_iter(), after(60));
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert_eq!(deliveries.latencies.len(), 2);
@@ -99,9 +103,9 @@ fn missing_events(path: &str, highest_version: u64, read_ms: u64, end_ms: u64) -
     let progress = WatchProgress {
         highest_version,
         last_read_at: after(read_ms),
+        ..watch("watch=true", start)
     };
-    let scope = Scope::from_watch(PODS, "watch=true").unwrap();
-    log.record_watch_end(scope, progress, after(end_ms));
+    log.record_watch_end(progress, after(end_ms));
     let mut deliveries = DeliveryTracker::default();
     deliveries.add(&mut log.versions.borrow_mut());
     deliveries.count_missing();
@@ -113,6 +117,7 @@ fn counts_overdue_events_of_stalled_watch() {
     // The versions 8 to 10 may still be in flight.
     assert_eq!(missing_events(POD, 2, 820, 4100), 5);
     assert_eq!(missing_events(&format!("{POD}/status"), 2, 820, 4100), 5);
+    assert_eq!(missing_events(POD, 0, 0, 4100), 7, "no event at all");
 }
 
 #[test]
@@ -144,9 +149,44 @@ fn healthy_watches_have_no_missing_events() {
     }
 }
 
+/// Returns the missing events of a watch with a selector. There are 1,000 writes, one every 10 ms. `object` names the
+/// object of each write, and `is_received` selects the events.
+fn missing_selected_events(object: fn(u64) -> u64, is_received: fn(u64) -> bool) -> u64 {
+    let log = VersionLog {
+        resource: 0,
+        versions: Rc::default(),
+    };
+    let start = Instant::now();
+    let after = |ms| start + Duration::from_millis(ms);
+    let mut progress = watch("labelSelector=a&watch=true", start);
+    for version in 1..=1000 {
+        let path = format!("{POD}{}", object(version));
+        log.record_write(version, patch(&path, after(version * 10)));
+        if is_received(version) {
+            log.record_events(&mut progress, [version].into_iter(), after(version * 10));
+            progress.last_read_at = after(version * 10);
+        }
+    }
+    log.record_watch_end(progress, after(10_100));
+    let mut deliveries = DeliveryTracker::default();
+    deliveries.add(&mut log.versions.borrow_mut());
+    deliveries.match_events();
+    deliveries.count_missing();
+    deliveries.missing
+}
+
 #[test]
-fn watches_of_selected_objects_have_no_scope() {
-    assert!(Scope::from_watch(PODS, "labelSelector=a&watch=true").is_none());
-    assert!(Scope::from_watch(PODS, "watch=true&fieldSelector=a").is_none());
-    assert!(Scope::from_watch(POD, "watch=true").is_none());
+fn stalled_watch_with_selector_misses_the_events_of_its_objects() {
+    // Half of the 698 overdue writes match.
+    let missing =
+        missing_selected_events(|write| write % 10, |write| write <= 200 && write % 2 == 0);
+    assert_eq!(missing, 349);
+}
+
+#[test]
+fn silent_watch_with_selector_is_healthy_if_no_write_was_likely_to_match() {
+    let other_objects = missing_selected_events(|write| write / 10, |write| write < 200);
+    let rare_matches = missing_selected_events(|_| 0, |write| write % 100 == 0 && write < 800);
+    let left_selection = missing_selected_events(|write| write % 100, |write| write <= 100);
+    assert_eq!((other_objects, rare_matches, left_selection), (0, 0, 0));
 }
