@@ -250,6 +250,15 @@ fn daemon_sets_plan_one_pod_for_each_eligible_node() {
     let (statuses, text) = run(&workload, &[HEALTHY], &["p99 < 1h"]);
     assert_eq!(statuses, ["PASS"], "{text}");
     assert!(text.contains("RESULT: PASS"), "{text}");
+
+    let mut workload = kube_burner(false, "1h");
+    let generated = daemon_set("d-").replace("name: d-", "generateName: d-");
+    workload.template += &format!("---\n{generated}");
+    for (server, passes) in [(HEALTHY, true), (STALLED_CONTROLLERS, false)] {
+        add_own_threshold(&mut workload);
+        let (statuses, text) = run(&workload, &[server], &["p99 < 1h"]);
+        assert_eq!(statuses == ["PASS"], passes, "{text}");
+    }
 }
 
 #[test]
@@ -264,6 +273,12 @@ fn churn_keeps_the_planned_pods() {
     };
     for mode in ["namespaces", "objects"] {
         let (statuses, text) = run(&with_churn(true, mode), &[HEALTHY], &["max < 1h"]);
+        assert_eq!(statuses, ["PASS"], "{text}");
+        let mut workload = with_churn(false, mode);
+        add_own_threshold(&mut workload);
+        // The first cycle deletes pods that are still starting.
+        workload.file["jobs"][0]["churnConfig"]["percent"] = 100.into();
+        let (statuses, text) = run(&workload, &[HEALTHY], &["p50 < 1h"]);
         assert_eq!(statuses, ["PASS"], "{text}");
     }
     let workload = with_churn(false, "namespaces");

@@ -61,6 +61,7 @@ pub(crate) fn run(
     creation.is_churning = true;
     while !is_over(cycles) {
         run::progress("churn", cycles, churn.cycles);
+        execution.last_churn_cycle = (run::now_ns(), Vec::new());
         if churn.mode == "objects" {
             replace_objects(
                 execution,

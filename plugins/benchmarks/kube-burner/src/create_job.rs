@@ -309,8 +309,11 @@ impl<'a> CreateJob<'a> {
             // An owner that was rejected or existed before need not create its objects. Churn may delete an owner that
             // the job has not waited for, so its replacement only takes over the same plan.
             let is_awaited = self.plan.job.wait_when_finished && entry.group.is_some();
-            if !is_complete || self.is_churning && !is_awaited {
+            if !is_complete {
                 planned = PlannedObjects::default();
+            } else if self.is_churning && !is_awaited {
+                let replacements = std::mem::take(&mut planned);
+                execution.last_churn_cycle.1.push(replacements);
             }
             let creations = Creations { succeeded, failed };
             execution

@@ -42,6 +42,8 @@ pub(crate) struct Execution<'a> {
     pub(crate) created: u64,
     /// The kind, the results and the planned objects of each entry in each bulk operation.
     pub(crate) creations: Vec<(manifest::Kind, Creations, PlannedObjects)>,
+    /// The start of the last churn cycle, and the objects that it planned without a wait. No later cycle deletes their owners.
+    pub(crate) last_churn_cycle: (u64, Vec<PlannedObjects>),
     /// Number of objects that jobs patched, read, deleted or ran a KubeVirt operation on.
     pub(crate) changed: u64,
     /// Rate limiter of the current job.
@@ -111,6 +113,7 @@ pub(crate) fn run(
         namespaces: Namespaces::default(),
         created: 0,
         creations: Vec::new(),
+        last_churn_cycle: Default::default(),
         changed: 0,
         limiter: RateLimiter::for_job(&default_job),
         namespace_limiter: RateLimiter::for_job(&default_job),

@@ -1,6 +1,6 @@
 //! The pods and VMIs that manifests ask for. A watch cannot show those that a controller has yet to create.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -17,8 +17,8 @@ pub const MAX_WAIT_NS: u64 = 15_000_000_000;
 #[derive(Default)]
 pub struct PlannedObjects {
     by_kind: BTreeMap<&'static str, u64>,
-    /// Each scope selects one DaemonSet. Only its controller knows the number of its pods.
-    daemon_sets: Vec<Scope>,
+    /// The namespace, the field selector and the label selector of DaemonSets. Only their controller knows the number of their pods.
+    daemon_sets: BTreeSet<[String; 3]>,
 }
 
 impl PlannedObjects {
@@ -28,12 +28,24 @@ impl PlannedObjects {
             return;
         };
         *self.by_kind.entry(kind).or_default() += count;
-        let metadata = |key: &str| manifest["metadata"][key].as_str();
-        if manifest["kind"] == DAEMON_SET
-            && let Some((namespace, name)) = metadata("namespace").zip(metadata("name"))
-        {
-            let scope = Scope::namespace(namespace).fields(format!("metadata.name={name}"));
-            self.daemon_sets.push(scope);
+        let metadata = &manifest["metadata"];
+        let Some(namespace) = metadata["namespace"].as_str() else {
+            return;
+        };
+        if manifest["kind"] == DAEMON_SET {
+            // Only the labels identify a DaemonSet with `generateName`.
+            let name = metadata["name"].as_str();
+            let field = name.map(|name| format!("metadata.name={name}"));
+            let labels = metadata["labels"].as_object().into_iter().flatten();
+            let terms: Vec<String> = labels
+                .filter(|_| name.is_none())
+                .filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)))
+                .collect();
+            self.daemon_sets.insert([
+                namespace.to_owned(),
+                field.unwrap_or_default(),
+                terms.join(","),
+            ]);
         }
     }
 
@@ -41,7 +53,8 @@ impl PlannedObjects {
     pub fn count(&self, kind: &str) -> u64 {
         let deadline_ns = run::now_ns() + crate::CATCH_UP_TIMEOUT_NS;
         let mut count = self.by_kind.get(kind).copied().unwrap_or(0);
-        for scope in self.daemon_sets.iter().filter(|_| kind == POD) {
+        for [namespace, fields, labels] in self.daemon_sets.iter().filter(|_| kind == POD) {
+            let scope = &Scope::namespace(namespace).fields(fields).labels(labels);
             let mut desired = desired_pods(scope);
             while desired.is_none()
                 && run::now_ns() < deadline_ns
@@ -55,15 +68,15 @@ impl PlannedObjects {
     }
 }
 
-/// Returns `None` until the controller has processed the DaemonSet. Unlike `get`, the cleanup already requires `list`.
+/// Returns `None` until the controller has processed the DaemonSets. Unlike `get`, the cleanup already requires `list`.
 fn desired_pods(scope: &Scope) -> Option<u64> {
     let daemon_sets = cluster::list(&Kind::new("apps/v1", DAEMON_SET), scope).ok()?;
-    let Some(daemon_set) = daemon_sets.first() else {
-        return Some(0);
-    };
-    let status = &serde_json::from_str::<Value>(daemon_set).ok()?["status"];
-    let desired = status["desiredNumberScheduled"].as_u64().unwrap_or(0);
-    status["observedGeneration"].is_u64().then_some(desired)
+    let desired = daemon_sets.iter().map(|daemon_set| {
+        let status = &serde_json::from_str::<Value>(daemon_set).ok()?["status"];
+        let desired = status["desiredNumberScheduled"].as_u64().unwrap_or(0);
+        status["observedGeneration"].is_u64().then_some(desired)
+    });
+    desired.sum()
 }
 
 fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, u64)> {

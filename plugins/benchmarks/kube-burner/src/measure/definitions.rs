@@ -114,9 +114,21 @@ impl MeasurementDefinition {
             .conditions
             .iter()
             .filter(|(_, condition)| !condition.is_empty());
-        Tracker::start(&conditions.fold(options, |options, (name, condition)| {
+        let mut options = conditions.fold(options, |options, (name, condition)| {
             options.milestone(milestone(name, condition))
-        }))
+        });
+        if self.may_lose_unready_objects(job) {
+            let terminating = Check::exists("/metadata/deletionTimestamp");
+            options = options
+                .milestone(Milestone::new("terminating").when(terminating))
+                .milestone(Milestone::new("deleted").on_deletion());
+        }
+        Tracker::start(&options)
+    }
+
+    /// If so, the last two milestones of the tracker are the start and the end of the deletion.
+    pub(super) fn may_lose_unready_objects(&self, job: &Job) -> bool {
+        job.churn().is_some() && !job.wait_when_finished && !self.ready_condition.is_empty()
     }
 
     /// Starts tracking the objects from whose creation the latencies are measured, if that is not the measured object

@@ -81,9 +81,11 @@ impl JobMeasurements {
             namespace_filter,
             ..
         } = tracked;
-        // The tracker's statistics cannot select the objects of a job, or measure from VM creation.
-        let uses_tracker_statistics =
-            *preexisting == 0 && vms.is_empty() && namespace_filter.is_none();
+        // The tracker's statistics cannot select objects, or measure from VM creation.
+        let uses_tracker_statistics = *preexisting == 0
+            && vms.is_empty()
+            && namespace_filter.is_none()
+            && !tracked.may_lose_objects;
         let counts = tracker.counts();
         let (distribution, total) = (definition.distribution, tracked.count());
         let mut violations = Vec::new();

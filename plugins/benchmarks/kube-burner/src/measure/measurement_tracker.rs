@@ -36,6 +36,8 @@ pub(super) struct MeasurementTracker {
     pub(super) creations: RelatedCreations,
     /// The minimum number of objects that those creations lead to, if the objects must become ready.
     planned: u64,
+    /// Churn may delete objects that have had no time to become ready.
+    pub(super) may_lose_objects: bool,
     /// When the watch was stopped.
     end_ns: u64,
 }
@@ -72,13 +74,17 @@ impl MeasurementTracker {
             earlier_creations: execution.creations.len(),
             creations: RelatedCreations::default(),
             planned: 0,
+            may_lose_objects: definition.may_lose_unready_objects(job),
             end_ns: 0,
         })
     }
 
     /// Number of measured objects.
     pub(super) fn count(&self) -> u64 {
-        if self.namespace_filter.is_none() && self.initial_versions.is_empty() {
+        if self.namespace_filter.is_none()
+            && self.initial_versions.is_empty()
+            && !self.may_lose_objects
+        {
             return self.tracker.counts().seen - self.preexisting;
         }
         let mut count = 0;
@@ -95,6 +101,25 @@ impl MeasurementTracker {
                 self.planned += planned.count(self.definition.kind);
             }
         }
+        if !self.definition.ready_condition.is_empty() {
+            self.planned = self.planned.max(self.planned_after_churn(execution));
+        }
+    }
+
+    /// The replacements of the last churn cycle add to the objects that had appeared before that cycle.
+    fn planned_after_churn(&self, execution: &Execution<'_>) -> u64 {
+        let (start_ns, replacements) = &execution.last_churn_cycle;
+        let is_earlier_job = execution.start_unix_us + start_ns / 1000 < self.start_unix_us;
+        if replacements.is_empty() || is_earlier_job {
+            return 0;
+        }
+        let earlier = tracked_objects::objects(&self.tracker).filter(|object| {
+            let created = object.stamps.first();
+            created.is_none_or(|stamp| stamp.received_ns < *start_ns)
+        });
+        let kind = self.definition.kind;
+        let replaced: u64 = replacements.iter().map(|planned| planned.count(kind)).sum();
+        (earlier.count() as u64).saturating_sub(self.preexisting) + replaced
     }
 
     /// Number of objects that controllers have yet to create.
@@ -108,19 +133,53 @@ impl MeasurementTracker {
         self.end_ns = run::now_ns();
     }
 
-    /// Returns the ages at `end_ns` of the objects that have not reached a condition.
-    fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<u64> {
+    fn milestone_index(&self, name: &str) -> Option<usize> {
         let milestones = self.tracker.counts().milestones;
-        let index = milestones
+        milestones
             .iter()
-            .position(|milestone| milestone.name == condition);
+            .position(|milestone| milestone.name == name)
+    }
+
+    /// Returns when churn deleted the object, if that is known.
+    fn deleted_ns(&self, object: &Tracked) -> Option<u64> {
+        let stamps = object
+            .stamps
+            .last_chunk::<2>()
+            .filter(|_| self.may_lose_objects)?;
+        stamps
+            .iter()
+            .map(|stamp| stamp.received_ns)
+            .find(|ns| *ns > 0)
+    }
+
+    /// Returns the ages of the objects that have not reached a condition, at `end_ns` or at their deletion.
+    fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<u64> {
+        let index = self.milestone_index(condition);
         let mut ages_ns = Vec::new();
         self.for_each(|object, _| {
+            let end_ns = self.deleted_ns(object).unwrap_or(end_ns);
             ages_ns.extend(
                 index.and_then(|index| tracked_objects::pending_age_ns(object, index, end_ns)),
             );
         });
         ages_ns
+    }
+
+    /// Returns the age of an object that churn deleted before it was ready.
+    fn age_at_early_deletion_ns(&self, object: &Tracked, ready: Option<usize>) -> Option<u64> {
+        tracked_objects::pending_age_ns(object, ready?, self.deleted_ns(object)?)
+    }
+
+    /// Returns the highest time to ready, or 0 if it is not needed.
+    fn max_ready_ns(&self, ready: Option<usize>) -> u64 {
+        let Some(ready) = ready.filter(|_| self.may_lose_objects) else {
+            return 0;
+        };
+        let latencies = tracked_objects::objects(&self.tracker).filter_map(|object| {
+            let (created, ready) = (object.stamps.first()?, object.stamps.get(ready)?);
+            ready.received_ns.checked_sub(created.received_ns)
+        });
+        latencies.max().unwrap_or(0)
     }
 
     /// Explains the missing samples of the next distribution.
@@ -158,8 +217,25 @@ impl MeasurementTracker {
             .min();
         youngest_ns.map_or(Ok(()), |age_ns| {
             let timeout_ns = limit_ns.saturating_sub(age_ns);
-            workload::wait_for_milestones([(&self.tracker, condition, 0)], timeout_ns)
+            match self.may_lose_objects {
+                true => self.wait_for_remaining_objects(condition, timeout_ns),
+                false => workload::wait_for_milestones([(&self.tracker, condition, 0)], timeout_ns),
+            }
         })
+    }
+
+    fn wait_for_remaining_objects(&self, condition: &str, timeout_ns: u64) -> Result<(), Failure> {
+        let ready = self.milestone_index(condition);
+        let remaining = tracked_objects::objects(&self.tracker)
+            .filter(|object| self.age_at_early_deletion_ns(object, ready).is_none())
+            .count() as u64;
+        match self
+            .tracker
+            .wait(condition, remaining, workload::ms(timeout_ns))
+        {
+            Err(failure) if failure.code == "interrupted" => Err(failure),
+            _ => Ok(()),
+        }
     }
 
     /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
@@ -167,10 +243,9 @@ impl MeasurementTracker {
     pub(super) fn for_each(&self, mut visit: impl FnMut(&Tracked, bool)) {
         // kube-burner omits objects that never became ready.
         let required = self.definition.document.map(|names| names.required);
-        let milestones = self.tracker.counts().milestones;
-        let required = milestones
-            .iter()
-            .position(|milestone| Some(&*milestone.name) == required);
+        let required = required.and_then(|name| self.milestone_index(name));
+        let ready = self.milestone_index(self.definition.ready_condition);
+        let max_ready_ns = self.max_ready_ns(ready);
         for (index, object) in tracked_objects::objects(&self.tracker).enumerate() {
             let is_new = index as u64 >= self.preexisting;
             let version = self.initial_versions.get(index);
@@ -185,7 +260,10 @@ impl MeasurementTracker {
                 let is_node = self.definition.kind == "Node";
                 stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || is_node))
             };
-            if is_in_job && (is_new || has_changed && was_ready()) {
+            // An object that churn deleted before it was slower than all others says nothing about the cluster.
+            let age_ns = self.age_at_early_deletion_ns(&object, ready);
+            let was_withdrawn = age_ns.is_some_and(|age_ns| age_ns <= max_ready_ns);
+            if is_in_job && !was_withdrawn && (is_new || has_changed && was_ready()) {
                 visit(&object, !is_new);
             }
         }
