@@ -226,7 +226,7 @@
       fix: "Use `rg run --wait` or `--local`."
     - code: server/window-begins-early
       severity: [info]
-      meaning: "The metrics include unmeasured requests: those of a warm-up, of starting runners, or of deletions between the measured parts of a benchmark."
+      meaning: "The metrics include unmeasured requests: those of a warm-up, of starting runners, or of deletions and node pools between the measured parts of a benchmark."
     - code: server/of-all-groups
       severity: [info]
       meaning: "The metrics cover all runner groups together."
@@ -526,6 +526,10 @@
       severity: [info]
       meaning: "The scrapes also cover the start and the exit of the runners, which [affects CPU times and means](bounds.md#scraped-metrics) by more than 5%."
       fix: "Measure for longer."
+    - code: runner-group/late-intervals
+      severity: [warning]
+      meaning: "A benchmark's load has so many runner pods that their intervals arrive late. Its latency breakdown includes later server metrics."
+      fix: "Use at most 40 runners."
     - code: runner-group/lost-intervals
       severity: [warning]
       meaning: "The launcher did not receive all intervals of the runners, so windows were evaluated as on stored reports."

@@ -31,7 +31,7 @@ mod spec_uri;
 mod supervisor;
 mod tombstone;
 
-pub use coordination::{LOST_INTERVALS, PhaseEvent, StreamSummary};
+pub use coordination::{LOST_INTERVALS, MAX_PROMPT_PODS, PhaseEvent, StreamSummary};
 pub use deletion::{delete_empty_namespace, delete_groups, dispose};
 pub use existing_group::report_results;
 pub use launcher::{Launcher, MAX_LOCAL_RUNNERS, Site, Supervision, run_distributed};

@@ -24,6 +24,8 @@ pub const OPTIONAL_DECLARATION: &str = "kperf-host.io/optional-declaration";
 
 /// The label of the run context that is present if the run has top-level thresholds, which the host evaluates.
 pub const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
+/// The prefix of a label of the run context for each distribution of objects whose threshold aborts the run.
+pub const ABORT_LABEL_PREFIX: &str = "kperf-host.io/abort.";
 
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident) => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_control_plane::Client;
-use kperf_tests::{ProcessOutput, kperf, rbac};
+use kperf_tests::{ProcessOutput, kperf, plugin_build::scripted, rbac};
 use serde_json::{Value, json};
 
 use super::{
@@ -276,6 +276,39 @@ fn dry_run_reviews_the_roles_that_the_run_creates() {
         let unreviewed = &granted - &proxy.reviewed_permissions();
         violations.require_eq("rules without a review", unreviewed, BTreeSet::new());
     });
+}
+
+#[test]
+fn dry_run_names_the_limits_of_runner_pods() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let load =
+        json!({"name": "a", "rate": 100, "requests": [{"request": {"path": "/api/v1/nodes"}}]});
+    let mut disruption = load.clone();
+    disruption["name"] = json!("b");
+    let incident = json!({"incident": "lists", "loads": [load], "disruptions": [disruption]});
+    kperf.write("incident.yaml", &incident.to_string());
+    kperf.write("steps.json", r#"{"steps": []}"#);
+    let plugin = scripted("benchmark");
+    let undeclared = format!(
+        "--plugin={} --config=steps.json --runners=2",
+        plugin.display()
+    );
+    for (input, is_late, is_undeclared) in [
+        ("incident.yaml --runners=40", false, false),
+        ("incident.yaml --runners=41", true, false),
+        (&undeclared, false, true),
+    ] {
+        let proxy = ReviewProxy::start(&sim.kubeconfig, None);
+        let command = format!(
+            "run {input} --runner-image=image --dry-run --server={}",
+            proxy.url()
+        );
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let text = output.assert_exit_code(0).text();
+        assert_eq!(text.contains("41 runner pods"), is_late, "{text}");
+        assert_eq!(text.contains("declares no load"), is_undeclared, "{text}");
+    }
 }
 
 fn documented_permissions(names: &[&str]) -> BTreeSet<String> {

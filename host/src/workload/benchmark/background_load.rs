@@ -87,6 +87,7 @@ impl LoadHost for Host {
         if self.benchmark.split_between.is_some() {
             check_split(&specs, runners).map_err(|error| invalid_load(&request.name, error))?;
             self.loads.standby.lock().announce(&request);
+            self.warn_about_late_intervals(runners);
         }
         self.declare_load(request.name, specs);
         Ok(())

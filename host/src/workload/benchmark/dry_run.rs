@@ -280,6 +280,10 @@ pub(super) fn run(
             eks::add_intents(&mut intents);
         }
     }
+    if matches!(runners, Some(Placement::Cluster { .. })) && declared.loads.is_empty() {
+        let caveat = "the benchmark declares no load, so the permissions that you pass on to its runners were not checked";
+        intents.add_caveat(caveat.to_owned());
+    }
     components.extend(declared.components);
     let mut plan = Plan {
         cluster,

@@ -7,7 +7,7 @@ use std::{
 
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
-use kperf_formats::report_names::THRESHOLDS_LABEL;
+use kperf_formats::report_names::{ABORT_LABEL_PREFIX, THRESHOLDS_LABEL};
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -80,6 +80,14 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     labels.extend(namespace.map(|name| (RUN_NAMESPACE_LABEL.to_owned(), name.to_owned())));
     if !run.job.thresholds.is_empty() {
         labels.push((THRESHOLDS_LABEL.to_owned(), true.to_string()));
+    }
+    for threshold in &run.job.thresholds {
+        if let Some(name) = threshold.metric_name()
+            && threshold.is_on_objects()
+            && threshold.can_abort()
+        {
+            labels.push((format!("{ABORT_LABEL_PREFIX}{name}"), true.to_string()));
+        }
     }
     RunContext {
         run_id: run.id.clone(),

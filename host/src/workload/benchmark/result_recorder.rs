@@ -184,11 +184,13 @@ impl Recorder {
         self.state.lock().add_finding(finding, None);
     }
 
-    pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) {
+    pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) -> bool {
         let is_same = |finding: &report::Finding| finding.code == code;
-        if !self.state.lock().results.findings.iter().any(is_same) {
+        let is_new = !self.state.lock().results.findings.iter().any(is_same);
+        if is_new {
             self.add_finding(severity, code, message.to_owned());
         }
+        is_new
     }
 
     pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {

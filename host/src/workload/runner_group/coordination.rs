@@ -30,6 +30,8 @@ pub const LOST_INTERVALS: &str =
 
 /// This many runners post at the shortest period in a group of any size.
 const SAMPLE_SIZE: u32 = 10;
+/// Up to this many pods, every runner posts at least every three seconds.
+pub const MAX_PROMPT_PODS: u32 = 40;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum PhaseEvent {

@@ -25,6 +25,7 @@ mod watch;
 
 use std::cell::Cell;
 
+use kperf_formats::report_names::ABORT_LABEL_PREFIX;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::Variables;
 use workload::{dry_run_preview, namespaces};
@@ -37,7 +38,7 @@ pub use lifecycle::Measurement;
 pub use stage::StageResult;
 use template::{Renderer, Template};
 
-use crate::names::code;
+use crate::names::{code, metric};
 
 /// A validated operator file.
 pub struct OperatorWorkload {
@@ -84,7 +85,27 @@ impl OperatorWorkload {
             template::discover_namespaced(key, &child.kind(), context.dry_run)?;
         }
         workload.declare_changes(context);
+        workload.warn_about_ignored_aborts(|name| {
+            context
+                .label(&format!("{ABORT_LABEL_PREFIX}{name}"))
+                .is_some()
+        });
         Ok(workload)
+    }
+
+    /// The host times an object from the run's own request, which a child lacks. `aborts` takes the name of a distribution.
+    pub fn warn_about_ignored_aborts(&self, aborts: impl Fn(&str) -> bool) {
+        for (name, goal) in [
+            (metric::CREATE_TO_READY, Some(&self.ready)),
+            (metric::UPDATE_TO_RECONCILED, self.updated.as_ref()),
+        ] {
+            if goal.is_some_and(|goal| goal.child.is_some()) && aborts(name.as_str()) {
+                let message = format!(
+                    "`{name}` ends at a child, so its thresholds are evaluated at the end and cannot abort; set `timeout` to limit the wait"
+                );
+                findings::warning(code::ABORT_IGNORED, &message);
+            }
+        }
     }
 
     fn children(&self) -> impl Iterator<Item = (&str, &file::Child)> {

@@ -7,5 +7,5 @@ kperf_formats::metric_names! { pub [
 ]}
 
 kperf_formats::finding_codes! { pub [
-    "": CONTROLLER_METRICS, DRY_RUN, NOT_MEASURED, OBJECTS_MISSING;
+    "": ABORT_IGNORED, CONTROLLER_METRICS, DRY_RUN, NOT_MEASURED, OBJECTS_MISSING;
 ]}

@@ -47,6 +47,25 @@ fn measures_conditions_on_fields_and_children() {
 }
 
 #[test]
+fn warns_that_the_latency_of_a_child_cannot_abort() {
+    for (child, warns) in [(Some("ReplicaSet"), true), (None, false)] {
+        let kperf = kperf!();
+        let file = json!({
+            "operator": "test", "count": 1, "timeout": "1s", "ready": ready_replicas(1, child),
+            "thresholds": ["create_to_ready max < 1m abort"],
+            "manifest": {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web-$index"}},
+        });
+        kperf.write("o.yaml", &file.to_string());
+        let output = kperf.run(&["run", "o.yaml", "--sim"]);
+        assert_eq!(
+            output.stderr.contains("ends at a child"),
+            warns,
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
 fn condition_that_held_before_the_update_fails() {
     let condition = ready_replicas(1, Some("ReplicaSet"));
     let report = run(&condition, &condition, "1m", 3);

@@ -42,8 +42,8 @@ use crate::{
     workload::{
         benchmark::host_state::{Host, to_plugin_failure},
         runner_group::{
-            Group, GroupOptions, KindSource, PhaseEvent, Placement, delete_empty_namespace,
-            prepare, unique_name,
+            Group, GroupOptions, KindSource, MAX_PROMPT_PODS, PhaseEvent, Placement,
+            delete_empty_namespace, prepare, unique_name,
         },
     },
 };
@@ -146,6 +146,24 @@ impl Host {
             started_rx,
             outcome_rx,
         })
+    }
+
+    pub(super) fn warn_about_late_intervals(&self, runners: u32) {
+        if matches!(self.benchmark.runners, Some(Placement::Cluster { .. }))
+            && runners > MAX_PROMPT_PODS
+        {
+            let message = format!(
+                "the intervals of {runners} runner pods arrive late, so a breakdown of the latency includes later server metrics, \
+                 and windows do not sum concurrent loads; use at most {MAX_PROMPT_PODS} runners"
+            );
+            let code = code::RUNNER_GROUP_LATE_INTERVALS;
+            let is_new = self
+                .recorder
+                .add_finding_once(Severity::Warning, code, &message);
+            if is_new && !self.benchmark.is_dry_run() {
+                self.progress.warn(&message);
+            }
+        }
     }
 
     /// A benchmark whose loads the user has split expects them to behave like loads of this process.
