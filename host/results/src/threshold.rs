@@ -63,11 +63,12 @@ mod workflows;
 
 pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
 pub(crate) use column::ColumnValue;
-pub use live_results::add_results;
 pub(crate) use live_results::remove_findings;
+pub use live_results::{add_part_results, add_results};
 pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
+pub(crate) use load_scope::is_load_distribution;
 pub use load_scope::{add_load_distributions, load_distributions};
 pub(crate) use missing_samples::{
     MissingKind, MissingWork, Population, count_incomplete, missing_sample_documents,
@@ -251,7 +252,7 @@ impl ThresholdSpec {
 
 /// Evaluates the thresholds on the whole run, in order. A preset yields one result for each of its thresholds.
 pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
-    let evaluations = evaluate_run(report, specs);
+    let evaluations = evaluate_run(report, specs, &[]);
     evaluations.iter().map(Evaluation::to_threshold).collect()
 }
 
@@ -263,9 +264,14 @@ pub(crate) fn stored_specs(report: &Report) -> Vec<ThresholdSpec> {
         .collect()
 }
 
-fn evaluate_run(report: &Report, specs: &[ThresholdSpec]) -> Vec<Evaluation> {
+/// `others` are evaluated elsewhere, but may limit the failures.
+fn evaluate_run(
+    report: &Report,
+    specs: &[ThresholdSpec],
+    others: &[ThresholdSpec],
+) -> Vec<Evaluation> {
     // The report already has the thresholds that were evaluated during the load.
-    let all = [&stored_specs(report), specs].concat();
+    let all = [&stored_specs(report), specs, others].concat();
     specs
         .iter()
         .flat_map(|spec| spec.expand(report))

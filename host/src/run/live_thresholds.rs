@@ -245,6 +245,11 @@ impl LoadFeed {
         if aborts_run {
             run.stop.stop();
         }
+        // The later stages of a step count in its windows, but cannot be cut short.
+        let step = interval.phase.rsplit_once(": ").map(|(step, _)| step);
+        if let Some(part) = step.and_then(|step| state.parts.get_mut(step)) {
+            part.observe(interval, &kind_of, false);
+        }
         let part = state.parts.get_mut(&interval.phase);
         let can_abort = !self.stop.is_stopped();
         let aborts_part = part.is_some_and(|part| {

@@ -13,6 +13,7 @@ mod kubevirt_density;
 mod operator_benchmark;
 mod operator_conditions;
 mod operator_diagnostics;
+mod operator_experiments;
 mod pod_startup;
 mod tenant_isolation;
 mod termination;

@@ -14,7 +14,16 @@ use crate::{
 ///
 /// Returns the finding of each threshold, in the order of the report's thresholds.
 pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) -> Vec<Option<Finding>> {
-    let evaluations = evaluate_run(report, specs);
+    add_part_results(report, specs, &[])
+}
+
+/// Like [`add_results`], for a part of a run. The error thresholds among `run_specs` limit the failures of that part too.
+pub fn add_part_results(
+    report: &mut Report,
+    specs: &[ThresholdSpec],
+    run_specs: &[ThresholdSpec],
+) -> Vec<Option<Finding>> {
+    let evaluations = evaluate_run(report, specs, run_specs);
     let mut live = std::mem::take(&mut report.thresholds);
     let mut results = Vec::new();
     for evaluation in &evaluations {

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use kperf_report::{Distribution, EndState, Phase, Report};
+use kperf_report::{Distribution, EndState, Finding, Phase, Report};
 use run_result::rates::measured;
 
 use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
@@ -86,6 +86,18 @@ impl ThresholdSpec {
         let borrowed = Vec::from_iter(&phases);
         let totals = Totals::from_phases(&borrowed);
         let metrics = [workflow_results::run_metrics(&borrowed), totals.rates].concat();
+        // The self-check of another phase says nothing about this one. A finding starts with the name of its phase.
+        let is_about = |finding: &Finding, phase: &str| {
+            let rest = finding.message.strip_prefix(phase);
+            rest.is_some_and(|rest| rest.starts_with(": "))
+        };
+        let findings = report.findings.iter().filter(|finding| {
+            is_about(finding, load)
+                || !report
+                    .phases
+                    .iter()
+                    .any(|phase| is_about(finding, &phase.name))
+        });
         Cow::Owned(Report {
             overall: totals.overall,
             series: totals.series,
@@ -94,7 +106,7 @@ impl ThresholdSpec {
             phases,
             ended: report.ended.clone(),
             verdict: report.verdict.clone(),
-            findings: report.findings.clone(),
+            findings: findings.cloned().collect(),
             ..Report::default()
         })
     }
@@ -103,6 +115,11 @@ impl ThresholdSpec {
 /// A threshold that names a phase of the set-up applies to that phase.
 fn count_as_measured(phase: &mut Phase) {
     phase.settings.remove(measured::SETUP);
+}
+
+/// True for a distribution that [`add_load_distributions`] has added.
+pub(crate) fn is_load_distribution(distribution: &Distribution) -> bool {
+    distribution.name.starts_with(DISTRIBUTION_PREFIX) && distribution.label(LOAD_LABEL).is_some()
 }
 
 /// Returns the distributions that [`add_load_distributions`] has added for one load, with their original names and labels.

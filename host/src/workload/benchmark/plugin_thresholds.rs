@@ -107,7 +107,10 @@ impl PluginThresholds {
             .trim_start_matches(LENIENT_PREFIX)
             .trim_start_matches(STATUS_PREFIX);
         let specs = parse(expressions)?;
-        let (phases, mut results) = self.recorder.part(part);
+        let (mut phases, mut results) = self.recorder.part(part);
+        if wants_status {
+            phases.extend(self.recorder.later_stages(part));
+        }
         results.metrics.extend(extra_metrics);
         let mut report = report_builder::build_part(&phases, results);
         self.live.add_distributions(&mut report, &phases, &specs);
@@ -126,7 +129,7 @@ impl PluginThresholds {
                 ),
             ));
         }
-        let explanations = threshold::add_results(&mut report, &specs);
+        let explanations = threshold::add_part_results(&mut report, &specs, &self.live.run_specs());
         if !part.is_empty() {
             self.parts.record(part, &report, &explanations);
         }
@@ -165,9 +168,11 @@ impl PluginThresholds {
         };
         let judged = worst_results.map(|(spec, result)| Judged {
             measured: result.measured,
-            unit: match wants_status && is_inconclusive(spec, result) {
-                true => "inconclusive".to_owned(),
-                false => result.unit.clone(),
+            unit: match status(result) {
+                _ if !wants_status => result.unit.clone(),
+                _ if is_inconclusive(spec, result) => "inconclusive".to_owned(),
+                ThresholdStatus::Failed if result.measured.is_none() => "failed".to_owned(),
+                _ => result.unit.clone(),
             },
             passed: result.passed || is_lenient && status(result) != ThresholdStatus::Failed,
         });

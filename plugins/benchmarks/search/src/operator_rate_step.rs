@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
 use operator_workload::{OperatorFile, OperatorWorkload};
-use thresholds::Period;
+use thresholds::{Period, evaluate};
 
 use crate::{
     Config, StepResult,
@@ -36,8 +36,13 @@ impl OperatorSteps {
     ) -> Result<Self, Failure> {
         let stages = if file["update"].is_null() { 2.0 } else { 3.0 };
         let file: OperatorFile = kperf_sdk::config::parse(&file.to_string())?;
+        let workload = OperatorWorkload::new(context, &file)?;
+        workload.warn_about_ignored_aborts(|name| {
+            let mut limits = config.limits.iter();
+            limits.any(|limit| limit.contains(name) && limit.contains(" abort"))
+        });
         Ok(Self {
-            workload: OperatorWorkload::new(context, &file)?,
+            workload,
             thresholds: match config.limits.as_slice() {
                 [] => vec![DEFAULT_THRESHOLD.to_owned()],
                 limits => limits.to_vec(),
@@ -82,12 +87,14 @@ impl OperatorSteps {
             .measure(self.object_count(rate), rate, Some(name))?;
         period.stop();
         checkpoint()?;
-        let evaluation = period.evaluate(&["response p50"])?;
+        // The thresholds apply to all writes of the step, but its rate is that of the creates.
+        let creates = evaluate(name, &[], &["response p50"])?;
+        let evaluation = period.evaluate(&[])?;
         let is_complete = measurement.problems.is_empty();
         evaluation.ensure_measured(is_complete && !measurement.is_aborted)?;
 
         let create = measurement.create;
-        let median = evaluation.values.first().copied().flatten();
+        let median = creates.values.first().copied().flatten();
         let slow_creates = self.creation_rate.check(&create.requests, rate, median);
         let symptom = match (create.requests.failed, &slow_creates) {
             (1.., _) => Symptom::FailedRequests,

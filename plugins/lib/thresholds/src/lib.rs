@@ -16,6 +16,8 @@ const SUMMARY_PREFIXES: [&str; 3] = ["component_instances", "component_cpu", "co
 /// With this prefix on a part, the host gives a threshold that has a value but no decision the unit [`INCONCLUSIVE`].
 const STATUS_PREFIX: &str = "kperf-host.io/status/";
 const INCONCLUSIVE: &str = "inconclusive";
+/// Likewise, the unit of a threshold that has failed without a value, because all of its work failed.
+const FAILED: &str = "failed";
 
 /// Returns the position of the window or the abort that follows the comparison.
 fn options_start(threshold: &str) -> Option<usize> {
@@ -69,12 +71,8 @@ impl Evaluation {
     /// change that.
     pub fn ensure_measured(&self, has_samples: bool) -> Result<(), Failure> {
         match &self.not_measured {
-            // An overloaded component may stop responding, so another threshold that failed decides the step.
-            Some(threshold)
-                if is_on_components(threshold) && self.unmeasured_count < self.failures.len() =>
-            {
-                Ok(())
-            }
+            // An overloaded server or component may stop responding, so another threshold that failed decides the step.
+            Some(_) if self.unmeasured_count < self.failures.len() => Ok(()),
             Some(threshold) if is_on_components(threshold) && has_samples => {
                 let problem = format!(
                     "threshold `{threshold}` was not evaluated, because the step has no complete value for it"
@@ -213,8 +211,9 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
         |threshold: &str| error_ratio > 0.0 && comparison(threshold) != threshold.trim();
     let (inconclusive, decided): (Vec<_>, Vec<_>) =
         (failures.clone()).partition(|(_, result)| result.unit == INCONCLUSIVE);
-    let mut unmeasured = (decided.into_iter())
-        .filter(|(threshold, result)| result.measured.is_none() && !may_lack_value(threshold));
+    let mut unmeasured = (decided.into_iter()).filter(|(threshold, result)| {
+        result.measured.is_none() && result.unit != FAILED && !may_lack_value(threshold)
+    });
     let describe = |(threshold, result): (&String, &run::Judged)| {
         describe_failure(threshold, result, error_ratio)
     };
@@ -279,6 +278,7 @@ fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> 
                 "threshold `{threshold}` failed (too much of the work failed or did not finish)"
             )
         }
+        (None, FAILED) => format!("threshold `{threshold}` failed (all of its work failed)"),
         (None, _) => format!("threshold `{threshold}` failed (no samples)"),
         (Some(value), unit) => format!(
             "threshold `{threshold}` failed (measured {})",

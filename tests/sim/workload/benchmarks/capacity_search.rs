@@ -1,7 +1,7 @@
 //! The `search` command, against servers with a known capacity.
 
 use kperf_tests::{kperf, report_assertions::metric};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Repeated GETs of one node. The simulator sustains a higher rate than any of these tests needs.
 const GETS: [&str; 5] = ["search", "--plugin", "stale_get", "--set", "name=node-1"];
@@ -174,6 +174,24 @@ fn search_step_fails_on_high_error_ratio() {
     }
     let report = kperf.json("r.json");
     assert_eq!(report["phases"].as_array().unwrap().len(), 1, "{report:#}");
+}
+
+#[test]
+fn step_fails_if_every_request_of_the_selected_type_fails() {
+    let kperf = kperf!();
+    let request =
+        |name: &str| json!({"request": {"name": name, "path": format!("/api/v1/nodes/{name}")}});
+    let spec = json!({"total": 1, "requests": [request("node-0"), request("absent")]});
+    kperf.write(
+        "mix.yaml",
+        &json!({"version": 1, "specs": [spec]}).to_string(),
+    );
+    let command = "search mix.yaml --sim --from=20 --to=20 --step=1s --timeout=1s -o r.json";
+    let threshold = r#"--threshold=response{name="absent"} p50 < 1m"#;
+    let output = kperf.run(&Vec::from_iter(command.split(' ').chain([threshold])));
+    output.assert_exit_code(3);
+    let failed = metric(&kperf.json("r.json"), "search_step", &[("result", "fail")]);
+    assert_eq!(failed, Some(20.0));
 }
 
 #[test]

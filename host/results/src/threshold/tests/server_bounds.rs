@@ -139,7 +139,7 @@ fn idle_time_of_the_scrapes_bounds_cpu_times_and_means() {
             (r#"component_metric{metric="jobs_total"} count == 25"#, Pass),
         ] {
             let specs = [ThresholdSpec::parse(expression).unwrap()];
-            let decision = crate::threshold::evaluate_run(&report, &specs)[0].decision;
+            let decision = crate::threshold::evaluate_run(&report, &specs, &[])[0].decision;
             assert_eq!(decision, expected, "{expression} after {length_ms} ms");
         }
     }

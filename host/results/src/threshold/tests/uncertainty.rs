@@ -72,6 +72,27 @@ fn send_lag_voids_only_a_failure_that_it_explains() {
 }
 
 #[test]
+fn saturation_in_one_phase_voids_no_threshold_of_another() {
+    use run_result::ThresholdStatus::{NotEvaluated, Passed};
+    let mut report = lagging_report(100, 0);
+    report.phases[0].series = vec![report.overall.clone()];
+    report.phases.push(report.phases[0].clone());
+    (report.phases[0].name, report.phases[1].name) = ("reads".to_owned(), "peak".to_owned());
+    let message = "peak: requests waited for a stream".to_owned();
+    report.findings = vec![kperf_report::Finding::error(
+        "self-check/stream-wait",
+        message,
+    )];
+    assert_statuses(
+        &report,
+        &[
+            (r#"response p99 < 5s in "reads""#, Passed),
+            (r#"response p99 < 5s in "peak""#, NotEvaluated),
+        ],
+    );
+}
+
+#[test]
 fn brief_lag_does_not_excuse_requests_that_a_slow_server_kept_from_being_sent() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated};
     let mut report = lagging_report(30, 100);

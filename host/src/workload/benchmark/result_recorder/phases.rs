@@ -116,6 +116,22 @@ impl Recorder {
         (phases, results)
     }
 
+    /// Returns the further phases of a step, which are named `STEP: STAGE`.
+    pub(crate) fn later_stages(&self, step: &str) -> Vec<MeasuredPhase> {
+        let mut phases = self.with_phases(|phases| {
+            let stages = phases.iter().filter(|phase| {
+                phase
+                    .report
+                    .name
+                    .strip_prefix(step)
+                    .is_some_and(|rest| rest.starts_with(": "))
+            });
+            Vec::from_iter(stages.cloned())
+        });
+        self.add_pauses(&mut phases);
+        phases
+    }
+
     /// Records the pauses of this process as the send lag of the bulk operations. The objects of a bulk are timed until
     /// long after its end.
     pub(super) fn add_pauses(&self, phases: &mut [MeasuredPhase]) {

@@ -1,0 +1,101 @@
+//! Operator files in searches and comparisons.
+
+use std::fs;
+
+use kperf_tests::{
+    report_assertions::{finding, metric},
+    widget_controller::Behaviour,
+};
+use serde_json::json;
+
+use super::operator_benchmark::{Testbed, assert_all_delayed};
+
+#[test]
+fn search_evaluates_the_file_thresholds_in_each_step() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["thresholds"] = json!(["update_to_reconciled p50 < 40ms"]);
+    // The first step runs whatever the timeout.
+    let (output, report) = testbed.run(
+        "search",
+        &[
+            "--from=20",
+            "--step=1s",
+            "--timeout=1s",
+            "--output=html=r.html",
+            "--output=markdown=r.md",
+        ],
+        3,
+    );
+    let read = |name| fs::read_to_string(testbed.kperf.path(name)).unwrap();
+    for text in [output.stdout, read("r.html"), read("r.md").replace('`', "")] {
+        assert!(
+            text.to_lowercase().contains("steps (update_to_reconciled)"),
+            "{text}"
+        );
+    }
+    assert_all_delayed(&report, 20);
+    let step = [("step", "20/s"), ("result", "fail")];
+    assert_eq!(metric(&report, "search_step", &step), Some(20.0));
+    let message = finding(&report, "benchmark/failed").unwrap();
+    // A pause of a busy machine can explain the excess of 10 ms.
+    let threshold = "`update_to_reconciled p50 < 40ms`";
+    let is_named = |result| message.contains(&format!("{threshold} {result}"));
+    assert!(
+        is_named("failed") || is_named("is inconclusive"),
+        "{message}"
+    );
+}
+
+#[test]
+fn compare_knows_the_direction_of_each_metric() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["metrics"] = json!({"url": controller.metrics_url(), "controller": "widget"});
+    let (_, report) = testbed.run("run", &[], 0);
+    for (side, factor) in [("before", 1.0), ("after", 2.0)] {
+        for run in 0..5 {
+            let mut report = report.clone();
+            report["run_id"] = json!(format!("{side}{run}"));
+            for metric in report["metrics"].as_array_mut().unwrap() {
+                let name = metric["name"].as_str().unwrap();
+                if name.starts_with("controller_") || name == "reconcile_throughput" {
+                    let noise = 1.0 + f64::from(run) / 1000.0;
+                    metric["value"] = json!(metric["value"].as_f64().unwrap() * factor * noise);
+                }
+            }
+            testbed
+                .kperf
+                .write(&format!("{side}/{run}.json"), &report.to_string());
+        }
+    }
+    let output = testbed.kperf.run(&["compare", "before", "--", "after"]);
+    let output = output.assert_exit_code(3);
+    let (main, other) = output.stdout.split_once("Other metrics").unwrap();
+    let (regressions, _) = other.split_once("  equivalent\n").unwrap();
+    let (_, improvements) = main.split_once("  improvement\n").unwrap();
+    let (improvements, _) = improvements.split_once("  equivalent\n").unwrap();
+    for row in [
+        "CPU per object",
+        "requests per object",
+        "peak memory",
+        "mean queue wait",
+    ] {
+        assert!(regressions.contains(row), "{row}: {}", output.stdout);
+    }
+    assert!(
+        improvements.contains("update throughput"),
+        "{}",
+        output.stdout
+    );
+}
+
+#[test]
+fn request_thresholds_of_a_step_cover_all_of_its_writes() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["thresholds"] = json!(["sent < 1"]);
+    let (_, report) = testbed.run("search", &["--from=20", "--step=1s", "--timeout=1s"], 3);
+    let message = finding(&report, "benchmark/failed").unwrap();
+    assert!(message.contains("(measured 60"), "{message}");
+}
