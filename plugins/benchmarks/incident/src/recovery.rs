@@ -10,13 +10,33 @@ const P50_MARGIN_NS: f64 = 2e6;
 /// The same for the p99, with a margin for a brief pause.
 const P99_TOLERANCE: f64 = 2.0;
 const P99_MARGIN_NS: f64 = 100e6;
+/// A second of the baseline is an outlier if its value exceeds this multiple of the median, plus a margin.
+const OUTLIER_FACTOR: u64 = 3;
+const OUTLIER_MARGIN_NS: u64 = 10_000_000;
+const OUTLIER_MARGIN_FAILURES: u64 = 2;
+
+/// Ignores outliers, because one stall before the incident would make any later latency look normal.
+fn highest_typical(mut values: Vec<u64>, margin: u64) -> u64 {
+    values.sort_unstable();
+    let median = values.get(values.len() / 2).copied().unwrap_or(0);
+    let limit = median.saturating_mul(OUTLIER_FACTOR).saturating_add(margin);
+    values
+        .into_iter()
+        .rfind(|value| *value <= limit)
+        .unwrap_or(0)
+}
 
 /// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended.
 pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64) -> Option<f64> {
-    let highest = |value: fn(&Second) -> u64| before.iter().map(value).max().unwrap_or(0);
-    let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE + P50_MARGIN_NS;
-    let max_p99 = highest(|second| second.response_p99_ns) as f64 * P99_TOLERANCE + P99_MARGIN_NS;
-    let max_failed = highest(|second| second.failed);
+    let is_silent = |second: &Second| second.response_p50_ns == 0 && second.failed == 0;
+    let highest = |value: fn(&Second) -> u64, margin| {
+        let active = before.iter().filter(|second| !is_silent(second));
+        highest_typical(active.map(value).collect(), margin)
+    };
+    let latency = |value| highest(value, OUTLIER_MARGIN_NS) as f64;
+    let max_p50 = latency(|second| second.response_p50_ns) * P50_TOLERANCE + P50_MARGIN_NS;
+    let max_p99 = latency(|second| second.response_p99_ns) * P99_TOLERANCE + P99_MARGIN_NS;
+    let max_failed = highest(|second| second.failed, OUTLIER_MARGIN_FAILURES);
     let is_at_baseline = |second: &Second| {
         second.failed <= max_failed
             && second.response_p50_ns > 0
@@ -24,7 +44,6 @@ pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64)
             && second.response_p99_ns as f64 <= max_p99
     };
     // A load with a low rate has seconds without responses even when it is healthy.
-    let is_silent = |second: &Second| second.response_p50_ns == 0 && second.failed == 0;
     let is_sparse = before.iter().filter(|second| is_silent(second)).count() > 1;
     let after: Vec<_> = after
         .iter()
@@ -63,6 +82,15 @@ mod tests {
             recovery_seconds(&seconds(0, &sparse), &seconds(16, &sparse), 16_000_000_000),
             Some(0.0)
         );
+    }
+
+    #[test]
+    fn stall_before_the_incident_does_not_raise_the_baseline() {
+        let before = seconds(0, &[(5, 9), (5, 9), (700, 1500), (6, 9), (5, 9)]);
+        for (after, expected) in [((200, 250), None), ((6, 9), Some(0.0))] {
+            let after = seconds(16, &[after; 4]);
+            assert_eq!(recovery_seconds(&before, &after, 16_000_000_000), expected);
+        }
     }
 
     #[test]

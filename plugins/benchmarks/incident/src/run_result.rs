@@ -26,7 +26,7 @@ pub(crate) fn conclude(
         run::report_metric(name, at_ns as f64 / 1e9, "seconds", &[]);
     }
     let loads = incident.loads.iter();
-    let results = loads.map(|load| LoadResult::evaluate(load, timeline.end_ns));
+    let results = loads.map(|load| LoadResult::evaluate(load, timeline.stop_ns));
     let mut results: Vec<LoadResult> = results.collect::<Result<_, _>>()?;
     // The most degraded load comes first.
     results.sort_by(|a, b| {

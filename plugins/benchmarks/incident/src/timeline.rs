@@ -25,6 +25,7 @@ const BASELINE_SCRAPE_LEAD: u64 = 2;
 const BASELINE_TIMEOUT_SECONDS: u64 = 2;
 /// How far from the start of the incident a measured load may start its second phase.
 const MAX_SKEW_SECONDS: u64 = BASELINE_TIMEOUT_SECONDS + 1;
+const MAX_UNSENT_RATIO: f64 = 0.1;
 const POLL_INTERVAL_MS: u64 = 10;
 
 pub(crate) fn phase_names(load: &MeasuredLoad) -> [String; 3] {
@@ -35,10 +36,9 @@ pub(crate) fn phase_names(load: &MeasuredLoad) -> [String; 3] {
 pub(crate) struct Timeline {
     /// When the incident started. All timestamps are in nanoseconds since the start of the run.
     pub(crate) start_ns: u64,
-    /// When the loads and webhook delays of the incident were signalled to stop.
+    /// When the loads and webhook delays of the incident were signalled to stop. The deletion of its objects, and the last
+    /// responses of its loads, are already part of the recovery.
     pub(crate) stop_ns: u64,
-    /// When the incident was over, including the deletion of its objects.
-    pub(crate) end_ns: u64,
     /// A message for each part of the incident that failed or had no effect.
     pub(crate) incomplete: Vec<String>,
 }
@@ -88,12 +88,8 @@ pub(crate) fn run(
     let call_counts = webhooks.iter().zip(calls);
     incomplete
         .extend(call_counts.filter_map(|(webhook, calls)| webhook.disable_delay(calls).err()));
-    let has_objects = running
-        .iter()
-        .any(|active| matches!(active, ActiveDisruption::Objects(..)));
     stop_incident(running, &mut incomplete)?;
-    // Waiting for the last responses of a disruptive load is already part of the recovery.
-    let end_ns = if has_objects { run::now_ns() } else { stop_ns };
+    let end_ns = run::now_ns();
     // The server counts a request when it ends, so scrape only after the last response of the period.
     wait_for_phases(incident, |[_, during, _]| during, periods.after)?;
     servers::checkpoint(0)?;
@@ -121,7 +117,6 @@ pub(crate) fn run(
     Ok(Timeline {
         start_ns: incident_start_ns,
         stop_ns,
-        end_ns,
         incomplete,
     })
 }
@@ -253,6 +248,8 @@ fn stop_incident(
                     );
                     // The reason may be empty, and the conclusion adds its own full stop.
                     incomplete.push(message.trim_end_matches(['.', ' ']).to_owned());
+                } else {
+                    incomplete.extend(describe_unsent(name)?);
                 }
             }
             ActiveDisruption::Command(program) => {
@@ -278,6 +275,19 @@ fn stop_incident(
         }
     }
     Ok(())
+}
+
+/// Returns a message if a disruptive load has not delivered its rate.
+fn describe_unsent(name: &str) -> Result<Option<String>, Failure> {
+    let run::RequestStats {
+        scheduled,
+        never_sent,
+        ..
+    } = run::impact(name, name)?.measured;
+    let is_undelivered = never_sent as f64 > MAX_UNSENT_RATIO * scheduled as f64;
+    Ok(is_undelivered.then(|| {
+        format!("{name}: {never_sent} of {scheduled} requests were never sent; set `client: auto`, or lower the rate")
+    }))
 }
 
 /// Builds the profile of a measured load. Its three phases share the same connections.

@@ -66,6 +66,61 @@ fn incident_report_names_degraded_load_and_slowdown_factor() {
     }
 }
 
+/// Runs an incident with one disruptive load against a server that has these faults.
+fn run_storm(
+    storm: &serde_json::Value,
+    faults: &str,
+    flags: &[&str],
+) -> (ProcessOutput, serde_json::Value) {
+    let kperf = kperf!();
+    let incident = json!({
+        "incident": "storm", "loads": measured_load(&["response p99 < 1m"]), "disruptions": [storm],
+        "periods": {"before": "8s", "during": "8s", "after": "8s"},
+    });
+    kperf.write("incident.yaml", &incident.to_string());
+    let command = [
+        "run",
+        "incident.yaml",
+        "--sim",
+        "--sim-faults",
+        faults,
+        "-o",
+        "r.json",
+    ];
+    let output = kperf.run(&[&command, flags].concat());
+    (output, kperf.json("r.json"))
+}
+
+fn list_storm(rate: u32, clients: u32) -> serde_json::Value {
+    let list = json!({"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}});
+    json!({"name": "storm", "rate": rate, "client": clients, "requests": [list]})
+}
+
+#[test]
+fn disruption_that_is_mostly_unsent_is_reported() {
+    let (output, report) = run_storm(&list_storm(100, 1), "latency=100ms", &[]);
+    let conclusion = report["answer"]["message"].as_str().unwrap();
+    assert!(
+        conclusion.contains("requests were never sent"),
+        "{output:?}"
+    );
+    // A busy machine can degrade the measured load, which is a result even of a weaker disruption.
+    if metric(&report, "incident_degraded", &[]) == Some(0.0) {
+        assert_eq!(report["answer"]["outcome"], "no-answer");
+    }
+}
+
+#[test]
+fn error_threshold_of_the_run_limits_the_failures_of_a_measured_load() {
+    let limit = ["--threshold=errors ratio < 50%"];
+    let (output, _) = run_storm(&list_storm(5, 50), "5xx=0.2", &limit);
+    assert_stdout_contains(&output, &["PASS reads: response p99 < 1m"]);
+    assert!(
+        !output.text().contains("requests were never sent"),
+        "{output:?}"
+    );
+}
+
 #[test]
 fn example_incidents_pass_validation_and_dry_run() {
     let kperf = kperf!();
