@@ -8,6 +8,7 @@ mod experiment_runs;
 mod gate_agreement;
 mod gate_evidence;
 mod gate_failed_runs;
+mod gated_metrics;
 mod report_tables;
 mod run_variation;
 mod table_gate_scope;

@@ -7,8 +7,11 @@ use run_result::{comparison::RowKind, component, named, names::metric};
 use super::Measure;
 use crate::component_metrics::component_of;
 
-/// The labels of values that describe only one step of a search, or one of several merged runs.
-const PARTIAL: [&str; 3] = ["part", "runner", "of_runners"];
+/// False for a value that describes only one step of a search, or one of several merged runs.
+pub(super) fn covers_whole_run(metric: &Metric) -> bool {
+    let labels = ["part", "runner", "of_runners"];
+    labels.iter().all(|key| metric.label(key).is_none())
+}
 
 pub(super) fn from_report(report: &Report) -> impl Iterator<Item = (String, Measure, &Metric)> {
     // An operator's controller has rows of its own.
@@ -21,7 +24,7 @@ pub(super) fn from_report(report: &Report) -> impl Iterator<Item = (String, Meas
     report
         .metrics
         .iter()
-        .filter(|metric| PARTIAL.iter().all(|key| metric.label(key).is_none()))
+        .filter(|metric| covers_whole_run(metric))
         .filter_map(move |metric| {
             let component = component_of(metric, &report.metrics)?;
             let (name, measure) = describe(metric)?;

@@ -1,6 +1,7 @@
 //! Extracts the metrics to compare from a report.
 
 pub(crate) mod benchmark_results;
+mod explanatory_rows;
 mod scraped_metrics;
 
 use std::{collections::BTreeMap, iter::zip};
@@ -16,6 +17,9 @@ use run_result::{
     workflow::{self, Workflow},
 };
 
+use self::explanatory_rows::{
+    is_disruption, is_incident, is_partial_latency, is_search, is_threshold_copy,
+};
 use super::{
     Measure, Tolerance,
     capacity::{CAPACITIES, Capacity},
@@ -44,8 +48,8 @@ pub(super) enum Role {
     /// See [`Measure::is_informational`].
     #[default]
     ByMeasure,
-    /// Never: the metric is a part of a latency that another row has as a whole, and rises if the other part falls.
-    Partial,
+    /// Never: the metric only explains the other rows, and may rise although they improve.
+    Explanatory,
     /// Always: a benchmark has reported the metric as its result.
     BenchmarkResult,
 }
@@ -94,7 +98,9 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
     collector.add_capacity(report);
     for (name, phase) in loads(report) {
+        let first = collector.0.len();
         collector.add_phase(&name, phase, report);
+        collector.mark_explanatory(first, |_| is_disruption(phase, report));
     }
     if !has_success(report) {
         // Without a successful request, the latencies only show when requests were abandoned.
@@ -109,16 +115,10 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         let labels = format_labels(&distribution.labels);
         let name = format!("{}{labels}", distribution.name);
         let population = Population::from_distribution(distribution, report);
-        let (is_partial, first) = (is_partial_latency(distribution, report), collector.0.len());
-        collector.add_quantiles(
-            &name,
-            &population,
-            generator_of(distribution, report),
-            !is_partial,
-        );
-        for quantile in collector.0[first..].iter_mut().filter(|_| is_partial) {
-            quantile.role = Role::Partial;
-        }
+        let first = collector.0.len();
+        let generator = generator_of(distribution, report);
+        collector.add_quantiles(&name, &population, generator, true);
+        collector.mark_explanatory(first, |_| is_partial_latency(distribution, report));
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
                 && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
@@ -132,11 +132,20 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
             ),
         };
         collector.add_error_ratio(&name, failed, total, true);
+        collector.mark_explanatory(first, |_| is_threshold_copy(distribution));
     }
+    let first = collector.0.len();
     collector.add_bulks(report);
+    let first_scraped = collector.0.len();
     collector.add_server_metrics(report);
+    // The bulks of an incident are disruptions, and the server's latencies and costs include those of the disruptions.
+    collector.mark_explanatory(first, |measure| {
+        is_incident(report) && measure != Measure::Memory
+    });
     collector.add_controller_metrics(report);
     collector.add_component_metrics(report);
+    // These values cover all steps, and a search takes higher steps on a better server.
+    collector.mark_explanatory(first_scraped, |_| is_search(report));
     collector.add_benchmark_results(report);
     collector.0
 }
@@ -167,7 +176,8 @@ pub(super) fn required_metrics(
     collector.add_component_metrics(&nonzero);
     // An error counter may not exist until the first error, and the throughput is not scraped.
     collector.0.retain(|Observation { measure, .. }| {
-        !matches!(measure, Measure::ErrorRatio | Measure::Throughput)
+        !is_search(report)
+            && !matches!(measure, Measure::ErrorRatio | Measure::Throughput)
             && !measure.is_informational(tolerances)
     });
     collector.add_benchmark_results(report);
@@ -183,16 +193,6 @@ pub(crate) fn measures(report: &Report) -> impl Iterator<Item = Measure> {
 
 pub(super) fn is_capacity(row_name: &str) -> bool {
     row_name == RowKind::CAPACITY.in_scope(CAPACITY_SCOPE)
-}
-
-/// Latencies of objects are named `ORIGIN_to_STATE`. The earliest origin of a tracker is `sent`, so the latency from any
-/// other origin is a part of the latency from `sent`.
-fn is_partial_latency(distribution: &Distribution, report: &Report) -> bool {
-    let Some((_, state)) = distribution.name.split_once("_to_") else {
-        return false;
-    };
-    let whole = format!("sent_to_{state}");
-    distribution.name != whole && report.distributions.iter().any(|other| other.name == whole)
 }
 
 fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {

@@ -83,7 +83,7 @@ impl MetricSamples {
     pub(super) fn is_informational(&self, tolerances: &[Tolerance]) -> bool {
         match self.role {
             Role::ByMeasure => self.measure.is_informational(tolerances),
-            Role::Partial => true,
+            Role::Explanatory => true,
             Role::BenchmarkResult => false,
         }
     }

@@ -24,9 +24,10 @@ use crate::{
 pub(super) const RUN_DURATION: &str = "run_duration";
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
-/// These metrics of a benchmark are no results: times since the start of the run include the set-up, and a threshold is a
-/// setting.
-const NON_RESULTS: [&str; 5] = [
+/// A default column does not gate these metrics: times since the start of the run include the set-up, a threshold is a
+/// setting, and the gate's comparison tests a recovery time within its resolution.
+const NON_RESULTS: [&str; 6] = [
+    metric::INCIDENT_RECOVERY.as_str(),
     metric::JOB_START.as_str(),
     metric::STEP_START.as_str(),
     metric::CHURN_START.as_str(),
@@ -302,7 +303,9 @@ fn workload_columns(report: &Report) -> Vec<String> {
         return columns;
     }
     if (2..=MAX_SUBJECTS).contains(&loads.len()) {
-        let mut columns = Vec::new();
+        // A workflow that polls can be slow although each request is fast.
+        let workflows = report.metric(metric::WORKFLOW_STARTED);
+        let mut columns = workflows.map_or_else(Vec::new, |_| quantiles("workflow"));
         for load in loads {
             let scope = format!("in {} as {}", quote(&load.name), load.name);
             columns.extend(["p50", "p99"].map(|q| format!("response {q} {scope} {q}")));

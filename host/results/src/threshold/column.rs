@@ -1,7 +1,11 @@
 //! The left side of a threshold as a column of a table.
 
 use kperf_report::Report;
-use run_result::{experiment::Bound, workflow::Workflow};
+use run_result::{
+    experiment::Bound,
+    names::metric::{HIGHEST_COUNT, HIGHEST_RATE},
+    workflow::Workflow,
+};
 
 use super::{Failures, Limit, ParseError, Statistic, Subject, ThresholdSpec, parse};
 use crate::{
@@ -32,7 +36,12 @@ impl ThresholdSpec {
     /// The measure that determines the direction and the tolerance of values in `unit`.
     pub(crate) fn measure(&self, unit: &str) -> Measure {
         let name = self.metric_name().unwrap_or_default();
-        match (unit, self.statistic) {
+        let statistic = match self.label("quantile") {
+            Some("mean") => Statistic::Mean,
+            Some(quantile) => quantile.parse().map_or(self.statistic, Statistic::Quantile),
+            None => self.statistic,
+        };
+        match (unit, statistic) {
             _ if self.is_error_ratio() || name.ends_with("error_ratio") => Measure::ErrorRatio,
             ("seconds", Statistic::Quantile(0.5)) => Measure::P50,
             ("seconds", Statistic::Quantile(0.99)) => Measure::P99,
@@ -46,8 +55,9 @@ impl ThresholdSpec {
                 Measure::Requests
             }
             ("requests-per-second" | "iterations-per-second", _) => Measure::Rate,
+            _ if self.is_on(HIGHEST_RATE) => Measure::Rate,
             ("objects-per-second" | "bits-per-second", _) => Measure::Throughput,
-            _ if self.is_on(run_result::names::metric::HIGHEST_COUNT) => Measure::Throughput,
+            _ if self.is_on(HIGHEST_COUNT) => Measure::Throughput,
             _ => Measure::Value,
         }
     }

@@ -5,9 +5,9 @@
 //! therefore counts.
 
 use kperf_report::{Metric, Report};
-use run_result::names::metric::{INCIDENT_RECOVERY, SEARCH_STEP};
+use run_result::names::metric::INCIDENT_RECOVERY;
 
-use super::{Collector, HALF_A_SECOND, QUANTILES, Role};
+use super::{Collector, HALF_A_SECOND, QUANTILES, Role, is_search};
 use crate::{
     compare::Measure, names::metric, terminal_summary::number_format::labels as format_labels,
     threshold::ThresholdSpec,
@@ -30,7 +30,7 @@ pub(crate) fn is_benchmark_metric(metric: &Metric) -> bool {
 impl Collector {
     pub(super) fn add_benchmark_results(&mut self, report: &Report) {
         // Searches, phases and controllers have rows of their own.
-        if report.metric(SEARCH_STEP).is_some() {
+        if is_search(report) {
             return;
         }
         let mut results = Vec::from_iter(report.metrics.iter().filter(|result| {

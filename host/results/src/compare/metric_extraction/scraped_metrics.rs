@@ -74,7 +74,11 @@ impl Collector {
 
     pub(super) fn add_server_metrics(&mut self, report: &Report) {
         let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
-        let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
+        let named = |name: &'static str| {
+            metrics.iter().filter(move |metric| {
+                metric.name == name && component_rows::covers_whole_run(metric)
+            })
+        };
         if let Some(cpu) = own_traffic.server_cpu_per_request() {
             self.add(
                 &RowKind::SERVER_CPU.in_scope("server"),
