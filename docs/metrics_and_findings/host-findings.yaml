@@ -406,7 +406,7 @@
   findings:
     - code: compare/left-out
       severity: [warning]
-      meaning: "[Invalid runs](../guides/regression-testing.md#which-runs-are-valid), or the outliers of a history, were excluded."
+      meaning: "[Invalid runs](comparisons.md#which-runs-are-valid), or the outliers of a history, were excluded."
       fix: "Fix the cause, and repeat them."
     - code: compare/outliers
       severity: [warning]
