@@ -100,7 +100,7 @@
       fix: "If the run was shorter, lower the rate of events or the number of watches."
     - code: target/watches-stalled
       severity: [warning]
-      meaning: "Watches stayed open but stopped delivering events while writes continued. The missing events count as slow in `watch_delivery`."
+      meaning: "Watches stalled, skipped events or were closed early, while writes continued. The missing events count as slow in `watch_delivery`."
       fix: "Check the server's watch cache and any proxy in front of the server."
     - code: run/timeout
       severity: [error]

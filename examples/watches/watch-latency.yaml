@@ -7,7 +7,7 @@ specs:
     duration: 10
     client: 60 # Each held watch occupies a client.
     requests:
-      - shares: 90
+      - shares: 10
         patch:
           version: v1
           resource: configmaps
@@ -17,6 +17,6 @@ specs:
           patchType: merge
           body: '{"data": {"k": "VALUE"}}'
           placeholder: VALUE
-      - shares: 10
+      - shares: 90 # The watches start first. The patches then get the whole rate.
         plugin: watch
         config: {version: v1, resource: configmaps, namespace: ns-1, watchers: 50}

@@ -364,7 +364,7 @@ pub struct PhaseResult {
     /// Nanoseconds from the send of each write to each watch that received its change, if the phase both writes and watches a
     /// resource.
     pub watch_delivery: TimeHistogram,
-    /// Number of events that stalled watches never received.
+    /// Number of events that the watches never received.
     pub missing_watch_events: u64,
     /// True if the source provided the arrival times, so that the configured pacing was not used.
     pub is_replay: bool,

@@ -71,3 +71,11 @@ pub enum ExchangeKind {
     /// A watch that succeeds once it has been held open for `hold`. Its latency is measured up to the response headers.
     Watch { hold: Duration },
 }
+
+impl ExchangeKind {
+    /// A watch that is held for a day or more lasts until its phase ends.
+    #[must_use]
+    pub fn is_whole_phase_watch(self) -> bool {
+        matches!(self, Self::Watch { hold } if hold.as_secs() >= 24 * 3600)
+    }
+}

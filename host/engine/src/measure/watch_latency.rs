@@ -5,7 +5,7 @@
 //! different shards.
 //!
 //! A watch has stalled if it received nothing for some time until its end, although writes in its scope continued.
-//! The events of those writes are counted as missing.
+//! The events of those writes are counted as missing. So are the events that a watch skips, or loses by an early end.
 
 mod scope;
 mod selections;
@@ -36,6 +36,8 @@ const MAX_LEAD: Duration = Duration::from_secs(5);
 const MAX_UNMATCHED_EVENTS: usize = 1 << 20;
 /// An event may still be in flight for this long, or for twice the highest measured latency if that is longer.
 const MIN_GRACE_PERIOD: Duration = Duration::from_secs(1);
+/// The default of kube-apiserver's `--min-request-timeout`.
+const MIN_SERVER_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// A `resourceVersion` and the index of its resource. A server may store some resources in a separate etcd.
 type Version = (u64, u32);
@@ -45,7 +47,7 @@ type Version = (u64, u32);
 pub(crate) struct RecordedVersions {
     writes: Vec<(Version, Write)>,
     events: Vec<ReceivedEvent>,
-    silent_watches: Vec<SilentWatch>,
+    ended_watches: Vec<EndedWatch>,
 }
 
 /// A successful write.
@@ -67,6 +69,8 @@ impl Write {
 pub(crate) struct WatchProgress {
     scope: Scope,
     started_at: Instant,
+    /// From this age, the server may end the watch.
+    timeout: Duration,
     highest_version: u64,
     last_read_at: Instant,
 }
@@ -75,7 +79,11 @@ impl WatchProgress {
     pub(crate) fn start(path: &str, query: &str, started_at: Instant) -> Option<Self> {
         // Without a version, the first events are the existing objects.
         let version = scope::parameter(query, "resourceVersion");
+        let timeout = scope::parameter(query, "timeoutSeconds").and_then(|text| text.parse().ok());
         Some(Self {
+            timeout: timeout
+                .filter(|seconds| *seconds > 0)
+                .map_or(MIN_SERVER_TIMEOUT, Duration::from_secs),
             scope: Scope::from_watch(path, query)?,
             started_at,
             highest_version: version.and_then(|text| text.parse().ok()).unwrap_or(0),
@@ -84,11 +92,13 @@ impl WatchProgress {
     }
 }
 
-/// A watch that received nothing for some time before it ended.
+/// A watch that received nothing for some time before it ended, or that was cut off.
 #[derive(Clone, Copy, Debug)]
-struct SilentWatch {
+struct EndedWatch {
     progress: WatchProgress,
     ended_at: Instant,
+    /// The server or the network ended the watch before its timeout.
+    was_cut_off: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -97,7 +107,9 @@ struct ReceivedEvent {
     received_at: Instant,
     /// When the watch started. A watch also delivers objects that were written before its start.
     watch_start: Instant,
-    selector: Option<u64>,
+    scope: Scope,
+    /// The highest version that the watch had received before.
+    previous_version: u64,
 }
 
 /// Records the object versions of one resource.
@@ -135,10 +147,24 @@ impl VersionLog {
         versions.writes.push(((version, self.resource), write));
     }
 
-    pub(crate) fn record_watch_end(&self, progress: WatchProgress, ended_at: Instant) {
-        if ended_at.saturating_duration_since(progress.last_read_at) > MIN_GRACE_PERIOD {
-            let watch = SilentWatch { progress, ended_at };
-            self.versions.borrow_mut().silent_watches.push(watch);
+    pub(crate) fn record_watch_end(
+        &self,
+        progress: WatchProgress,
+        ended_at: Instant,
+        is_cancelled: bool,
+    ) {
+        let age = ended_at.saturating_duration_since(progress.started_at);
+        // The server's timer starts before the response headers arrive.
+        let was_cut_off = !is_cancelled && age + MIN_GRACE_PERIOD < progress.timeout;
+        if was_cut_off
+            || ended_at.saturating_duration_since(progress.last_read_at) > MIN_GRACE_PERIOD
+        {
+            let watch = EndedWatch {
+                progress,
+                ended_at,
+                was_cut_off,
+            };
+            self.versions.borrow_mut().ended_watches.push(watch);
         }
     }
 
@@ -153,13 +179,14 @@ impl VersionLog {
         watch.last_read_at = Instant::now();
         let events = &mut self.versions.borrow_mut().events;
         for version in versions {
-            watch.highest_version = watch.highest_version.max(version);
             events.push(ReceivedEvent {
                 version: (version, self.resource),
                 received_at,
                 watch_start: watch.started_at,
-                selector: watch.scope.subset,
+                scope: watch.scope,
+                previous_version: watch.highest_version,
             });
+            watch.highest_version = watch.highest_version.max(version);
         }
     }
 }
@@ -184,10 +211,10 @@ pub(crate) struct DeliveryTracker {
     writes: BTreeMap<Version, Write>,
     /// Events without a known write.
     unmatched: Vec<ReceivedEvent>,
-    silent_watches: Vec<SilentWatch>,
+    ended_watches: Vec<EndedWatch>,
     selections: Selections,
     pub(crate) latencies: TimeHistogram,
-    /// Number of events that stalled watches never received.
+    /// Number of events that the watches never received.
     pub(crate) missing: u64,
 }
 
@@ -206,23 +233,30 @@ impl DeliveryTracker {
             self.writes.pop_first();
         }
         self.unmatched.append(&mut versions.events);
-        self.silent_watches.append(&mut versions.silent_watches);
+        self.ended_watches.append(&mut versions.ended_watches);
     }
 
     /// Counts the missing events of the watches that have ended since the last call.
     pub(crate) fn count_missing(&mut self) {
-        for watch in mem::take(&mut self.silent_watches) {
+        for watch in mem::take(&mut self.ended_watches) {
             self.missing += self.overdue_events(&watch);
         }
     }
 
-    fn overdue_events(&self, watch: &SilentWatch) -> u64 {
+    fn overdue_events(&self, watch: &EndedWatch) -> u64 {
         let WatchProgress {
             scope,
             highest_version,
+            started_at,
             last_read_at,
             ..
         } = watch.progress;
+        // A watch that is cut off also loses its backlog.
+        let since = if watch.was_cut_off {
+            started_at
+        } else {
+            last_read_at
+        };
         if !scope
             .subset
             .is_none_or(|selector| self.selections.is_active(selector))
@@ -235,22 +269,25 @@ impl DeliveryTracker {
             .range((highest_version, u32::MAX)..)
             .rev()
             .map(|(_, write)| write)
-            .take_while(|write| write.ended_at > last_read_at)
-            .filter(|write| write.sent_at > last_read_at && write.ended_at <= watch.ended_at)
+            .take_while(|write| write.ended_at > since)
+            .filter(|write| write.sent_at > since && write.sent_at < watch.ended_at)
             .filter(|write| write.scope.is_some_and(|written| scope.contains(written)));
         // The age of an event is measured up to the last write, because a paused load generator reads no events.
         let Some(last_sent_at) = undelivered.clone().map(|write| write.sent_at).max() else {
             return 0;
         };
         let grace_period = MIN_GRACE_PERIOD.max(Duration::from_nanos(self.latencies.max()) * 2);
-        let is_overdue =
-            |write: &Write| last_sent_at.saturating_duration_since(write.ended_at) > grace_period;
+        let is_overdue = |write: &Write| {
+            watch.was_cut_off
+                || last_sent_at.saturating_duration_since(write.ended_at) > grace_period
+        };
         match scope.subset {
             None => undelivered.filter(|write| is_overdue(write)).count() as u64,
             Some(selector) => {
                 let targets =
                     undelivered.filter_map(|write| Some((write.target()?, is_overdue(write))));
-                self.selections.expected_events(selector, targets)
+                self.selections
+                    .expected_events(selector, targets, watch.was_cut_off)
             }
         }
     }
@@ -269,8 +306,9 @@ impl DeliveryTracker {
                 let sent_at = write.sent_at;
                 if event.watch_start <= sent_at && sent_at <= event.received_at {
                     latencies_ns.push((event.received_at - sent_at).as_nanos() as u64);
+                    self.missing += count_skipped(&self.writes, event);
                 }
-                if let Some((selector, target)) = event.selector.zip(write.target()) {
+                if let Some((selector, target)) = event.scope.subset.zip(write.target()) {
                     self.selections.add_event(selector, target, event.version.0);
                 }
                 false
@@ -280,6 +318,23 @@ impl DeliveryTracker {
         self.unmatched = unmatched;
         self.latencies.extend(latencies_ns);
     }
+}
+
+/// A watch delivers its events in the order of their versions, so the writes between two of its events are lost.
+fn count_skipped(writes: &BTreeMap<Version, Write>, event: &ReceivedEvent) -> u64 {
+    let (version, _) = event.version;
+    if event.scope.subset.is_some() || version <= event.previous_version.saturating_add(1) {
+        return 0;
+    }
+    // The initial events have no order, and no-op writes return their versions.
+    let ordered_from = event.watch_start + MIN_GRACE_PERIOD;
+    let between = writes
+        .range((event.previous_version + 1, 0)..(version, 0))
+        .rev();
+    between
+        .take_while(|(_, write)| write.sent_at > ordered_from)
+        .filter(|(_, write)| write.scope.is_some_and(|scope| event.scope.contains(scope)))
+        .count() as u64
 }
 
 #[cfg(test)]

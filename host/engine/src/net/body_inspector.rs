@@ -35,7 +35,7 @@ pub(crate) struct BodyReader {
     gzip: Option<Box<GzipDecoder>>,
     gzip_error: Option<GzipError>,
     /// True if the client ends the response before the server does.
-    is_cancelled: bool,
+    pub(super) is_cancelled: bool,
     /// Set only if the versions of the watch's events are recorded.
     pub(super) progress: Option<WatchProgress>,
 }

@@ -300,7 +300,9 @@ impl Exchange {
         }
         // A watch with a limited read rate falls behind on purpose.
         if let (Some(progress), None) = (body.progress, self.request.bytes_per_second) {
-            versions.record_watch_end(progress, ended_at);
+            let is_cancelled =
+                body.is_cancelled || matches!(end, ExchangeEnd::Abandoned | ExchangeEnd::Aborted);
+            versions.record_watch_end(progress, ended_at, is_cancelled);
         }
     }
 

@@ -156,7 +156,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
 fn stalled_watches(result: &PhaseResult) -> Option<report::Finding> {
     (result.missing_watch_events > 0).then(|| {
         let message = format!(
-            "watches stalled while writes continued: at least {} never arrived. Missing events count as slow in `watch_delivery`. Check the server's watch cache and any proxy in front of the server",
+            "watches stalled, skipped events or were closed early: at least {} never arrived. Missing events count as slow in `watch_delivery`. Check the server's watch cache and any proxy in front of the server",
             kperf_text::count_as(result.missing_watch_events, "event", "events")
         );
         report::Finding::with_severity(Severity::Warning, code::TARGET_WATCHES_STALLED, message)

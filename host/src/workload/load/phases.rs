@@ -28,6 +28,7 @@ use crate::{
 };
 
 mod shard_count;
+mod watch_start;
 mod watch_stream_usage;
 
 use shard_count::choose_shards;
@@ -195,6 +196,10 @@ impl PhaseRunner {
         let engine = engine
             .with_context(|| format!("cannot connect to {description}"))
             .or_exit(Exit::Target)?;
+        phases
+            .iter()
+            .filter_map(watch_start::warning)
+            .for_each(warn);
         if let Some(max_streams) = engine.connections().max_streams {
             let warnings = phases
                 .iter()

@@ -173,6 +173,27 @@ fn stalled_watch_fails_a_threshold_on_its_delivery() {
 }
 
 #[test]
+fn warns_if_held_watches_start_late() {
+    for (shares, warns) in [(1, true), (1000, false)] {
+        let kperf = kperf!();
+        let watch = json!({"version": "v1", "resource": "nodes", "watchers": 5});
+        let get = json!({"version": "v1", "resource": "nodes", "name": "node-0"});
+        let requests = json!([{"shares": 99, "staleGet": get}, {"shares": shares, "plugin": "watch", "config": watch}]);
+        let spec = json!({"rate": 50, "duration": 1, "client": 20, "requests": requests});
+        kperf.write(
+            "p.yaml",
+            &json!({"version": 1, "specs": [spec]}).to_string(),
+        );
+        let output = kperf.run(&["run", "p.yaml", "--sim"]);
+        assert_eq!(
+            output.stderr.contains("5 held watches start"),
+            warns,
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
 fn simulated_kubelets_register_nodes_and_open_watches() {
     let kperf = kperf!();
     // The start-up of a node takes nine requests.

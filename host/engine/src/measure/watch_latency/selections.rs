@@ -51,12 +51,13 @@ impl Selections {
             .is_some_and(|total| *total >= MIN_MATCHES)
     }
 
-    /// Returns the expected events of the overdue writes, or 0 if their absence may be chance. `undelivered` has the
+    /// Returns the expected events of the overdue writes, or 0 if their absence may be chance and the watch was not cut off. `undelivered` has the
     /// target of each write since the watch's last event, and whether that write is overdue.
     pub(super) fn expected_events(
         &self,
         selector: u64,
         undelivered: impl Iterator<Item = (u64, bool)>,
+        was_cut_off: bool,
     ) -> u64 {
         let mut by_target: HashMap<u64, (u64, u64)> = HashMap::new();
         for (target, is_overdue) in undelivered {
@@ -76,9 +77,9 @@ impl Selections {
         }
         // At a constant match rate, this is the negative logarithm of the probability that all matches come first.
         let evidence = total_matches * (expected / total_matches.max(1.0)).ln_1p();
-        if evidence < MIN_EVIDENCE {
+        if evidence < MIN_EVIDENCE && !was_cut_off {
             return 0;
         }
-        expected as u64
+        expected.round() as u64
     }
 }

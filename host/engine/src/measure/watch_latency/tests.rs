@@ -105,7 +105,7 @@ fn missing_events(path: &str, highest_version: u64, read_ms: u64, end_ms: u64) -
         last_read_at: after(read_ms),
         ..watch("watch=true", start)
     };
-    log.record_watch_end(progress, after(end_ms));
+    log.record_watch_end(progress, after(end_ms), true);
     let mut deliveries = DeliveryTracker::default();
     deliveries.add(&mut log.versions.borrow_mut());
     deliveries.count_missing();
@@ -149,6 +149,36 @@ fn healthy_watches_have_no_missing_events() {
     }
 }
 
+#[test]
+fn counts_events_that_a_watch_skips_or_loses_by_an_early_end() {
+    // The versions 1 to 10 are written one every 400 ms, and the watch ends 100 ms after the last.
+    for (query, received, is_cancelled, missing) in [
+        ("", &[1, 2, 3, 4, 8, 9, 10][..], true, 3),
+        ("", &[1, 2, 3, 4, 5, 6, 7, 8], false, 2),
+        ("", &[1, 2, 3, 4, 5, 6, 7, 8], true, 0),
+        ("timeoutSeconds=4", &[1, 2, 3, 4, 5, 6, 7, 8], false, 0),
+    ] {
+        let log = VersionLog {
+            resource: 0,
+            versions: Rc::default(),
+        };
+        let start = Instant::now();
+        let after = |ms| start + Duration::from_millis(ms);
+        for version in 1..=10 {
+            log.record_write(version, patch(POD, after(version * 400)));
+        }
+        let mut progress = watch(query, start);
+        log.record_events(&mut progress, received.iter().copied(), after(4050));
+        progress.last_read_at = after(4050);
+        log.record_watch_end(progress, after(4100), is_cancelled);
+        let mut deliveries = DeliveryTracker::default();
+        deliveries.add(&mut log.versions.borrow_mut());
+        deliveries.match_events();
+        deliveries.count_missing();
+        assert_eq!(deliveries.missing, missing, "{query}: {received:?}");
+    }
+}
+
 /// Returns the missing events of a watch with a selector. There are 1,000 writes, one every 10 ms. `object` names the
 /// object of each write, and `is_received` selects the events.
 fn missing_selected_events(object: fn(u64) -> u64, is_received: fn(u64) -> bool) -> u64 {
@@ -167,7 +197,7 @@ fn missing_selected_events(object: fn(u64) -> u64, is_received: fn(u64) -> bool)
             progress.last_read_at = after(version * 10);
         }
     }
-    log.record_watch_end(progress, after(10_100));
+    log.record_watch_end(progress, after(10_100), true);
     let mut deliveries = DeliveryTracker::default();
     deliveries.add(&mut log.versions.borrow_mut());
     deliveries.match_events();

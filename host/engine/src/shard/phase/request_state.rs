@@ -15,9 +15,6 @@ use crate::{
     shard::request_prefetch::FetchedRequest,
 };
 
-/// A watch with at least this hold duration is held for the whole phase.
-const WHOLE_PHASE_HOLD: Duration = Duration::from_secs(24 * 3600);
-
 /// A request that is being handled, with all its attempts.
 pub(super) struct ActiveRequest {
     pub(super) fetched: FetchedRequest,
@@ -100,7 +97,7 @@ impl ActiveRequest {
     /// True for a watch that is held for the whole phase.
     pub(super) fn is_whole_phase_watch(&self) -> bool {
         self.hold_duration()
-            .is_some_and(|hold| hold >= WHOLE_PHASE_HOLD)
+            .is_some_and(|hold| ExchangeKind::Watch { hold }.is_whole_phase_watch())
     }
 }
 

@@ -19,13 +19,14 @@ use tracing::subscriber::NoSubscriber;
 
 use super::PreparedPhase;
 use crate::workload::load::{
-    generator_request_source::SAMPLE_LABEL, workflow_sampling::simulate_successes,
+    generator_request_source::{SAMPLE_LABEL, WeightedGenerator},
+    workflow_sampling::simulate_successes,
 };
 
 /// Limits of the prediction. If watches exhaust the streams only later, the self-check reports it after the run.
-const MAX_REQUESTS: u64 = 100_000;
+pub(super) const MAX_REQUESTS: u64 = 100_000;
 const MAX_TIME: Duration = Duration::from_secs(2);
-const BATCH_SIZE: u32 = 256;
+pub(super) const BATCH_SIZE: u32 = 256;
 
 /// Returns a warning if a request of the phase will be scheduled while held watches occupy all streams.
 pub(super) fn warning(phase: &PreparedPhase, conns: u32, max_streams: u32) -> Option<String> {
@@ -49,19 +50,24 @@ pub(super) fn warning(phase: &PreparedPhase, conns: u32, max_streams: u32) -> Op
     })
 }
 
-/// Opens the generators of a phase. `None` if they hold no watches. They get no files, because reading a log twice is
-/// too expensive.
+/// The generator gets no files, because reading a log twice is too expensive.
+pub(super) fn open_sample(
+    entry: &WeightedGenerator,
+    instances: &mut SharedInstances,
+) -> Option<Box<dyn Source>> {
+    let context = OpenContext {
+        shards: 1,
+        labels: vec![SAMPLE_LABEL.into()],
+        ..OpenContext::default()
+    };
+    Some(Box::new(entry.open(context, instances).ok()?))
+}
+
+/// Opens the generators of a phase. `None` if they hold no watches.
 fn open(phase: &PreparedPhase) -> Option<Mix> {
     let mut instances = SharedInstances::default();
-    let sources = phase.generators.iter().map(|entry| {
-        let context = OpenContext {
-            shards: 1,
-            labels: vec![SAMPLE_LABEL.into()],
-            ..OpenContext::default()
-        };
-        let source: Box<dyn Source> = Box::new(entry.open(context, &mut instances).ok()?);
-        Some((entry.shares, source))
-    });
+    let generators = phase.generators.iter();
+    let sources = generators.map(|entry| Some((entry.shares, open_sample(entry, &mut instances)?)));
     let mix = Mix::new(sources.collect::<Option<_>>()?, 0, 0).ok()?;
     let mut kinds = mix.templates().iter().map(|template| template.kind);
     kinds
