@@ -60,10 +60,15 @@ impl LoadResult {
             "times",
             &labels,
         );
+        let is_degraded_after = impact_after.is_valid && !impact_after.worsened.is_empty();
         // The seconds describe only requests, so they do not show when a slow workflow recovered.
-        let recovery_seconds =
-            recovery_seconds(&run::seconds(&before), &run::seconds(&after), end_ns)
-                .filter(|_| !has_worsened(&impact_after, "workflow"));
+        let recovery_seconds = recovery_seconds(
+            &run::seconds(&before),
+            &run::seconds(&after),
+            end_ns,
+            is_degraded_after,
+        )
+        .filter(|_| !has_worsened(&impact_after, "workflow"));
         if let Some(seconds) = recovery_seconds {
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }

@@ -26,8 +26,14 @@ fn highest_typical(mut values: Vec<u64>, margin: u64) -> u64 {
         .unwrap_or(0)
 }
 
-/// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended.
-pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64) -> Option<f64> {
+/// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended. If the period
+/// after the incident `is_degraded` as a whole, the recovery must follow any relapse.
+pub(crate) fn recovery_seconds(
+    before: &[Second],
+    after: &[Second],
+    end_ns: u64,
+    is_degraded: bool,
+) -> Option<f64> {
     let is_silent = |second: &Second| second.response_p50_ns == 0 && second.failed == 0;
     let highest = |value: fn(&Second) -> u64, margin| {
         let active = before.iter().filter(|second| !is_silent(second));
@@ -49,7 +55,17 @@ pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64)
         .iter()
         .filter(|second| !(is_sparse && is_silent(second)))
         .collect();
-    let mut windows = after.windows(WINDOW_SECONDS);
+    let is_far_from_baseline = |second: &&Second| {
+        second.failed > max_failed
+            || second.response_p50_ns == 0
+            || second.response_p50_ns as f64 > max_p50 * OUTLIER_FACTOR as f64
+    };
+    let last_relapse = after
+        .windows(WINDOW_SECONDS)
+        .rposition(|window| is_degraded && window.iter().all(is_far_from_baseline));
+    let mut windows = after
+        .windows(WINDOW_SECONDS)
+        .skip(last_relapse.unwrap_or(0));
     let first = windows
         .find(|window| window.iter().copied().all(is_at_baseline))?
         .first()?;
@@ -79,7 +95,12 @@ mod tests {
     fn load_below_one_request_per_second_recovers() {
         let sparse = [(9, 9), (0, 0)].repeat(4);
         assert_eq!(
-            recovery_seconds(&seconds(0, &sparse), &seconds(16, &sparse), 16_000_000_000),
+            recovery_seconds(
+                &seconds(0, &sparse),
+                &seconds(16, &sparse),
+                16_000_000_000,
+                true
+            ),
             Some(0.0)
         );
     }
@@ -89,7 +110,10 @@ mod tests {
         let before = seconds(0, &[(5, 9), (5, 9), (700, 1500), (6, 9), (5, 9)]);
         for (after, expected) in [((200, 250), None), ((6, 9), Some(0.0))] {
             let after = seconds(16, &[after; 4]);
-            assert_eq!(recovery_seconds(&before, &after, 16_000_000_000), expected);
+            assert_eq!(
+                recovery_seconds(&before, &after, 16_000_000_000, true),
+                expected
+            );
         }
     }
 
@@ -102,9 +126,12 @@ mod tests {
             (&[(400, 500), OK, (200, 300), OK, OK, OK], Some(3.0)),
             (&[(9, 4000), (9, 2000), OK, OK, OK], Some(2.0)),
             (&[(0, 0), (0, 0), (0, 0), OK, OK], None),
+            (&[OK, OK, OK, (0, 0), (900, 900), (900, 900)], None),
+            (&[OK, OK, OK, (0, 0), (0, 0), (0, 0), OK, OK, OK], Some(6.0)),
+            (&[OK, OK, OK, (20, 30), (20, 30), (20, 30)], Some(0.0)),
         ] {
             assert_eq!(
-                recovery_seconds(&before, &seconds(16, after), 16_000_000_000),
+                recovery_seconds(&before, &seconds(16, after), 16_000_000_000, true),
                 expected
             );
         }

@@ -257,9 +257,9 @@ fn stop_incident(
                 let last_line = exit.output.trim().lines().last().unwrap_or_default();
                 if exit.exit_code > 0 {
                     let code = exit.exit_code;
-                    incomplete.push(format!(
-                        "a command in `disruptions` exited with code {code}: {last_line}"
-                    ));
+                    let message =
+                        format!("a command in `disruptions` exited with code {code}: {last_line}");
+                    incomplete.push(message.trim_end_matches([':', '.', ' ']).to_owned());
                 } else if exit.exit_code < 0 {
                     let message = format!(
                         "a command in `disruptions` was still running at the end of the incident and was terminated; last output: {last_line}"
