@@ -94,8 +94,10 @@ impl<'a> Diagnosis<'a> {
 
     pub(crate) fn is_generator_limited(&self) -> bool {
         let client = self.added.get(Component::Client);
-        matches!(self.client_wait, ClientWait::SendLag | ClientWait::Streams)
-            && client > 0.0
+        matches!(
+            self.client_wait,
+            ClientWait::SendLag | ClientWait::Streams | ClientWait::Clients
+        ) && client > 0.0
             && client >= self.added.positive_total() * MIN_GENERATOR_SHARE
     }
 

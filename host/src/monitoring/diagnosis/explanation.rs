@@ -104,7 +104,7 @@ impl Diagnosis<'_> {
         match contributors.as_slice() {
             [] if self.has_more_rejections() => "requests were rejected with HTTP 429".to_owned(),
             [] if self.has_more_errors(|_| true) => {
-                "unknown: requests failed without becoming much slower; see the errors".to_owned()
+                "unknown, because the added latency is too small to explain the failures; see the errors".to_owned()
             }
             [] => "unknown, because the mean latency did not grow significantly".to_owned(),
             [Component::Unattributed] => format!("unknown, because {}", self.describe_ambiguity()),

@@ -521,16 +521,16 @@ fn separates_the_client_without_server_metrics() {
 
 #[test]
 fn distinguishes_the_reasons_for_client_time() {
-    for (metric, advice, is_generator_limited) in [
-        ("send_lag_mean", "load generator is saturated", true),
-        ("stream_wait_mean", "raise --conns", true),
-        ("cpu", "raise --client", false),
+    for (metric, advice) in [
+        ("send_lag_mean", "load generator is saturated"),
+        ("stream_wait_mean", "raise --conns"),
+        ("cpu", "raise --client"),
     ] {
         let waiting = with_metric(phase("GET", |_| 5.0, 200.0), metric, 0.2);
         let outcome = diagnose(&[gets(HEALTHY)], &[&waiting]);
         outcome.assert(Some(Client), &[(Client, 200.0)]);
         assert!(outcome.explanation.contains(advice), "{outcome:?}");
-        assert_eq!(outcome.is_generator_limited, is_generator_limited);
+        assert!(outcome.is_generator_limited);
     }
 }
 

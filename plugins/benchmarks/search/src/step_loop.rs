@@ -96,7 +96,9 @@ pub(crate) fn search(
             // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise
             // the search has no result.
             Err(failure)
-                if rate_search.highest_passed().is_some() || failure.code == "not-measured" =>
+                if rate_search.highest_passed().is_some()
+                    || failure.code == "not-measured"
+                    || failure.code == "invalid-config" && !steps.is_empty() =>
             {
                 let reason = format!("at {rate} {unit}: {}", failure.message);
                 early_stop = Some(EarlyStop::StepError(reason));
