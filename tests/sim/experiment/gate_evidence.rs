@@ -29,6 +29,26 @@ pub(super) fn with_failures(mut report: Value, failed: u64) -> Value {
 }
 
 #[test]
+fn errors_in_two_of_five_runs_are_not_noise() {
+    for (runs, outcome) in [
+        (&[1, 3][..], Outcome::Inconclusive),
+        (&[1], Outcome::Passed),
+    ] {
+        let kperf = write_runs(&["a", "b"], |_, noise| with_failures(load(20.0 * noise), 0));
+        for run in runs {
+            edit_run(&kperf, "b", *run, |report| {
+                *report = with_failures(report.take(), 9);
+            });
+        }
+        assert_gates(
+            &kperf,
+            &["--tolerance=10%", "--tolerance=failed 1%"],
+            &outcome.to_string(),
+        );
+    }
+}
+
+#[test]
 fn partial_outage_of_some_runs_is_not_noise() {
     for (level, outcome) in [("b", Outcome::Inconclusive), ("a", Outcome::Passed)] {
         let kperf = write_runs(&["a", "b"], |_, noise| with_failures(load(20.0 * noise), 0));

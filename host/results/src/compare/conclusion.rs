@@ -127,8 +127,7 @@ impl<'a> Conclusion<'a> {
         if outcome == Outcome::Inconclusive {
             return "a regression cannot be ruled out".to_owned();
         }
-        let is_headline =
-            |row: &&Row| row.is_regression() || row.relevance() < Relevance::SideEffect;
+        let is_headline = |row: &&Row| row.is_regression() || row.relevance() == Relevance::Main;
         let suffix = self.inconclusive_suffix().unwrap_or_default();
         let Some(first) = self.changes().find(is_headline) else {
             return format!("no significant regression{suffix}");

@@ -26,6 +26,7 @@ pub(super) struct MetricSamples {
     role: Role,
     /// Whether a value is the difference of two timestamps in whole seconds.
     has_whole_seconds: bool,
+    has_stream_wait: bool,
     pub(super) bound: Option<Bound>,
     pub(super) before: Samples,
     pub(super) after: Samples,
@@ -53,10 +54,9 @@ impl MetricSamples {
     }
 
     fn add(&mut self, side: usize, run: usize, observation: &Observation, report: &Report) {
-        self.has_whole_seconds |= observation
-            .estimate
-            .reasons
-            .contains(&Uncertainty::TimestampResolution);
+        let reasons = &observation.estimate.reasons;
+        self.has_whole_seconds |= reasons.contains(&Uncertainty::TimestampResolution);
+        self.has_stream_wait |= reasons.contains(&Uncertainty::StreamWait);
         self.bound = Bound::combine(self.bound, observation.bound);
         let samples = match side {
             0 => &mut self.before,
@@ -130,6 +130,9 @@ impl MetricSamples {
         }
         let cause = match (self.measure, self.bound) {
             _ if is_capacity(&self.name) => Cause::SearchRange,
+            _ if self.has_stream_wait && verdict.cause() == Some(Cause::SendLag) => {
+                Cause::StreamWait
+            }
             _ if !self.before.has_mixed_bounds(&self.after) => return verdict,
             (Measure::Size, Some(Bound::AtMost)) => Cause::ErrorResponses,
             _ => Cause::Sampling,
@@ -185,6 +188,7 @@ fn mean_latency(latencies: &[&MetricSamples]) -> Option<MetricSamples> {
         unit: Measure::OverallLatency.unit().to_owned(),
         is_primary: true,
         is_expected: latencies.iter().any(|metric| metric.is_expected),
+        has_stream_wait: latencies.iter().any(|metric| metric.has_stream_wait),
         ..MetricSamples::default()
     })
 }

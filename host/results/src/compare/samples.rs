@@ -5,6 +5,7 @@ use std::time::Duration;
 use kperf_report::{LoadGeneratorStatus, Report};
 use run_result::experiment::Bound;
 
+use super::effect::MIN_OUTLIER_CHANGE;
 use crate::{
     estimate::{Estimate, GeneratorEffect, Uncertainty},
     statistics::sampling_error::Ratios,
@@ -108,7 +109,7 @@ pub(crate) fn is_caused_by_generator(estimate: &Estimate) -> bool {
     reasons.all(|reason| {
         matches!(
             reason,
-            Uncertainty::SendLag { .. } | Uncertainty::UndeliveredLoad
+            Uncertainty::SendLag { .. } | Uncertainty::StreamWait | Uncertainty::UndeliveredLoad
         )
     })
 }
@@ -290,11 +291,21 @@ impl Samples {
     }
 
     /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.
-    /// A stall of the load generator does not describe the server, but its variance would hide a regression.
+    /// A stall of the load generator does not describe the server, but its variance would hide a regression. A run stays
+    /// if the lag cannot explain its distance from the other runs.
     pub(crate) fn without_lagged(&self, tolerance: f64) -> Self {
+        let is_distorted = |sample: &Sample| {
+            sample.is_lagged && sample.error_bounds[0] + sample.error_bounds[1] > tolerance
+        };
+        let is_near = |lagged: &Sample, other: &Sample| {
+            let ([below, above], distance) = (lagged.error_bounds, lagged.value - other.value);
+            let margin = tolerance + MIN_OUTLIER_CHANGE.ln_1p();
+            (-above - margin..=below + margin).contains(&distance)
+        };
         let mut usable = self.0.clone();
         usable.retain(|sample| {
-            !sample.is_lagged || sample.error_bounds[0] + sample.error_bounds[1] <= tolerance
+            let mut others = self.0.iter().filter(|other| !is_distorted(other));
+            !is_distorted(sample) || !others.any(|other| is_near(sample, other))
         });
         match is_quorum(usable.len(), self.len()) {
             true => Self(usable),
@@ -302,3 +313,6 @@ impl Samples {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

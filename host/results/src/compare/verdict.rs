@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::samples::LAG_REMEDY;
+use crate::estimate::Uncertainty;
 
 /// Ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +42,7 @@ pub enum Cause {
     /// Only the newest run of a history shows a regression.
     NewestRun,
     SendLag,
+    StreamWait,
     MissingSamples,
     SearchRange,
     /// The latency is the difference of two timestamps in whole seconds.
@@ -126,6 +128,7 @@ impl Cause {
             Self::Outliers => "check what disturbed the outliers, and repeat these runs",
             Self::NewestRun => "add one more run",
             Self::SendLag => LAG_REMEDY,
+            Self::StreamWait => Uncertainty::StreamWait.remedy(),
             Self::MissingSamples => "fix the errors, or allow more time for the work to finish",
             Self::SearchRange => "let every search reach the server's limit, or lower --precision",
             Self::WholeSeconds => "measure a latency between watch events",
@@ -142,6 +145,7 @@ impl fmt::Display for Cause {
             Self::Outliers => "outliers hide a likely regression",
             Self::NewestRun => "the newest run is much worse",
             Self::SendLag => "the send lag is too high",
+            Self::StreamWait => "requests waited for an HTTP/2 stream",
             Self::MissingSamples => "failed or unfinished work has no latency",
             Self::SearchRange => "the searches found only wide ranges",
             Self::WholeSeconds => "the timestamps have only whole seconds",

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::FindingCode;
-use kperf_report::{Histogram, LoadGeneratorStatus, Metric, Phase, Report};
+use kperf_report::{Histogram, LoadGeneratorStatus, Metric, Phase, Report, Severity};
 use run_result::{GeneratorState, rates::measured};
 
 use super::{Estimate, Uncertainty};
@@ -119,6 +119,8 @@ impl GeneratorEffect {
             Uncertainty::GeneratorFailed
         } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
             Uncertainty::UndeliveredLoad
+        } else if lacked_streams(report, phases) {
+            Uncertainty::StreamWait
         } else if is_saturated || (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max) {
             Uncertainty::SendLag { seconds: lag.max }
         } else {
@@ -141,6 +143,13 @@ impl GeneratorEffect {
     }
 
     pub fn is_load_delivered(&self) -> bool {
+        matches!(
+            self.reason,
+            Uncertainty::SendLag { .. } | Uncertainty::StreamWait
+        )
+    }
+
+    fn is_only_late(&self) -> bool {
         matches!(self.reason, Uncertainty::SendLag { .. })
     }
 
@@ -169,8 +178,8 @@ impl GeneratorEffect {
         let delays = DELAYS_PER_REQUEST - 1.0 + latencies.requests;
         let lag = self.lag;
         let mut lower_bounds = vec![self.fastest];
-        // The lag does not show how long an undelivered load has waited inside the load generator.
-        let delivered = self.is_load_delivered().then_some(latencies.times);
+        // The lag does not show how long other requests have waited inside the load generator.
+        let delivered = self.is_only_late().then_some(latencies.times);
         lower_bounds.extend(delivered.map(|_| estimate.value - delays * lag.max));
         match (latencies.service_times.or(delivered), statistic) {
             (None, _) => {}
@@ -199,13 +208,25 @@ impl GeneratorEffect {
     pub fn bound_rate(&self, estimate: Estimate) -> Estimate {
         let remaining = 1.0 - DELAYS_PER_REQUEST * self.lag.max / self.length;
         let value = estimate.value;
-        let upper = if self.is_load_delivered() && remaining > 0.0 {
+        let upper = if self.is_only_late() && remaining > 0.0 {
             value / remaining
         } else {
             f64::INFINITY
         };
         estimate.widen(value, upper, self.reason)
     }
+}
+
+/// In an open loop, only a slow server or an undelivered load causes such waits.
+fn lacked_streams(report: &Report, phases: &[&Phase]) -> bool {
+    let has_warning = report.findings.iter().any(|finding| {
+        finding.code == code::SELF_CHECK_STREAM_WAIT
+            && finding.severity == Severity::Warning.as_str()
+    });
+    has_warning
+        && phases.iter().any(|phase| {
+            phase.setting("rate") == Some("0") && phase.metric(metric::STREAM_WAIT_P99) > Some(0.0)
+        })
 }
 
 /// Whether a saturated load generator has still sent the planned load.

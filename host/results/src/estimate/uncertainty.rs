@@ -7,6 +7,8 @@ use std::fmt;
 pub enum Uncertainty {
     /// The load generator sent requests, and so also read responses, up to this many seconds late.
     SendLag { seconds: f64 },
+    /// The clients of a closed loop waited for HTTP/2 streams, and may have had to wait as long for the server otherwise.
+    StreamWait,
     /// The load generator was the bottleneck, so the server did not receive the planned load.
     UndeliveredLoad,
     /// A load ended with an error of its generator plugin.
@@ -67,6 +69,7 @@ impl Uncertainty {
             Self::UndeliveredLoad => {
                 "follow the warnings of the load generator, lower the rate, or add runners"
             }
+            Self::StreamWait => "raise --conns (`conns` in a profile)",
             Self::GeneratorFailed => "fix the error of the generator plugin",
             Self::MissingSamples { cause, .. } => match cause {
                 MissingCause::TimedOut => "raise --deadline or --drain",
@@ -117,6 +120,7 @@ impl fmt::Display for Uncertainty {
             Self::UndeliveredLoad => {
                 f.write_str("the load generator did not deliver the planned load")
             }
+            Self::StreamWait => f.write_str("requests waited for an HTTP/2 stream"),
             Self::GeneratorFailed => f.write_str("a generator plugin failed"),
             Self::MissingSamples { ratio, noun, cause } => {
                 if *ratio < 0.01 {

@@ -69,10 +69,10 @@ impl SamplingError {
                 false => NORMAL_DF,
             },
         };
-        // Bursts of errors are an unlikely explanation if most runs are worse than the baseline ever was.
+        // Bursts of errors are an unlikely explanation if several runs, and more than a quarter, are worse than the baseline ever was.
         let ceiling = before.ceiling();
         let worse = after.values.iter().filter(|ratio| **ratio > ceiling);
-        let is_consistent = 2 * worse.count() > after.values.len();
+        let is_consistent = worse.count() > 1.max(after.values.len() / 4);
         Some(Self {
             tests: vec![test],
             optimistic_tests: Vec::from_iter(is_consistent.then_some(binomial)),

@@ -267,6 +267,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         Uncertainty::GeneratorFailed => Some(InvalidMeasurement::GeneratorFailed),
         Uncertainty::MissingSamples { .. } => Some(InvalidMeasurement::MissingSamples),
         Uncertainty::HistogramBucket
+        | Uncertainty::StreamWait
         | Uncertainty::UnfinishedObjects
         | Uncertainty::TimestampResolution
         | Uncertainty::ScrapeGap

@@ -64,6 +64,11 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
         return (live, spec.evaluate_components(report).finding(report));
     }
     let scope = &*spec.scope(report);
+    // A window does not show the wait for streams, which lasts throughout a closed loop.
+    let whole_run = spec.evaluate(scope);
+    if !live.passed && whole_run.uncertainty() == Some(Uncertainty::StreamWait) {
+        return (whole_run.to_threshold(), whole_run.finding(report));
+    }
     let undelivered = GeneratorEffect::of(scope)
         .filter(|generator| !generator.is_load_delivered())
         .filter(|_| spec.is_load_threshold() && live.measured.is_some())

@@ -69,7 +69,16 @@ pub(super) fn render_markdown(history: &History) -> String {
         .findings
         .iter()
         .map(|finding| format!("{}: {}", finding.severity, finding.message));
-    for line in omitted_summary(history).into_iter().chain(findings) {
+    let omitted = history.trends.iter().filter(|trend| !trend.is_notable());
+    let inconclusive = omitted
+        .filter(|trend| trend.last.is_inconclusive())
+        .take(MAX_ROWS)
+        .map(|trend| format!("{}: {}", trend.last.title(), trend.last.verdict));
+    for line in omitted_summary(history)
+        .into_iter()
+        .chain(inconclusive)
+        .chain(findings)
+    {
         writeln!(text, "- {}", kperf_text::markdown_message(&line));
     }
     text.into_text()

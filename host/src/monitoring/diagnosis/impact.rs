@@ -57,6 +57,8 @@ impl Period<'_> {
     pub(crate) fn is_disturbed_by(generator: GeneratorEffect) -> bool {
         match generator.reason {
             Uncertainty::SendLag { seconds } => seconds >= MIN_PAUSE,
+            // The breakdown of the latency attributes this wait.
+            Uncertainty::StreamWait => false,
             _ => true,
         }
     }

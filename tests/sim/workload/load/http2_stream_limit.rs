@@ -1,9 +1,11 @@
 //! Loads that need more HTTP/2 streams than the server allows on their connections.
 
+use kperf_report::Report;
 use kperf_tests::{
     Kperf, ProcessOutput, kperf,
     report_assertions::{assert_matches_schema, finding, metric},
 };
+use run_result::ThresholdStatus::{self, Failed, NotEvaluated, Passed};
 use serde_json::Value;
 
 /// Twelve watches mixed with GET requests.
@@ -140,4 +142,36 @@ fn search_is_inconclusive_when_http2_streams_are_the_bottleneck() {
         "{}",
         output.stdout
     );
+}
+
+/// Fifty clients share ten streams of a server that takes 200 ms at any concurrency.
+#[test]
+fn wait_for_streams_in_a_closed_loop_bounds_the_response_time() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--max-concurrent-streams=10", "--faults=latency=200ms"]);
+    let command = "run --plugin=stale_get --client=50 --total=150 -o r.json --kubeconfig";
+    let thresholds = [
+        "--threshold=response p50 < 700ms",
+        "--threshold=response p50 < 700ms over 1s",
+        "--threshold=response p50 < 100ms",
+        "--threshold=response p50 < 1m",
+    ];
+    let arguments = command
+        .split(' ')
+        .chain([sim.kubeconfig()])
+        .chain(thresholds);
+    let output = kperf.run(&Vec::from_iter(arguments)).assert_exit_code(3);
+    let report: Report = serde_json::from_value(kperf.json("r.json")).unwrap();
+    let statuses = report
+        .thresholds
+        .iter()
+        .map(|result| ThresholdStatus::of(result, &report));
+    // A saturated load generator decides nothing in a closed loop.
+    if report.verdict != "invalid" {
+        assert_eq!(
+            Vec::from_iter(statuses),
+            [NotEvaluated, NotEvaluated, Failed, Passed],
+            "{output:?}"
+        );
+    }
 }
