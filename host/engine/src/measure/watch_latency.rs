@@ -64,6 +64,28 @@ impl Write {
     }
 }
 
+/// An event of a watch, other than a bookmark or an error.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ObjectEvent {
+    /// `None` if the version is too far from the start of a large object.
+    pub(crate) version: Option<u64>,
+    is_modified: bool,
+    /// The object was deleted, or has left the selection of the watch.
+    is_deleted: bool,
+}
+
+impl ObjectEvent {
+    /// `start` contains the type of the event.
+    pub(crate) fn new(start: &[u8], version: Option<u64>) -> Self {
+        let has_type = |name: &[u8]| start.windows(name.len()).any(|window| window == name);
+        Self {
+            version,
+            is_modified: has_type(b"MODIFIED"),
+            is_deleted: has_type(b"DELETED"),
+        }
+    }
+}
+
 /// The state of a watch that the server has accepted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WatchProgress {
@@ -73,10 +95,19 @@ pub(crate) struct WatchProgress {
     timeout: Duration,
     highest_version: u64,
     last_read_at: Instant,
+    /// Whether it is known which events the watch should have received, and which it has.
+    is_accountable: bool,
+    /// Whether the initial events, which have no order, are over.
+    is_ordered: bool,
 }
 
 impl WatchProgress {
-    pub(crate) fn start(path: &str, query: &str, started_at: Instant) -> Option<Self> {
+    pub(crate) fn start(
+        path: &str,
+        query: &str,
+        started_at: Instant,
+        is_throttled: bool,
+    ) -> Option<Self> {
         // Without a version, the first events are the existing objects.
         let version = scope::parameter(query, "resourceVersion");
         let timeout = scope::parameter(query, "timeoutSeconds").and_then(|text| text.parse().ok());
@@ -88,6 +119,8 @@ impl WatchProgress {
             started_at,
             highest_version: version.and_then(|text| text.parse().ok()).unwrap_or(0),
             last_read_at: Instant::now(),
+            is_accountable: !is_throttled,
+            is_ordered: false,
         })
     }
 }
@@ -108,8 +141,9 @@ struct ReceivedEvent {
     /// When the watch started. A watch also delivers objects that were written before its start.
     watch_start: Instant,
     scope: Scope,
-    /// The highest version that the watch had received before.
-    previous_version: u64,
+    /// The version of the watch's previous event, if no other event can lie between the two.
+    previous_version: Option<u64>,
+    is_deleted: bool,
 }
 
 /// Records the object versions of one resource.
@@ -153,6 +187,9 @@ impl VersionLog {
         ended_at: Instant,
         is_cancelled: bool,
     ) {
+        if !progress.is_accountable {
+            return;
+        }
         let age = ended_at.saturating_duration_since(progress.started_at);
         // The server's timer starts before the response headers arrive.
         let was_cut_off = !is_cancelled && age + MIN_GRACE_PERIOD < progress.timeout;
@@ -172,20 +209,27 @@ impl VersionLog {
     pub(crate) fn record_events(
         &self,
         watch: &mut WatchProgress,
-        versions: impl Iterator<Item = u64>,
+        received: impl Iterator<Item = ObjectEvent>,
         received_at: Instant,
     ) {
         // The kernel's timestamp would make a watch with a backlog in the load generator appear silent.
         watch.last_read_at = Instant::now();
         let events = &mut self.versions.borrow_mut().events;
-        for version in versions {
+        for event in received {
+            let Some(version) = event.version else {
+                watch.is_accountable = false;
+                continue;
+            };
+            let is_consecutive = watch.is_accountable && watch.is_ordered;
             events.push(ReceivedEvent {
                 version: (version, self.resource),
                 received_at,
                 watch_start: watch.started_at,
                 scope: watch.scope,
-                previous_version: watch.highest_version,
+                previous_version: is_consecutive.then_some(watch.highest_version),
+                is_deleted: event.is_deleted,
             });
+            watch.is_ordered |= event.is_modified || event.is_deleted;
             watch.highest_version = watch.highest_version.max(version);
         }
     }
@@ -309,7 +353,8 @@ impl DeliveryTracker {
                     self.missing += count_skipped(&self.writes, event);
                 }
                 if let Some((selector, target)) = event.scope.subset.zip(write.target()) {
-                    self.selections.add_event(selector, target, event.version.0);
+                    self.selections
+                        .add_event(selector, target, event.version.0, event.is_deleted);
                 }
                 false
             }
@@ -323,16 +368,14 @@ impl DeliveryTracker {
 /// A watch delivers its events in the order of their versions, so the writes between two of its events are lost.
 fn count_skipped(writes: &BTreeMap<Version, Write>, event: &ReceivedEvent) -> u64 {
     let (version, _) = event.version;
-    if event.scope.subset.is_some() || version <= event.previous_version.saturating_add(1) {
+    let first = event
+        .previous_version
+        .map(|previous| previous.saturating_add(1));
+    let Some(first) = first.filter(|first| *first < version && event.scope.subset.is_none()) else {
         return 0;
-    }
-    // The initial events have no order, and no-op writes return their versions.
-    let ordered_from = event.watch_start + MIN_GRACE_PERIOD;
-    let between = writes
-        .range((event.previous_version + 1, 0)..(version, 0))
-        .rev();
-    between
-        .take_while(|(_, write)| write.sent_at > ordered_from)
+    };
+    writes
+        .range((first, 0)..(version, 0))
         .filter(|(_, write)| write.scope.is_some_and(|scope| event.scope.contains(scope)))
         .count() as u64
 }

@@ -187,7 +187,9 @@ impl Exchange {
         let is_held = self.is_held();
         if is_held && self.request.versions.is_some() {
             let (path, query) = self.path_and_query();
-            let progress = WatchProgress::start(path, query, received_at);
+            // A watch with a limited read rate falls behind on purpose.
+            let is_throttled = self.request.bytes_per_second.is_some();
+            let progress = WatchProgress::start(path, query, received_at, is_throttled);
             if let Some(body) = &mut self.body {
                 body.progress = progress;
             }
@@ -298,8 +300,7 @@ impl Exchange {
             };
             versions.record_write(version, write);
         }
-        // A watch with a limited read rate falls behind on purpose.
-        if let (Some(progress), None) = (body.progress, self.request.bytes_per_second) {
+        if let Some(progress) = body.progress {
             let is_cancelled =
                 body.is_cancelled || matches!(end, ExchangeEnd::Abandoned | ExchangeEnd::Aborted);
             versions.record_watch_end(progress, ended_at, is_cancelled);

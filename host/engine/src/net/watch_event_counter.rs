@@ -12,10 +12,13 @@ use std::sync::LazyLock;
 use memchr::{memchr, memmem};
 
 use super::cbor_lookup;
+use crate::measure::watch_latency::ObjectEvent;
 
 const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 /// The type of an event is within this many bytes of its start.
 const HEAD_BYTES: usize = 64;
+/// The length of `{"type": "MODIFIED"`.
+const TYPE_BYTES: usize = 19;
 /// The resource version is within this many bytes of the event's start. Only names precede it, and in custom resources
 /// also annotations and managed fields.
 const VERSION_BYTES: usize = 16 << 10;
@@ -34,7 +37,7 @@ pub(crate) struct WatchScanner {
     is_initial_end: bool,
     error_status: Option<u16>,
     /// The resource versions of the events; `None` if they are not extracted.
-    versions: Option<Vec<u64>>,
+    versions: Option<Vec<ObjectEvent>>,
     tracks_last_version: bool,
     last_version: Option<u64>,
 }
@@ -101,7 +104,7 @@ impl WatchScanner {
     }
 
     /// Drains the resource versions of the events received since the last call.
-    pub(crate) fn take_versions(&mut self) -> impl Iterator<Item = u64> {
+    pub(crate) fn take_versions(&mut self) -> impl Iterator<Item = ObjectEvent> {
         self.versions
             .iter_mut()
             .flat_map(|versions| versions.drain(..))
@@ -208,9 +211,9 @@ impl WatchScanner {
                         cbor_lookup::find(event, &["object", "code"]).and_then(cbor_lookup::number);
                     self.error_status = Some(code.unwrap_or(0));
                 }
-                _ => {
+                event_type => {
                     if let Some(versions) = &mut self.versions {
-                        versions.extend(version());
+                        versions.push(ObjectEvent::new(event_type.unwrap_or_default(), version()));
                     }
                 }
             }
@@ -284,7 +287,8 @@ impl WatchScanner {
         match event_type {
             EventType::Other | EventType::Undetermined => {
                 if let Some(versions) = &mut self.versions {
-                    versions.extend(version);
+                    let start = self.head.get(..TYPE_BYTES).unwrap_or(&self.head);
+                    versions.push(ObjectEvent::new(start, version));
                 }
             }
             EventType::Bookmark => {

@@ -23,6 +23,8 @@ struct Matches {
     count: u64,
     /// Several watches with the same selector receive each event.
     highest_version: u64,
+    /// After its last event, the object may match no further write.
+    has_left: bool,
 }
 
 impl Selections {
@@ -32,14 +34,14 @@ impl Selections {
         }
     }
 
-    pub(super) fn add_event(&mut self, selector: u64, target: u64, version: u64) {
+    pub(super) fn add_event(&mut self, selector: u64, target: u64, version: u64, has_left: bool) {
         let key = (selector, target);
         if self.matches.len() >= MAX_TRACKED_WRITES && !self.matches.contains_key(&key) {
             return;
         }
         let matches = self.matches.entry(key).or_default();
         if version > matches.highest_version {
-            matches.highest_version = version;
+            (matches.highest_version, matches.has_left) = (version, has_left);
             matches.count += 1;
             *self.totals.entry(selector).or_default() += 1;
         }
@@ -67,11 +69,13 @@ impl Selections {
         }
         let (mut expected, mut total_matches) = (0.0, 0.0);
         for (target, (all, overdue)) in by_target {
-            // The last event of an object may be the one with which it has left the selection.
-            let matches = self.matches.get(&(selector, target));
-            let matches = matches.map_or(0, |matches| matches.count.saturating_sub(1));
+            let matches = self
+                .matches
+                .get(&(selector, target))
+                .filter(|matches| !matches.has_left);
+            let matches = matches.map_or(0, |matches| matches.count);
             let writes = self.writes.get(&target).copied().unwrap_or(0);
-            let earlier = writes.saturating_sub(all + 1).max(matches).max(1);
+            let earlier = writes.saturating_sub(all).max(matches).max(1);
             expected += overdue as f64 * matches as f64 / earlier as f64;
             total_matches += matches as f64;
         }

@@ -17,7 +17,13 @@ fn patch(path: &str, sent_at: Instant) -> Write {
 }
 
 fn watch(query: &str, started_at: Instant) -> WatchProgress {
-    WatchProgress::start(PODS, query, started_at).unwrap()
+    WatchProgress::start(PODS, query, started_at, false).unwrap()
+}
+
+fn modified(versions: &[u64]) -> impl Iterator<Item = ObjectEvent> {
+    versions
+        .iter()
+        .map(|version| ObjectEvent::new(b"MODIFIED", Some(*version)))
 }
 
 fn version_log(
@@ -71,9 +77,9 @@ fn matches_watch_events_to_writes_in_either_order() {
     let start = Instant::now();
     let after = |ms| start + Duration::from_millis(ms);
     // Of these four events, only the first is a change that this load made after the watch started.
-    log.record_events(&mut watch("", after(0)), [5].into_iter(), after(30));
-    log.record_events(&mut watch("", after(20)), [5].into_iter(), after(40));
-    log.record_events(&mut watch("", after(0)), [4, 6].into_iter(), after(40));
+    log.record_events(&mut watch("", after(0)), modified(&[5]), after(30));
+    log.record_events(&mut watch("", after(20)), modified(&[5]), after(40));
+    log.record_events(&mut watch("", after(0)), modified(&[4, 6]), after(40));
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert!(deliveries.latencies.is_empty(), "no write is known");
@@ -82,7 +88,7 @@ fn matches_watch_events_to_writes_in_either_order() {
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert_eq!(deliveries.latencies, [20_000_000].into_iter().collect());
-    log.record_events(&mut watch("", after(0)), [5].into_iter(), after(60));
+    log.record_events(&mut watch("", after(0)), modified(&[5]), after(60));
     deliveries.add(&mut versions.borrow_mut());
     deliveries.match_events();
     assert_eq!(deliveries.latencies.len(), 2);
@@ -168,7 +174,7 @@ fn counts_events_that_a_watch_skips_or_loses_by_an_early_end() {
             log.record_write(version, patch(POD, after(version * 400)));
         }
         let mut progress = watch(query, start);
-        log.record_events(&mut progress, received.iter().copied(), after(4050));
+        log.record_events(&mut progress, modified(received), after(4050));
         progress.last_read_at = after(4050);
         log.record_watch_end(progress, after(4100), is_cancelled);
         let mut deliveries = DeliveryTracker::default();
@@ -180,8 +186,12 @@ fn counts_events_that_a_watch_skips_or_loses_by_an_early_end() {
 }
 
 /// Returns the missing events of a watch with a selector. There are 1,000 writes, one every 10 ms. `object` names the
-/// object of each write, and `is_received` selects the events.
-fn missing_selected_events(object: fn(u64) -> u64, is_received: fn(u64) -> bool) -> u64 {
+/// object of each write, and `is_received` selects the events. The last event of each object has the type `last_type`.
+fn missing_selected_events(
+    object: fn(u64) -> u64,
+    is_received: fn(u64) -> bool,
+    last_type: &[u8],
+) -> u64 {
     let log = VersionLog {
         resource: 0,
         versions: Rc::default(),
@@ -193,7 +203,11 @@ fn missing_selected_events(object: fn(u64) -> u64, is_received: fn(u64) -> bool)
         let path = format!("{POD}{}", object(version));
         log.record_write(version, patch(&path, after(version * 10)));
         if is_received(version) {
-            log.record_events(&mut progress, [version].into_iter(), after(version * 10));
+            let is_last = (version + 1..=1000)
+                .all(|later| object(later) != object(version) || !is_received(later));
+            let event_type = if is_last { last_type } else { b"MODIFIED" };
+            let event = ObjectEvent::new(event_type, Some(version));
+            log.record_events(&mut progress, [event].into_iter(), after(version * 10));
             progress.last_read_at = after(version * 10);
         }
     }
@@ -208,15 +222,20 @@ fn missing_selected_events(object: fn(u64) -> u64, is_received: fn(u64) -> bool)
 #[test]
 fn stalled_watch_with_selector_misses_the_events_of_its_objects() {
     // Half of the 698 overdue writes match.
-    let missing =
-        missing_selected_events(|write| write % 10, |write| write <= 200 && write % 2 == 0);
+    let missing = missing_selected_events(
+        |write| write % 10,
+        |write| write <= 200 && write % 2 == 0,
+        b"MODIFIED",
+    );
     assert_eq!(missing, 349);
 }
 
 #[test]
 fn silent_watch_with_selector_is_healthy_if_no_write_was_likely_to_match() {
-    let other_objects = missing_selected_events(|write| write / 10, |write| write < 200);
-    let rare_matches = missing_selected_events(|_| 0, |write| write % 100 == 0 && write < 800);
-    let left_selection = missing_selected_events(|write| write % 100, |write| write <= 100);
+    let other_objects =
+        missing_selected_events(|write| write / 10, |write| write < 200, b"MODIFIED");
+    let rare_matches =
+        missing_selected_events(|_| 0, |write| write % 100 == 0 && write < 800, b"MODIFIED");
+    let left_selection = missing_selected_events(|_| 0, |write| write <= 100, b"DELETED");
     assert_eq!((other_objects, rare_matches, left_selection), (0, 0, 0));
 }

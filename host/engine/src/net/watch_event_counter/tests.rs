@@ -46,7 +46,10 @@ fn extracts_resource_version_from_each_event() {
         let events = [event.as_slice(), &event].concat();
         for chunk_size in 1..events.len() {
             let mut scanner = scan(content_type.as_bytes(), &events, chunk_size);
-            let versions: Vec<u64> = scanner.take_versions().collect();
+            let versions: Vec<u64> = scanner
+                .take_versions()
+                .filter_map(|event| event.version)
+                .collect();
             assert_eq!(versions, [812, 812], "{content_type}");
         }
     }
