@@ -28,11 +28,13 @@ mod creation_rate;
 mod dimension;
 mod names;
 mod operator_rate_step;
+mod pod_capacity;
 mod pod_rate_step;
 mod rate_bisection;
 mod request_rate_step;
 mod scale_step;
 mod step_loop;
+mod watchers;
 mod workflow_timing;
 
 use kperf_sdk::benchmark::prelude::*;
@@ -203,7 +205,7 @@ fn search_growth(
             }
             // The host denies the call, but checks the permissions for it.
             scale_step::Grow::Nodes {} => drop(scale_step::add_pool("search", 1)),
-            scale_step::Grow::Watchers(config) => scale_step::validate_watcher(config)?,
+            scale_step::Grow::Watchers(config) => watchers::validate_watcher(config)?,
         }
         return Ok(Verdict::passed("nothing was created"));
     }

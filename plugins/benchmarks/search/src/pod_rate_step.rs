@@ -1,6 +1,5 @@
 //! A search step that creates pods at a fixed rate and checks their startup latency.
 
-use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
 use thresholds::Period;
 
@@ -9,6 +8,7 @@ use crate::{
     bottleneck::{Evidence, Symptom, checkpoint},
     creation_rate::{CreationRate, MIN_OBJECTS},
     names::metric,
+    pod_capacity::free_pod_capacity,
 };
 
 /// The number of pods passed to the host in one call.
@@ -73,7 +73,7 @@ impl PodWorkload {
     /// would not reveal a backlog of pods.
     pub(crate) fn prepare(&mut self) -> Result<f64, Failure> {
         cluster::create_namespace(&self.namespace, &[])?;
-        self.capacity = match free_pod_capacity() {
+        self.capacity = match free_pod_capacity(&self.pod) {
             Ok(free_pods) => free_pods * USABLE_CAPACITY_RATIO,
             Err(failure) if matches!(&*failure.code, "denied" | "forbidden" | "too-large") => {
                 f64::INFINITY
@@ -230,44 +230,7 @@ fn check_rising_startup(tracker: &Tracker, rate: f64) -> Option<String> {
     ))
 }
 
-/// Returns the number of additional pods that the cluster's nodes can run.
-fn free_pod_capacity() -> Result<f64, Failure> {
-    let nodes = cluster::list(&Kind::new("v1", "Node"), &Scope::everywhere())?;
-    let nodes = nodes.iter().map(|node| serde_json::from_str(node));
-    let allocatable: f64 = nodes
-        .map(|node| allocatable_pods(&node.unwrap_or_default()))
-        .sum();
-    let existing = cluster::list(&Kind::new("v1", "Pod"), &Scope::everywhere())?;
-    Ok(allocatable - existing.len() as f64)
-}
-
-/// Returns the number of pods that a node can run, or 0 if it is unschedulable.
-fn allocatable_pods(node: &Value) -> f64 {
-    let is_unschedulable = node.pointer("/spec/unschedulable") == Some(&Value::Bool(true));
-    let allocatable = node.pointer("/status/allocatable/pods");
-    let allocatable = allocatable.and_then(quantity::parse_units).unwrap_or(0);
-    if is_unschedulable {
-        0.0
-    } else {
-        allocatable as f64
-    }
-}
-
 fn ready_count(tracker: &Tracker) -> u64 {
     let milestones = tracker.counts().milestones;
     milestones.first().map_or(0, |milestone| milestone.reached)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_allocatable_pods_and_skips_unschedulable_nodes() {
-        let node = |pods: &str, is_unschedulable: bool| json!({"spec": {"unschedulable": is_unschedulable}, "status": {"allocatable": {"pods": pods}}});
-        assert_eq!(allocatable_pods(&node("110", false)), 110.0);
-        assert_eq!(allocatable_pods(&node("1k", false)), 1000.0);
-        assert_eq!(allocatable_pods(&node("1k", true)), 0.0);
-        assert_eq!(allocatable_pods(&json!({})), 0.0);
-    }
 }

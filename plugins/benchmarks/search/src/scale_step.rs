@@ -10,6 +10,7 @@ use crate::{
     bottleneck::{Evidence, Symptom, checkpoint},
     names::metric,
     request_rate_step::{RequestWorkload, max_latency_seconds},
+    watchers::{MAX_WATCH_SECONDS, start_watches, validate_watcher, watch_failures},
 };
 
 /// The concurrency of creates and deletes.
@@ -18,15 +19,10 @@ const MAX_IN_FLIGHT: u32 = 100;
 const CHUNK_SIZE: usize = 100;
 /// Label of the search's objects.
 const LABEL: &str = "search";
-/// Each step creates at least one in this many of its objects.
-const NEW_OBJECT_DIVISOR: usize = 10;
+/// Each step times the creation of this many objects. A larger batch at a larger size would measure its own burst.
+const TIMED_OBJECTS: usize = 20;
 /// The timeout for objects to reach their condition if no threshold implies one, and for deleted objects to disappear.
 const WAIT_TIMEOUT_MS: u64 = 120_000;
-/// A step fails if more than this fraction of its watches fails.
-const MAX_WATCH_ERROR_RATIO: f64 = 0.001;
-/// The maximum duration of the watches that run concurrently with a step, in seconds.
-const MAX_WATCH_SECONDS: u64 = 600;
-const WATCHES_PER_CONNECTION: u64 = 100;
 
 /// What to increase instead of the rate.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -165,7 +161,31 @@ impl<'c> GrowthWorkload<'c> {
     /// Scales to `size`, and evaluates the thresholds at that size.
     pub(crate) fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
         let size = size as u64;
+        if let Grow::Objects {
+            manifest,
+            condition,
+        } = self.grow
+        {
+            let untimed = (size as usize).saturating_sub(TIMED_OBJECTS);
+            let part = format!("growth for {name}");
+            let failures =
+                self.scale_objects(manifest, condition.as_deref(), untimed, &part, None)?;
+            if !failures.is_empty() {
+                let evidence = Evidence {
+                    part,
+                    symptom: Symptom::Other,
+                    mean_time_to_ready: None,
+                };
+                return Ok(StepResult {
+                    failures,
+                    inconclusive: Vec::new(),
+                    is_incomplete: true,
+                    evidence,
+                });
+            }
+        }
         checkpoint()?;
+        let end_ns = run::now_ns() + self.min_step_seconds * 1_000_000_000;
         // A load has its own period, and its thresholds do not apply if it is not sent.
         let thresholds = self.load.as_ref().map_or(self.thresholds, |_| &[]);
         let part = self.create_phase_name(name);
@@ -193,12 +213,25 @@ impl<'c> GrowthWorkload<'c> {
             Grow::Objects {
                 manifest,
                 condition,
-            } => self.scale_objects(manifest, condition.as_deref(), size, name)?,
+            } => self.scale_objects(
+                manifest,
+                condition.as_deref(),
+                size as usize,
+                &part,
+                Some(name),
+            )?,
         };
         if let Some(load) = &self.load
             && failures.is_empty()
         {
             return load.run_step(load.profile_rate(), name);
+        }
+        // A controller may still be working on the new objects, and a kubelet refreshes its values slowly.
+        let is_scraped = |threshold: &String| {
+            is_on_components(threshold) || threshold.trim_start().starts_with("server")
+        };
+        if failures.is_empty() && thresholds.iter().any(is_scraped) {
+            run::sleep(end_ns.saturating_sub(run::now_ns()) / 1_000_000)?;
         }
         period.stop();
         checkpoint()?;
@@ -232,7 +265,8 @@ impl<'c> GrowthWorkload<'c> {
     fn scale_nodes(&self, size: u64) -> Result<Vec<String>, Failure> {
         let mut pools = self.pools.borrow_mut();
         let count = |pools: &[(String, u64)]| pools.iter().map(|(_, nodes)| nodes).sum::<u64>();
-        while count(&pools) > size
+        // Without a load, the creation of nodes is the measured work, so a repeated step must add some again.
+        while count(&pools) > size - u64::from(self.load.is_none() && size > 0)
             && let Some((name, _)) = pools.pop()
         {
             nodes::delete_pool(&name)?;
@@ -259,39 +293,38 @@ impl<'c> GrowthWorkload<'c> {
     }
 
     /// Creates or deletes objects until there are `size`, and waits for their condition. Returns the failures.
+    /// The latencies of the new objects are results of `step`, if it is set.
     fn scale_objects(
         &self,
         manifest: &Value,
         condition: Option<&str>,
-        size: u64,
-        name: &str,
+        size: usize,
+        phase: &str,
+        step: Option<&str>,
     ) -> Result<Vec<String>, Failure> {
         let kind = kind(manifest);
         let scope = Scope {
             namespace: self.namespace.clone(),
             ..Scope::everywhere().labels(format!("{LABEL}={}", self.name))
         };
-        // Each step must create some new objects, because only those provide latency samples.
-        let size = size as usize;
-        let existing = self.shrink(size - size.div_ceil(NEW_OBJECT_DIVISOR), &kind, &scope)?;
+        let existing = self.shrink(size, &kind, &scope)?;
+        if existing == size {
+            return Ok(Vec::new());
+        }
         let reached = Milestone::new("reached");
         let reached = match condition {
             Some(condition) => reached.when(Check::condition(condition)),
             None => reached,
         };
-        let options = TrackerOptions::new(name, kind.clone(), scope.clone());
+        let options = TrackerOptions::new(step.unwrap_or(phase), kind.clone(), scope.clone());
         let tracker = Tracker::start(&options.milestone(reached))?;
-        // An abort ends only the wait of a monitored tracker.
-        tracker.monitor_latency(
-            metric::REACHED,
-            Some(name),
-            "create",
-            "reached",
-            size as u64,
-        )?;
+        if step.is_some() {
+            // An abort ends only the wait of a monitored tracker.
+            tracker.monitor_latency(metric::REACHED, step, "create", "reached", size as u64)?;
+        }
         let new_names: Vec<String> = (existing..size).map(|_| self.new_name()).collect();
         let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
-        let outcome = run_bulk(&self.create_phase_name(name), &new_names, create)?;
+        let outcome = run_bulk(phase, &new_names, create)?;
         let is_created = outcome.succeeded == new_names.len() as u64;
         self.objects.borrow_mut().extend(new_names);
         let mut failures = Vec::new();
@@ -310,10 +343,27 @@ impl<'c> GrowthWorkload<'c> {
                 seconds if seconds > 0.0 && self.load.is_none() => (seconds * 2000.0) as u64,
                 _ => WAIT_TIMEOUT_MS,
             };
-            match tracker.wait("reached", size as u64, wait_ms) {
+            let count_reached = || {
+                tracker
+                    .counts()
+                    .milestones
+                    .first()
+                    .map_or(0, |count| count.reached)
+            };
+            let waited = loop {
+                let before = count_reached();
+                let waited = tracker.wait("reached", size as u64, wait_ms);
+                // Untimed objects may take as long as they keep making progress.
+                let has_timed_out = waited
+                    .as_ref()
+                    .is_err_and(|failure| failure.code == "timeout");
+                if !has_timed_out || step.is_some() || count_reached() == before {
+                    break waited;
+                }
+            };
+            match waited {
                 Err(failure) if failure.code == "timeout" => {
-                    let reached = tracker.counts().milestones;
-                    let reached = reached.first().map_or(0, |milestone| milestone.reached);
+                    let reached = count_reached();
                     let condition = condition.unwrap_or("visibility in a watch");
                     let seconds = wait_ms / 1000;
                     failures.push(format!(
@@ -324,7 +374,9 @@ impl<'c> GrowthWorkload<'c> {
                 result => result?,
             }
         }
-        report_latencies(&tracker, existing, name);
+        if let Some(step) = step {
+            report_latencies(&tracker, existing, step);
+        }
         tracker.stop();
         if !is_created || !failures.is_empty() {
             // A new object that is absent or stuck would fail the next steps too.
@@ -427,49 +479,6 @@ fn run_bulk(
 fn kind(manifest: &Value) -> Kind {
     let text = |key: &str| manifest.get(key).and_then(Value::as_str).unwrap_or("");
     Kind::new(text("apiVersion"), text("kind"))
-}
-
-/// In a dry run, this also declares the requests of the watchers.
-pub(crate) fn validate_watcher(config: &Value) -> Result<(), Failure> {
-    load::validate(
-        "each watcher",
-        &watch_profile(config, 1, MAX_WATCH_SECONDS),
-        1,
-    )
-}
-
-/// Starts a load that keeps `size` watches open.
-fn start_watches(
-    config: &Value,
-    size: u64,
-    seconds: u64,
-    name: &str,
-) -> Result<load::Phase, Failure> {
-    load::Phase::start(name, &watch_profile(config, size, seconds), 1)
-}
-
-fn watch_profile(config: &Value, size: u64, seconds: u64) -> String {
-    let mut config = config.clone();
-    config["holdSeconds"] = json!(seconds);
-    let profile = json!({"version": 1, "specs": [{
-        "duration": seconds, "client": size, "conns": size.div_ceil(WATCHES_PER_CONNECTION),
-        "requests": [{"shares": 1, "plugin": "watch", "config": config}],
-    }]});
-    profile.to_string()
-}
-
-/// Returns the reasons why a step of `seconds` did not sustain its watches, if any.
-fn watch_failures(watches: &load::Outcome, seconds: u64) -> Vec<String> {
-    // A watch that opened after the end of the step was not open concurrently with the others.
-    let open_p99 = watches.response_p99_ns as f64 / 1e9;
-    if open_p99 > seconds as f64 {
-        return vec![format!(
-            "the watches took {open_p99:.1} s to open (p99), longer than the step of {seconds} s, so they were not all open concurrently"
-        )];
-    }
-    let has_failed = watches.failed as f64 > watches.sent as f64 * MAX_WATCH_ERROR_RATIO;
-    let message = format!("{} of {} watches failed", watches.failed, watches.sent);
-    has_failed.then_some(message).into_iter().collect()
 }
 
 pub(crate) fn add_pool(name: &str, size: u64) -> Result<(), Failure> {

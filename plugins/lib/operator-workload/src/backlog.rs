@@ -5,6 +5,8 @@ const GROUPS: usize = 4;
 const MIN_GROUP_SIZE: usize = 5;
 /// The median latency of the last group must exceed that of the first group by this margin.
 const MIN_RISE_SECONDS: f64 = 0.05;
+/// The standard error of a median is about the interquartile range divided by the square root of the group's size.
+const STANDARD_ERRORS: f64 = 2.0;
 
 /// Returns how much the latency rose, if it rose steadily. After a stall, the latency falls again instead.
 /// `times_ns` has the timestamps of each object's request and of its watch event.
@@ -25,18 +27,25 @@ pub fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f
     steady_rise(latencies.collect())
 }
 
-/// Returns the difference between the medians of the last and the first group, if each group is above the median of the
-/// previous group.
+/// Returns the difference between the medians of the last and the first group, if each median is significantly above
+/// the previous one.
 fn steady_rise(mut seconds: Vec<f64>) -> Option<f64> {
     let size = seconds.len() / GROUPS;
     let mut medians: Vec<f64> = Vec::new();
     for group in seconds.chunks_exact_mut(size) {
         group.sort_by(f64::total_cmp);
-        let min = *group.first()?;
-        if medians.last().is_some_and(|median| min <= *median) {
+        let (median, range) = (
+            *group.get(size / 2)?,
+            group.get(size * 3 / 4)? - group.get(size / 4)?,
+        );
+        let margin = STANDARD_ERRORS * range / (size as f64).sqrt();
+        if medians
+            .last()
+            .is_some_and(|previous| median <= previous + margin)
+        {
             return None;
         }
-        medians.push(*group.get(size / 2)?);
+        medians.push(median);
     }
     Some(medians.last()? - medians.first()?).filter(|rise| *rise > MIN_RISE_SECONDS)
 }
@@ -62,6 +71,20 @@ mod tests {
         assert!(is_growing(500, 0, 0));
         assert!(!is_growing(51, 0, 0));
         assert!(!is_growing(50, 0, 0));
+    }
+
+    #[test]
+    fn variable_latency_does_not_hide_a_backlog() {
+        // Pods are scheduled at 50/s, and then take 1 to 2 s to start.
+        for (rate, is_growing) in [(45, false), (50, false), (60, true)] {
+            let times_ns = (0..5 * rate).map(|index: u64| {
+                let sent_ms = index * 1000 / rate;
+                let done_ms = sent_ms.max(index * 20) + 1000 + index * 617 % 1000;
+                (sent_ms * 1_000_000, done_ms * 1_000_000)
+            });
+            let delay = added_delay_seconds(times_ns.collect(), rate as f64);
+            assert_eq!(delay.is_some(), is_growing, "{rate}");
+        }
     }
 
     #[test]
