@@ -170,8 +170,8 @@ impl MeasurementTracker {
         tracked_objects::pending_age_ns(object, ready?, self.deleted_ns(object)?)
     }
 
-    /// Returns the highest time to ready, or 0 if it is not needed.
-    fn max_ready_ns(&self, ready: Option<usize>) -> u64 {
+    /// Returns twice the median time to ready, or 0 if it is not needed.
+    fn usual_ready_ns(&self, ready: Option<usize>) -> u64 {
         let Some(ready) = ready.filter(|_| self.may_lose_objects) else {
             return 0;
         };
@@ -179,7 +179,11 @@ impl MeasurementTracker {
             let (created, ready) = (object.stamps.first()?, object.stamps.get(ready)?);
             ready.received_ns.checked_sub(created.received_ns)
         });
-        latencies.max().unwrap_or(0)
+        let mut latencies = Vec::from_iter(latencies);
+        latencies.sort_unstable();
+        latencies
+            .get(latencies.len() / 2)
+            .map_or(0, |median| 2 * median)
     }
 
     /// Explains the missing samples of the next distribution.
@@ -245,7 +249,7 @@ impl MeasurementTracker {
         let required = self.definition.document.map(|names| names.required);
         let required = required.and_then(|name| self.milestone_index(name));
         let ready = self.milestone_index(self.definition.ready_condition);
-        let max_ready_ns = self.max_ready_ns(ready);
+        let usual_ready_ns = self.usual_ready_ns(ready);
         for (index, object) in tracked_objects::objects(&self.tracker).enumerate() {
             let is_new = index as u64 >= self.preexisting;
             let version = self.initial_versions.get(index);
@@ -260,9 +264,9 @@ impl MeasurementTracker {
                 let is_node = self.definition.kind == "Node";
                 stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || is_node))
             };
-            // An object that churn deleted before it was slower than all others says nothing about the cluster.
+            // An object that churn deleted within the usual time to ready says nothing about the cluster.
             let age_ns = self.age_at_early_deletion_ns(&object, ready);
-            let was_withdrawn = age_ns.is_some_and(|age_ns| age_ns <= max_ready_ns);
+            let was_withdrawn = age_ns.is_some_and(|age_ns| age_ns <= usual_ready_ns);
             if is_in_job && !was_withdrawn && (is_new || has_changed && was_ready()) {
                 visit(&object, !is_new);
             }
