@@ -10,7 +10,7 @@ mod open_loop;
 mod uncertainty;
 
 use kperf_report::{Metric, Report};
-use run_result::experiment::Bound;
+use run_result::{experiment::Bound, names::metric::INCIDENT_DEGRADED};
 
 pub(crate) use self::{generator::MIN_LAG, open_loop::served_rate};
 pub use self::{
@@ -68,6 +68,9 @@ impl Estimate {
         };
         match bound_of(metric, report) {
             None => estimate,
+            Some(_) if metric.name == INCIDENT_DEGRADED => {
+                estimate.widen(0.0, 1.0, Uncertainty::UncertainImpact)
+            }
             Some(Bound::AtLeast) if Bucket::is_overflow(metric) => {
                 estimate.widen(value, f64::INFINITY, Uncertainty::HistogramBucket)
             }

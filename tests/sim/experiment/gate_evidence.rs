@@ -37,7 +37,7 @@ fn errors_in_two_of_five_runs_are_not_noise() {
         let kperf = write_runs(&["a", "b"], |_, noise| with_failures(load(20.0 * noise), 0));
         for run in runs {
             edit_run(&kperf, "b", *run, |report| {
-                *report = with_failures(report.take(), 9);
+                *report = with_failures(report.take(), 40);
             });
         }
         assert_gates(
@@ -58,7 +58,11 @@ fn partial_outage_of_some_runs_is_not_noise() {
             });
         }
         let message = assert_gates(&kperf, &["--tolerance=10%"], &outcome.to_string());
-        assert_eq!(message.contains("most of the work failed"), level == "b");
+        assert_eq!(
+            message.contains("% of the requests"),
+            level == "b",
+            "{message}"
+        );
     }
 }
 

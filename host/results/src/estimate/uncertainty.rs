@@ -37,6 +37,8 @@ pub enum Uncertainty {
     LastResponse,
     /// A measured load of an incident has no recovery time.
     RecoveryNotObserved,
+    /// The load generator or a stall has disturbed a period of an incident.
+    UncertainImpact,
     /// A period of an incident has too few responses for a statistic.
     TooFewResponses,
     /// The capacity lies between two steps of a search.
@@ -103,6 +105,9 @@ impl Uncertainty {
             Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
             Self::LastResponse => "run the load for much longer than its latency",
             Self::RecoveryNotObserved => "set a longer `periods.after`",
+            Self::UncertainImpact => {
+                "repeat the run on a machine with idle CPU cores, or limit `incident_slowdown`"
+            }
             Self::TooFewResponses => "fix the errors of the load, or raise its rate",
             Self::SearchPrecision => "lower --precision",
         }
@@ -162,6 +167,9 @@ impl fmt::Display for Uncertainty {
             Self::RecoveryNotObserved => {
                 f.write_str("the run ended before a recovery was observed")
             }
+            Self::UncertainImpact => f.write_str(
+                "the load generator or a stall in the baseline disturbed the measurement",
+            ),
             Self::TooFewResponses => f.write_str("a period has too few successful responses"),
             Self::SearchPrecision => f.write_str("a search finds only a range"),
         }

@@ -276,6 +276,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::IdleTime
         | Uncertainty::LastResponse
         | Uncertainty::RecoveryNotObserved
+        | Uncertainty::UncertainImpact
         | Uncertainty::TooFewResponses
         | Uncertainty::SearchPrecision => None,
     }

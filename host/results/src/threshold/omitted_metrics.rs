@@ -12,6 +12,7 @@ use run_result::{
 use super::{Measurement, ThresholdSpec};
 use crate::{
     estimate::{Estimate, Uncertainty},
+    lower_bound::BOUND_LABEL,
     names::metric::{IMPACT_ERROR_RATIO, IMPACT_LATENCY, IMPACT_LONGEST_GAP},
 };
 
@@ -52,7 +53,7 @@ impl ThresholdSpec {
         selector.labels.retain(|(key, _)| key != "quantile");
         let is_reported = |sibling: &Metric| {
             named(report, name).any(|metric| {
-                let mut labels = sibling.labels.iter();
+                let mut labels = sibling.labels.iter().filter(|(key, _)| *key != BOUND_LABEL);
                 labels.all(|(key, value)| metric.labels.get(key) == Some(value))
             })
         };

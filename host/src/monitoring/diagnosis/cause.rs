@@ -94,11 +94,13 @@ impl<'a> Diagnosis<'a> {
 
     pub(crate) fn is_generator_limited(&self) -> bool {
         let client = self.added.get(Component::Client);
-        matches!(
-            self.client_wait,
-            ClientWait::SendLag | ClientWait::Streams | ClientWait::Clients
-        ) && client > 0.0
-            && client >= self.added.positive_total() * MIN_GENERATOR_SHARE
+        let is_own_wait = match self.client_wait {
+            ClientWait::SendLag | ClientWait::Streams => true,
+            // Only a baseline shows that the responses have not become slower.
+            ClientWait::Clients => self.baseline.is_some(),
+            ClientWait::SlowResponses | ClientWait::Failures => false,
+        };
+        is_own_wait && client > 0.0 && client >= self.added.positive_total() * MIN_GENERATOR_SHARE
     }
 
     pub(super) fn has_grown(&self) -> bool {

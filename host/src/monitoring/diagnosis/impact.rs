@@ -28,8 +28,9 @@ const MIN_TAIL_SECONDS_RATIO: f64 = 0.5;
 const MIN_TAIL_SECONDS: f64 = 3.0;
 /// A rise of the p99 or of the longest gap by this many seconds is more than a brief pause.
 const MIN_PAUSE: f64 = 0.75;
-/// The error ratio has worsened if it exceeds this ratio and twice the baseline's.
+/// The error ratio has worsened if it exceeds this ratio and twice the baseline's, with this z-score.
 const MIN_ERROR_RATIO: f64 = 0.001;
+const MIN_ERROR_Z_SCORE: f64 = 2.0;
 /// The end of a period may overtake this fraction of its requests, or `MIN_NEVER_SENT` requests, on a busy machine.
 const MIN_NEVER_SENT_RATIO: f64 = 0.02;
 const MIN_NEVER_SENT: f64 = 2.0;
@@ -202,8 +203,8 @@ impl Impact {
         let is_p50_higher = P50_RISES
             .iter()
             .any(|(factor, rise)| now(0.5) > (before(0.5) * factor).max(before(0.5) + rise));
-        let is_significant =
-            mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
+        let usual_medians = without_stall(&baseline_period.medians, tail_start(before(0.5)));
+        let is_significant = mann_whitney_z(&usual_medians, &period.medians) > MIN_Z_SCORE;
         let gaps = measured.max_gap.zip(baseline.max_gap);
         let checks = [
             ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
@@ -215,7 +216,8 @@ impl Impact {
             ),
             (
                 "errors",
-                measured.error_ratio() > (baseline.error_ratio() * 2.0).max(MIN_ERROR_RATIO),
+                measured.error_ratio() > (baseline.error_ratio() * 2.0).max(MIN_ERROR_RATIO)
+                    && error_z_score(&baseline, &measured) > MIN_ERROR_Z_SCORE,
             ),
             (
                 "gap",
@@ -255,6 +257,26 @@ impl Impact {
             is_valid,
         }
     }
+}
+
+/// Omits the medians above `limit` if they are consecutive, so that a stall in the baseline cannot hide a slowdown.
+fn without_stall(medians: &[f64], limit: f64) -> Vec<f64> {
+    let stretches = medians.chunk_by(|a, b| (*a > limit) == (*b > limit));
+    let is_one_stall = stretches
+        .filter(|stretch| stretch.iter().any(|median| *median > limit))
+        .count()
+        == 1;
+    let mut medians = medians.to_vec();
+    medians.retain(|median| !is_one_stall || *median <= limit);
+    medians
+}
+
+/// The score test for two proportions.
+fn error_z_score(before: &RequestStats, after: &RequestStats) -> f64 {
+    let [n, m] = [before, after].map(|stats| (stats.scheduled as f64).max(1.0));
+    let pooled = (before.error_ratio() * n + after.error_ratio() * m) / (n + m);
+    let std_error = (pooled * (1.0 - pooled) * (1.0 / n + 1.0 / m)).sqrt();
+    (after.error_ratio() - before.error_ratio()) / std_error
 }
 
 /// Returns the z-score of the Mann-Whitney U test. It is positive if `after` tends to be larger than `before`.

@@ -98,12 +98,16 @@ impl LoadResult {
             (during, impact_during)
         };
         let is_degraded = !impact.worsened.is_empty();
-        run::report_metric(
-            metric::INCIDENT_DEGRADED,
-            f64::from(u8::from(is_degraded)),
-            "count",
-            &labels,
-        );
+        let has_stalled_baseline = has_stalled(&impact.baseline, &impact.measured);
+        // The load generator may have caused an impact, and a disturbed period may hide one.
+        let bound = match is_degraded {
+            true => (!impact.is_valid).then_some("at-most"),
+            false => (!impact.is_valid || has_stalled_baseline).then_some("at-least"),
+        };
+        let bound = bound.map(|bound| Label::from(("bound", bound)));
+        let labels = Vec::from_iter(labels.into_iter().chain(bound));
+        let value = f64::from(u8::from(is_degraded));
+        run::report_metric(metric::INCIDENT_DEGRADED, value, "count", &labels);
         let mut diagnosis = run::diagnose(&phase, Some(&before))?;
         let waits_between_requests =
             has_worsened(&impact, "workflow") && !has_worsened(&impact, "errors");
@@ -119,7 +123,7 @@ impl LoadResult {
             name: name.clone(),
             phase,
             is_delayed,
-            has_stalled_baseline: has_stalled(&impact.baseline, &impact.measured),
+            has_stalled_baseline,
             impact,
             diagnosis,
             recovery_seconds,

@@ -10,20 +10,16 @@ const P50_MARGIN_NS: f64 = 2e6;
 /// The same for the p99, with a margin for a brief pause.
 const P99_TOLERANCE: f64 = 2.0;
 const P99_MARGIN_NS: f64 = 100e6;
-/// A second of the baseline is an outlier if its value exceeds this multiple of the median, plus a margin.
+/// A second of the baseline is an outlier if its p50 or its failures exceed this multiple of the median, plus a margin.
 const OUTLIER_FACTOR: u64 = 3;
 const OUTLIER_MARGIN_NS: u64 = 10_000_000;
 const OUTLIER_MARGIN_FAILURES: u64 = 2;
 
-/// Ignores outliers, because one stall before the incident would make any later latency look normal.
-fn highest_typical(mut values: Vec<u64>, margin: u64) -> u64 {
+/// Returns the value above which a second is an outlier.
+fn outlier_limit(mut values: Vec<u64>, margin: u64) -> u64 {
     values.sort_unstable();
     let median = values.get(values.len() / 2).copied().unwrap_or(0);
-    let limit = median.saturating_mul(OUTLIER_FACTOR).saturating_add(margin);
-    values
-        .into_iter()
-        .rfind(|value| *value <= limit)
-        .unwrap_or(0)
+    median.saturating_mul(OUTLIER_FACTOR).saturating_add(margin)
 }
 
 /// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended. If the period
@@ -35,14 +31,28 @@ pub(crate) fn recovery_seconds(
     is_degraded: bool,
 ) -> Option<f64> {
     let is_silent = |second: &Second| second.response_p50_ns == 0 && second.failed == 0;
-    let highest = |value: fn(&Second) -> u64, margin| {
+    let limit = |value: fn(&Second) -> u64, margin| {
         let active = before.iter().filter(|second| !is_silent(second));
-        highest_typical(active.map(value).collect(), margin)
+        outlier_limit(active.map(value).collect(), margin)
     };
-    let latency = |value| highest(value, OUTLIER_MARGIN_NS) as f64;
-    let max_p50 = latency(|second| second.response_p50_ns) * P50_TOLERANCE + P50_MARGIN_NS;
-    let max_p99 = latency(|second| second.response_p99_ns) * P99_TOLERANCE + P99_MARGIN_NS;
-    let max_failed = highest(|second| second.failed, OUTLIER_MARGIN_FAILURES);
+    let p50_limit = limit(|second| second.response_p50_ns, OUTLIER_MARGIN_NS);
+    let failed_limit = limit(|second| second.failed, OUTLIER_MARGIN_FAILURES);
+    let is_outlier =
+        |second: &Second| second.response_p50_ns > p50_limit || second.failed > failed_limit;
+    let stretches = before.chunk_by(|a, b| is_outlier(a) == is_outlier(b));
+    // One stall or one burst of errors before the incident would make any later second look normal.
+    let has_one_stall = is_degraded
+        && stretches
+            .filter(|stretch| stretch.iter().any(is_outlier))
+            .count()
+            == 1;
+    let usual = before
+        .iter()
+        .filter(|second| !(has_one_stall && is_outlier(second)));
+    let highest = |value: fn(&Second) -> u64| usual.clone().map(value).max().unwrap_or(0);
+    let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE + P50_MARGIN_NS;
+    let max_p99 = highest(|second| second.response_p99_ns) as f64 * P99_TOLERANCE + P99_MARGIN_NS;
+    let max_failed = highest(|second| second.failed);
     let is_at_baseline = |second: &Second| {
         second.failed <= max_failed
             && second.response_p50_ns > 0
@@ -115,6 +125,16 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn rare_slow_requests_belong_to_the_baseline() {
+        let rare = [(5, 9), (5, 1000), (400, 400), (5, 9)].repeat(3);
+        let (before, after) = (seconds(0, &rare), seconds(16, &rare));
+        assert_eq!(
+            recovery_seconds(&before, &after, 16_000_000_000, true),
+            Some(0.0)
+        );
     }
 
     #[test]

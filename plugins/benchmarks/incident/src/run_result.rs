@@ -93,7 +93,7 @@ pub(crate) fn conclude(
     } else {
         None
     };
-    // Thresholds have bounds of their own, and need no baseline.
+    // Thresholds have bounds of their own.
     let has_thresholds = context.label(THRESHOLDS_LABEL).is_some()
         || incident.loads.iter().any(MeasuredLoad::has_thresholds);
     let sentences = match uncertainty {

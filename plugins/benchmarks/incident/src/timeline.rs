@@ -45,7 +45,8 @@ pub(crate) struct Timeline {
 
 /// An active part of the incident, which must be stopped or deleted at the end.
 enum ActiveDisruption<'a> {
-    Load(&'a str, load::Phase),
+    /// The flag is set if the user has fixed the number of clients.
+    Load(&'a str, load::Phase, bool),
     Command(run::Program),
     /// Created objects and their count.
     Objects(&'a Disruption, u64),
@@ -201,7 +202,11 @@ fn start_incident<'a>(
             DisruptionKind::Load(spec) => {
                 let profile = disruption_profile(spec, incident.periods);
                 let load = load::Phase::start(name, &profile.to_string(), 1)?;
-                running.push(ActiveDisruption::Load(name, load));
+                running.push(ActiveDisruption::Load(
+                    name,
+                    load,
+                    spec.get("client").is_some_and(|client| client != "auto"),
+                ));
             }
             // Webhooks are registered before the measured loads start.
             DisruptionKind::Webhook(_) => {}
@@ -239,7 +244,7 @@ fn stop_incident(
 ) -> Result<(), Failure> {
     for active in running {
         match active {
-            ActiveDisruption::Load(name, load) => {
+            ActiveDisruption::Load(name, load, has_fixed_clients) => {
                 let outcome = load.stop()?;
                 if outcome.succeeded == 0 || outcome.end_state() == Some(EndState::Failed) {
                     let message = format!(
@@ -248,8 +253,12 @@ fn stop_incident(
                     );
                     // The reason may be empty, and the conclusion adds its own full stop.
                     incomplete.push(message.trim_end_matches(['.', ' ']).to_owned());
-                } else {
-                    incomplete.extend(describe_unsent(name)?);
+                } else if let Some(message) = describe_unsent(name)? {
+                    // A server that throttles a fixed number of clients may be protecting the measured loads.
+                    match has_fixed_clients {
+                        true => findings::warning(code::DISRUPTION_UNSENT, &message),
+                        false => incomplete.push(message),
+                    }
                 }
             }
             ActiveDisruption::Command(program) => {

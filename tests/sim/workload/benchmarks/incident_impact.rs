@@ -91,14 +91,15 @@ fn run_storm(
     (output, kperf.json("r.json"))
 }
 
-fn list_storm(rate: u32, clients: u32) -> serde_json::Value {
+/// Has the default of one client.
+fn list_storm(rate: u32) -> serde_json::Value {
     let list = json!({"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}});
-    json!({"name": "storm", "rate": rate, "client": clients, "requests": [list]})
+    json!({"name": "storm", "rate": rate, "requests": [list]})
 }
 
 #[test]
 fn disruption_that_is_mostly_unsent_is_reported() {
-    let (output, report) = run_storm(&list_storm(100, 1), "latency=100ms", &[]);
+    let (output, report) = run_storm(&list_storm(100), "latency=100ms", &[]);
     let conclusion = report["answer"]["message"].as_str().unwrap();
     assert!(
         conclusion.contains("requests were never sent"),
@@ -113,7 +114,7 @@ fn disruption_that_is_mostly_unsent_is_reported() {
 #[test]
 fn error_threshold_of_the_run_limits_the_failures_of_a_measured_load() {
     let limit = ["--threshold=errors ratio < 50%"];
-    let (output, _) = run_storm(&list_storm(5, 50), "5xx=0.2", &limit);
+    let (output, _) = run_storm(&list_storm(2), "5xx=0.2", &limit);
     assert_stdout_contains(&output, &["PASS reads: response p99 < 1m"]);
     assert!(
         !output.text().contains("requests were never sent"),
