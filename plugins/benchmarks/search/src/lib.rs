@@ -23,6 +23,7 @@
 
 mod bottleneck;
 mod conclusion;
+mod condition_wait;
 mod config;
 mod creation_rate;
 mod dimension;

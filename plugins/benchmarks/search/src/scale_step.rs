@@ -8,6 +8,7 @@ use thresholds::{Period, has_options, is_on_components};
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
+    condition_wait::Wait,
     names::metric,
     request_rate_step::{RequestWorkload, max_latency_seconds},
     watchers::{MAX_WATCH_SECONDS, start_watches, validate_watcher, watch_failures},
@@ -21,6 +22,8 @@ const CHUNK_SIZE: usize = 100;
 const LABEL: &str = "search";
 /// Each step times the creation of this many objects. A larger batch at a larger size would measure its own burst.
 const TIMED_OBJECTS: usize = 20;
+/// A controller may process all untimed objects once before the first of them reaches its condition.
+const MIN_STALL_MS: u64 = 15_000;
 /// The timeout for objects to reach their condition if no threshold implies one, and for deleted objects to disappear.
 const WAIT_TIMEOUT_MS: u64 = 120_000;
 
@@ -161,31 +164,7 @@ impl<'c> GrowthWorkload<'c> {
     /// Scales to `size`, and evaluates the thresholds at that size.
     pub(crate) fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
         let size = size as u64;
-        if let Grow::Objects {
-            manifest,
-            condition,
-        } = self.grow
-        {
-            let untimed = (size as usize).saturating_sub(TIMED_OBJECTS);
-            let part = format!("growth for {name}");
-            let failures =
-                self.scale_objects(manifest, condition.as_deref(), untimed, &part, None)?;
-            if !failures.is_empty() {
-                let evidence = Evidence {
-                    part,
-                    symptom: Symptom::Other,
-                    mean_time_to_ready: None,
-                };
-                return Ok(StepResult {
-                    failures,
-                    inconclusive: Vec::new(),
-                    is_incomplete: true,
-                    evidence,
-                });
-            }
-        }
         checkpoint()?;
-        let end_ns = run::now_ns() + self.min_step_seconds * 1_000_000_000;
         // A load has its own period, and its thresholds do not apply if it is not sent.
         let thresholds = self.load.as_ref().map_or(self.thresholds, |_| &[]);
         let part = self.create_phase_name(name);
@@ -213,25 +192,12 @@ impl<'c> GrowthWorkload<'c> {
             Grow::Objects {
                 manifest,
                 condition,
-            } => self.scale_objects(
-                manifest,
-                condition.as_deref(),
-                size as usize,
-                &part,
-                Some(name),
-            )?,
+            } => self.scale_objects(manifest, condition.as_deref(), size as usize, name)?,
         };
         if let Some(load) = &self.load
             && failures.is_empty()
         {
             return load.run_step(load.profile_rate(), name);
-        }
-        // A controller may still be working on the new objects, and a kubelet refreshes its values slowly.
-        let is_scraped = |threshold: &String| {
-            is_on_components(threshold) || threshold.trim_start().starts_with("server")
-        };
-        if failures.is_empty() && thresholds.iter().any(is_scraped) {
-            run::sleep(end_ns.saturating_sub(run::now_ns()) / 1_000_000)?;
         }
         period.stop();
         checkpoint()?;
@@ -293,96 +259,97 @@ impl<'c> GrowthWorkload<'c> {
     }
 
     /// Creates or deletes objects until there are `size`, and waits for their condition. Returns the failures.
-    /// The latencies of the new objects are results of `step`, if it is set.
     fn scale_objects(
         &self,
         manifest: &Value,
         condition: Option<&str>,
         size: usize,
-        phase: &str,
-        step: Option<&str>,
+        name: &str,
     ) -> Result<Vec<String>, Failure> {
+        let end_ns = run::now_ns() + self.min_step_seconds * 1_000_000_000;
         let kind = kind(manifest);
         let scope = Scope {
             namespace: self.namespace.clone(),
             ..Scope::everywhere().labels(format!("{LABEL}={}", self.name))
         };
-        let existing = self.shrink(size, &kind, &scope)?;
-        if existing == size {
-            return Ok(Vec::new());
-        }
+        let untimed = size.saturating_sub(TIMED_OBJECTS);
+        let existing = self.shrink(untimed, &kind, &scope)?;
         let reached = Milestone::new("reached");
         let reached = match condition {
             Some(condition) => reached.when(Check::condition(condition)),
             None => reached,
         };
-        let options = TrackerOptions::new(step.unwrap_or(phase), kind.clone(), scope.clone());
+        let options = TrackerOptions::new(name, kind.clone(), scope.clone());
         let tracker = Tracker::start(&options.milestone(reached))?;
-        if step.is_some() {
-            // An abort ends only the wait of a monitored tracker.
-            tracker.monitor_latency(metric::REACHED, step, "create", "reached", size as u64)?;
-        }
-        let new_names: Vec<String> = (existing..size).map(|_| self.new_name()).collect();
-        let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
-        let outcome = run_bulk(phase, &new_names, create)?;
-        let is_created = outcome.succeeded == new_names.len() as u64;
-        self.objects.borrow_mut().extend(new_names);
-        let mut failures = Vec::new();
-        if outcome.failed > 0 {
-            let first_error = outcome.messages.first().map_or("", String::as_str);
-            let failed = outcome.failed;
-            failures.push(format!(
-                "{failed} of the new objects could not be created: {first_error}"
-            ));
-        } else {
-            let thresholds = self
-                .thresholds
-                .iter()
-                .filter(|threshold| threshold.trim_start().starts_with("reached"));
-            let wait_ms = match max_latency_seconds(&thresholds.cloned().collect::<Vec<_>>()) {
-                seconds if seconds > 0.0 && self.load.is_none() => (seconds * 2000.0) as u64,
-                _ => WAIT_TIMEOUT_MS,
-            };
-            let count_reached = || {
-                tracker
-                    .counts()
-                    .milestones
-                    .first()
-                    .map_or(0, |count| count.reached)
-            };
-            let waited = loop {
-                let before = count_reached();
-                let waited = tracker.wait("reached", size as u64, wait_ms);
-                // Untimed objects may take as long as they keep making progress.
-                let has_timed_out = waited
-                    .as_ref()
-                    .is_err_and(|failure| failure.code == "timeout");
-                if !has_timed_out || step.is_some() || count_reached() == before {
-                    break waited;
-                }
-            };
-            match waited {
-                Err(failure) if failure.code == "timeout" => {
-                    let reached = count_reached();
-                    let condition = condition.unwrap_or("visibility in a watch");
-                    let seconds = wait_ms / 1000;
-                    failures.push(format!(
-                        "only {reached} of {size} objects reached {condition} within {seconds} s"
-                    ));
-                }
-                Err(failure) if failure.code == "aborted" => {}
-                result => result?,
+        // An abort ends only the wait of a monitored tracker.
+        tracker.monitor_latency(
+            metric::REACHED,
+            Some(name),
+            "create",
+            "reached",
+            size as u64,
+        )?;
+        let wait_ms = self.max_wait_ms();
+        let mut failure = None;
+        for (count, phase, wait) in [
+            (
+                untimed,
+                format!("growth for {name}"),
+                Wait::UntilStalled(wait_ms.max(MIN_STALL_MS)),
+            ),
+            (size, self.create_phase_name(name), Wait::AtMost(wait_ms)),
+        ] {
+            if failure.is_none() && self.objects.borrow().len() < count {
+                failure = match self.create_objects(manifest, count, &phase)? {
+                    None => wait.for_objects(&tracker, count as u64, condition)?,
+                    failed => failed,
+                };
             }
         }
-        if let Some(step) = step {
-            report_latencies(&tracker, existing, step);
+        if failure.is_none()
+            && self.load.is_none()
+            && self.thresholds.iter().any(|text| is_scraped(text))
+        {
+            // A controller may still be working on the new objects, and a kubelet refreshes its values slowly.
+            let remaining_ms = end_ns.saturating_sub(run::now_ns()) / 1_000_000;
+            Wait::AtMost(remaining_ms).for_objects(&tracker, size as u64 + 1, condition)?;
         }
+        report_latencies(&tracker, untimed, name);
         tracker.stop();
-        if !is_created || !failures.is_empty() {
+        if failure.is_some() {
             // A new object that is absent or stuck would fail the next steps too.
             self.shrink(existing, &kind, &scope)?;
         }
-        Ok(failures)
+        Ok(Vec::from_iter(failure))
+    }
+
+    /// Creates objects until there are `count`. Returns a failure if any of them is absent.
+    fn create_objects(
+        &self,
+        manifest: &Value,
+        count: usize,
+        phase: &str,
+    ) -> Result<Option<String>, Failure> {
+        let existing = self.objects.borrow().len();
+        let names: Vec<String> = (existing..count).map(|_| self.new_name()).collect();
+        let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
+        let outcome = run_bulk(phase, &names, create)?;
+        let absent = (names.len() as u64).saturating_sub(outcome.succeeded);
+        self.objects.borrow_mut().extend(names);
+        let first_error = outcome.messages.first().map_or("", String::as_str);
+        Ok((absent > 0)
+            .then(|| format!("{absent} of the new objects could not be created: {first_error}")))
+    }
+
+    /// Returns how long the timed objects have to reach their condition.
+    fn max_wait_ms(&self) -> u64 {
+        let thresholds = self.thresholds.iter();
+        let on_condition =
+            thresholds.filter(|threshold| threshold.trim_start().starts_with("reached"));
+        match max_latency_seconds(&Vec::from_iter(on_condition.cloned())) {
+            seconds if seconds > 0.0 && self.load.is_none() => (seconds * 2000.0) as u64,
+            _ => WAIT_TIMEOUT_MS,
+        }
     }
 
     /// Returns the name of the phase in which a step creates objects. The thresholds of a load do not apply to that
@@ -430,8 +397,11 @@ impl<'c> GrowthWorkload<'c> {
     }
 }
 
-/// Reports the latency from the creation of each object to its condition. The first `existing` objects reached it
-/// before the tracker started, so they have no latency.
+fn is_scraped(threshold: &str) -> bool {
+    is_on_components(threshold) || threshold.trim_start().starts_with("server")
+}
+
+/// Reports the latency from the creation of each object to its condition. The first `existing` objects are not timed.
 fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
     let mut latencies = Vec::new();
     let mut offset = existing;
