@@ -56,6 +56,8 @@ pub(crate) struct Write {
     pub(crate) sent_at: Instant,
     pub(crate) ended_at: Instant,
     pub(crate) scope: Option<Scope>,
+    /// Unlike an update, a create cannot return the version of an existing object.
+    pub(crate) is_create: bool,
 }
 
 impl Write {
@@ -141,8 +143,10 @@ struct ReceivedEvent {
     /// When the watch started. A watch also delivers objects that were written before its start.
     watch_start: Instant,
     scope: Scope,
-    /// The version of the watch's previous event, if no other event can lie between the two.
+    /// The version of the watch's previous event, if all versions of the watch are known.
     previous_version: Option<u64>,
+    /// See [`WatchProgress::is_ordered`].
+    is_ordered: bool,
     is_deleted: bool,
 }
 
@@ -220,13 +224,13 @@ impl VersionLog {
                 watch.is_accountable = false;
                 continue;
             };
-            let is_consecutive = watch.is_accountable && watch.is_ordered;
             events.push(ReceivedEvent {
                 version: (version, self.resource),
                 received_at,
                 watch_start: watch.started_at,
                 scope: watch.scope,
-                previous_version: is_consecutive.then_some(watch.highest_version),
+                previous_version: watch.is_accountable.then_some(watch.highest_version),
+                is_ordered: watch.is_ordered,
                 is_deleted: event.is_deleted,
             });
             watch.is_ordered |= event.is_modified || event.is_deleted;
@@ -350,7 +354,9 @@ impl DeliveryTracker {
                 let sent_at = write.sent_at;
                 if event.watch_start <= sent_at && sent_at <= event.received_at {
                     latencies_ns.push((event.received_at - sent_at).as_nanos() as u64);
-                    self.missing += count_skipped(&self.writes, event);
+                    if event.is_ordered || write.is_create {
+                        self.missing += count_skipped(&self.writes, event);
+                    }
                 }
                 if let Some((selector, target)) = event.scope.subset.zip(write.target()) {
                     self.selections
@@ -376,6 +382,8 @@ fn count_skipped(writes: &BTreeMap<Version, Write>, event: &ReceivedEvent) -> u6
     };
     writes
         .range((first, 0)..(version, 0))
+        .rev()
+        .take_while(|(_, write)| write.sent_at >= event.watch_start)
         .filter(|(_, write)| write.scope.is_some_and(|scope| event.scope.contains(scope)))
         .count() as u64
 }

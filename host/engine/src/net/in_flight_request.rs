@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, time::Instant};
 
-use http::{header::ACCEPT, uri::PathAndQuery};
+use http::{Method, header::ACCEPT, uri::PathAndQuery};
 
 use super::{
     body_inspector::BodyReader,
@@ -297,6 +297,7 @@ impl Exchange {
                 sent_at: self.sent_at,
                 ended_at,
                 scope: Scope::from_write(&self.request.method, path),
+                is_create: self.request.method == Method::POST,
             };
             versions.record_write(version, write);
         }

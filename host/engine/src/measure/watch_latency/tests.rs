@@ -13,6 +13,7 @@ fn patch(path: &str, sent_at: Instant) -> Write {
         sent_at,
         ended_at: sent_at + Duration::from_millis(10),
         scope: Scope::from_write(&Method::PATCH, path),
+        is_create: false,
     }
 }
 
