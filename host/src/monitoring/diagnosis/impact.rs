@@ -31,6 +31,8 @@ const MIN_PAUSE: f64 = 0.75;
 /// The error ratio has worsened if it exceeds this ratio and twice the baseline's, with this z-score.
 const MIN_ERROR_RATIO: f64 = 0.001;
 const MIN_ERROR_Z_SCORE: f64 = 2.0;
+/// A load with a low rate has too few requests for that test. This many failures, and this rise of the ratio, suffice.
+const CLEAR_ERROR_RISE: (u64, f64) = (3, 0.04);
 /// The end of a period may overtake this fraction of its requests, or `MIN_NEVER_SENT` requests, on a busy machine.
 const MIN_NEVER_SENT_RATIO: f64 = 0.02;
 const MIN_NEVER_SENT: f64 = 2.0;
@@ -217,7 +219,7 @@ impl Impact {
             (
                 "errors",
                 measured.error_ratio() > (baseline.error_ratio() * 2.0).max(MIN_ERROR_RATIO)
-                    && error_z_score(&baseline, &measured) > MIN_ERROR_Z_SCORE,
+                    && has_significantly_more_errors(&baseline, &measured),
             ),
             (
                 "gap",
@@ -271,12 +273,14 @@ fn without_stall(medians: &[f64], limit: f64) -> Vec<f64> {
     medians
 }
 
-/// The score test for two proportions.
-fn error_z_score(before: &RequestStats, after: &RequestStats) -> f64 {
+/// Uses the score test for two proportions.
+fn has_significantly_more_errors(before: &RequestStats, after: &RequestStats) -> bool {
     let [n, m] = [before, after].map(|stats| (stats.scheduled as f64).max(1.0));
     let pooled = (before.error_ratio() * n + after.error_ratio() * m) / (n + m);
     let std_error = (pooled * (1.0 - pooled) * (1.0 / n + 1.0 / m)).sqrt();
-    (after.error_ratio() - before.error_ratio()) / std_error
+    let (rise, (min_failures, min_rise)) =
+        (after.error_ratio() - before.error_ratio(), CLEAR_ERROR_RISE);
+    rise > MIN_ERROR_Z_SCORE * std_error || after.failed >= min_failures && rise >= min_rise
 }
 
 /// Returns the z-score of the Mann-Whitney U test. It is positive if `after` tends to be larger than `before`.

@@ -828,6 +828,15 @@ fn impact_covers_the_median_the_tail_gaps_and_unsent_requests() {
 }
 
 #[test]
+fn stray_errors_do_not_degrade_a_load() {
+    for (failed, expected) in [(1, &[][..]), (8, &["errors"])] {
+        let mut during = phase("GET", |_| 5.0, 0.0);
+        during.series[0].failed = failed;
+        assert_eq!(impact(&during, (5.0, 0), false).worsened, expected);
+    }
+}
+
+#[test]
 fn send_lag_invalidates_an_impact_only_if_it_is_large_next_to_the_effect() {
     let lagging = |service_ms: f64| {
         with_metric(

@@ -14,6 +14,8 @@ const P99_MARGIN_NS: f64 = 100e6;
 const OUTLIER_FACTOR: u64 = 3;
 const OUTLIER_MARGIN_NS: u64 = 10_000_000;
 const OUTLIER_MARGIN_FAILURES: u64 = 2;
+/// With fewer responses, a few slow requests of a mix can be the median of a second.
+const MIN_OUTLIER_RESPONSES: u64 = 5;
 
 /// Returns the value above which a second is an outlier.
 fn outlier_limit(mut values: Vec<u64>, margin: u64) -> u64 {
@@ -37,15 +39,16 @@ pub(crate) fn recovery_seconds(
     };
     let p50_limit = limit(|second| second.response_p50_ns, OUTLIER_MARGIN_NS);
     let failed_limit = limit(|second| second.failed, OUTLIER_MARGIN_FAILURES);
-    let is_outlier =
-        |second: &Second| second.response_p50_ns > p50_limit || second.failed > failed_limit;
+    let is_outlier = |second: &Second| {
+        second.succeeded + second.failed >= MIN_OUTLIER_RESPONSES
+            && (second.response_p50_ns > p50_limit || second.failed > failed_limit)
+    };
     let stretches = before.chunk_by(|a, b| is_outlier(a) == is_outlier(b));
     // One stall or one burst of errors before the incident would make any later second look normal.
-    let has_one_stall = is_degraded
-        && stretches
-            .filter(|stretch| stretch.iter().any(is_outlier))
-            .count()
-            == 1;
+    let has_one_stall = stretches
+        .filter(|stretch| stretch.iter().any(is_outlier))
+        .count()
+        == 1;
     let usual = before
         .iter()
         .filter(|second| !(has_one_stall && is_outlier(second)));
@@ -121,7 +124,7 @@ mod tests {
         for (after, expected) in [((200, 250), None), ((6, 9), Some(0.0))] {
             let after = seconds(16, &[after; 4]);
             assert_eq!(
-                recovery_seconds(&before, &after, 16_000_000_000, true),
+                recovery_seconds(&before, &after, 16_000_000_000, false),
                 expected
             );
         }
