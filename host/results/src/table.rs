@@ -259,8 +259,13 @@ impl TableBuilder {
             }
             let unit = values.first().map_or("", |reading| &reading.unit);
             let measure = spec.measure(unit);
+            // Such a column would count the tolerated errors again.
+            let repeats_errors = tolerates_failures(&self.tolerances)
+                && !values.is_empty()
+                && values.iter().all(|reading| reading.is_scheduled_rate);
+            let is_result = column.is_result() && !repeats_errors;
             let is_gated = !self.tolerances.is_empty()
-                && (is_chosen || column.is_result() && !measure.is_informational(&self.tolerances));
+                && (is_chosen || is_result && !measure.is_informational(&self.tolerances));
             let share = match index {
                 0 => FIRST_COLUMN_SHARE,
                 _ => (1.0 - FIRST_COLUMN_SHARE) / (self.columns.len() - 1) as f64,

@@ -125,3 +125,41 @@ fn columns_have_the_tolerances_of_their_measures() {
         assert_eq!(table.columns[0].tolerance, Some(0.3), "{column}");
     }
 }
+
+#[test]
+fn server_latency_that_only_a_named_request_may_explain_is_informational() {
+    for (series, exit_code) in [("read", 0), ("POST /api/v1/namespaces/a/configmaps", 3)] {
+        let build = |index: usize| {
+            let mut report = load(20.0);
+            report["phases"][0]["series"][0]["name"] = json!(series);
+            let mut labels = json!({"verb": "POST", "resource": "configmaps"});
+            report = with_metric(report, "server_requests", 1e4, "requests", &labels);
+            labels["quantile"] = json!("mean");
+            let seconds = [0.05, 0.3][index / 5];
+            with_metric(report, "server_latency", seconds, "seconds", &labels)
+        };
+        assert_comparisons(build, exit_code);
+    }
+}
+
+#[test]
+fn tolerated_errors_do_not_fail_the_throughput_of_an_open_loop() {
+    for (tolerance, is_gated) in [("--tolerance=failed 5%", false), ("--tolerance=10%", true)] {
+        let kperf = write_runs(&["a", "b"], |_, noise| {
+            let unit = "requests-per-second";
+            with_metric(
+                load(20.0 * noise),
+                "request_throughput",
+                19.0,
+                unit,
+                &json!({}),
+            )
+        });
+        let table = tabulate(&kperf, &[BASELINE, tolerance], 0);
+        let throughput = table
+            .columns
+            .iter()
+            .find(|column| column.title == "throughput");
+        assert_eq!(throughput.unwrap().tolerance.is_some(), is_gated);
+    }
+}

@@ -210,7 +210,9 @@ fn send_lag_voids_only_what_it_could_have_changed() {
     for (latencies, outcome) in [
         ([1000.0, 1000.0], "passed"),
         ([1000.0, 2000.0], "missed"),
-        ([100.0, 100.0], &inconclusive()),
+        ([100.0, 100.0], "passed"),
+        // The lag is most of the latency.
+        ([5.0, 5.0], &inconclusive()),
     ] {
         let kperf = write_runs(&["a", "b"], |index, noise| {
             lagging_load(latencies[index] * noise, 40.0)

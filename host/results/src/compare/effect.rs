@@ -265,6 +265,8 @@ impl Effect {
         let [before_missing, before_blocking] = criteria.max_increase_from_missing(before, after);
         let [after_missing, after_blocking] = criteria.max_increase_from_missing(after, before);
         let shift = after.increase_per_finished_object() - before.increase_per_finished_object();
+        // Lag that both sides have alike is like noise: it hides no more in one side than it adds to the other.
+        let [shared_below, shared_above] = before.shared_lag_bounds(after);
         let range = |bounds: fn(&Samples) -> [f64; 2], below: f64, above: f64| {
             let [before, after] = [before, after].map(bounds);
             let low = difference - after[0] - before[1] - below + shift.min(0.0);
@@ -281,8 +283,8 @@ impl Effect {
             // Finishing more objects must not block a gate.
             blocking_range: range(
                 Samples::blocking_error_bounds,
-                before_blocking,
-                after_blocking + shift.min(0.0),
+                before_blocking - shared_above,
+                after_blocking + shift.min(0.0) - shared_below,
             ),
             untolerated_range: range(
                 Samples::error_bounds,

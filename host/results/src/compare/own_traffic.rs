@@ -35,7 +35,7 @@ pub(super) struct OwnTraffic<'a> {
 }
 
 /// A request type in the terms of the server's metrics.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RequestType<'a> {
     verb: &'a str,
     /// For example `pods`, or `deployments.apps/scale`.
@@ -80,6 +80,15 @@ impl<'a> OwnTraffic<'a> {
             .any(|cpu| cpu.label("runner").is_some());
         let sent = self.by_type.values().sum::<f64>() + self.unclassified;
         (sent > 0.0 && !covers_other_requests && !may_overlap).then(|| seconds / sent)
+    }
+
+    /// Omits the series whose names do not show the request type, and which may therefore explain any metric.
+    pub(super) fn classified(&self) -> Self {
+        Self {
+            report: self.report,
+            by_type: self.by_type.clone(),
+            unclassified: 0.0,
+        }
     }
 
     /// Returns true if the run's requests contribute to this server-side latency.

@@ -18,6 +18,8 @@ const NEGLIGIBLE_WIDTH: f64 = 0.05;
 const MIN_REGULAR_RUNS: usize = 3;
 /// The minimum distance of an outlier from the other runs, as a multiple of their range.
 const MIN_OUTLIER_DISTANCE: f64 = 3.0;
+/// Lag that has multiplied a value by more than this factor can hide a large regression, even if both sides have it.
+const MAX_SHARED_LAG_FACTOR: f64 = 3.0;
 pub(crate) const LAG_REMEDY: &str =
     "free a CPU core for each load generator thread, or lower the rate";
 
@@ -212,6 +214,19 @@ impl Samples {
         })
     }
 
+    /// The part of [`Self::blocking_error_bounds`] that is due to send lag, and that `other` has too.
+    pub(super) fn shared_lag_bounds(&self, other: &Self) -> [f64; 2] {
+        [0, 1].map(|end| {
+            let lag = |sample: &Sample| match sample.error_bounds[end] {
+                bound if sample.is_blocking && sample.is_lagged && bound.is_finite() => bound,
+                _ => 0.0,
+            };
+            self.mean_of(lag)
+                .min(other.mean_of(lag))
+                .min(MAX_SHARED_LAG_FACTOR.ln())
+        })
+    }
+
     /// `None` unless every sample is a ratio of counts.
     pub(super) fn ratios(&self) -> Option<Ratios> {
         let trials = self.0.iter().map(|sample| sample.trials);
@@ -292,7 +307,7 @@ impl Samples {
 
     /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.
     /// A stall of the load generator does not describe the server, but its variance would hide a regression. A run stays
-    /// if the lag cannot explain its distance from the other runs.
+    /// if the lag cannot explain its distance from the other runs. It counts as exact if it agrees with one of them.
     pub(crate) fn without_lagged(&self, tolerance: f64) -> Self {
         let is_distorted = |sample: &Sample| {
             sample.is_lagged && sample.error_bounds[0] + sample.error_bounds[1] > tolerance
@@ -302,10 +317,17 @@ impl Samples {
             let margin = tolerance + MIN_OUTLIER_CHANGE.ln_1p();
             (-above - margin..=below + margin).contains(&distance)
         };
+        let others = Vec::from_iter(self.0.iter().filter(|other| !is_distorted(other)));
         let mut usable = self.0.clone();
+        for sample in usable.iter_mut().filter(|sample| is_distorted(sample)) {
+            let agrees = |other: &&Sample| (sample.value - other.value).abs() <= NEGLIGIBLE_WIDTH;
+            if sample.error_bounds[1].is_finite() && others.iter().any(agrees) {
+                (sample.error_bounds, sample.is_blocking, sample.is_lagged) =
+                    ([0.0; 2], false, false);
+            }
+        }
         usable.retain(|sample| {
-            let mut others = self.0.iter().filter(|other| !is_distorted(other));
-            !is_distorted(sample) || !others.any(|other| is_near(sample, other))
+            !is_distorted(sample) || !others.iter().any(|other| is_near(sample, other))
         });
         match is_quorum(usable.len(), self.len()) {
             true => Self(usable),

@@ -67,7 +67,7 @@ fn auth_failure_finding(overall: &report::Series, is_load: bool) -> Option<repor
         ),
         "http/403" => (
             code::TARGET_FORBIDDEN,
-            "every request failed with HTTP 403 Forbidden: check the user's RBAC permissions",
+            "every request failed with HTTP 403 Forbidden: check the user's RBAC permissions, and any message of an admission webhook",
         ),
         _ => return None,
     };

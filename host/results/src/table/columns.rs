@@ -17,6 +17,7 @@ use crate::{
     component_metrics::components,
     estimate::{Estimate, Uncertainty, served_rate},
     lower_bound::is_lower_bound,
+    names::metric::ITERATION_RATE,
     threshold::{ColumnValue, ThresholdSpec, quote},
     user_results::is_user_result,
 };
@@ -53,6 +54,8 @@ pub(super) struct Reading {
     pub(super) footnote: Option<Footnote>,
     /// Whether the run's load generator was saturated.
     pub(super) is_saturated: bool,
+    /// True for a throughput that follows from the schedule and the errors.
+    pub(super) is_scheduled_rate: bool,
 }
 
 impl Reading {
@@ -125,11 +128,16 @@ impl ColumnSpec {
             mut estimate,
         } = spec.column_value(report)?;
         estimate = without_jitter(estimate, report);
-        if spec.is_on(metric::REQUEST_THROUGHPUT)
-            && estimate.is_exact()
-            && let Some(rate) = served_rate(report, spec.load())
-        {
-            return Some(Reading::exact(rate, &unit));
+        let is_throughput = spec.is_on(metric::REQUEST_THROUGHPUT);
+        let scheduled_rate = (is_throughput || spec.is_on(ITERATION_RATE))
+            .then(|| served_rate(report, spec.load()))
+            .flatten();
+        let is_scheduled_rate = scheduled_rate.is_some();
+        if let Some(rate) = scheduled_rate.filter(|_| is_throughput && estimate.is_exact()) {
+            return Some(Reading {
+                is_scheduled_rate,
+                ..Reading::exact(rate, &unit)
+            });
         }
         if bound == Some(Bound::AtLeast) && estimate.is_exact() {
             // One of several matching series has no value.
@@ -154,6 +162,7 @@ impl ColumnSpec {
                 ..Sample::default()
             },
             is_saturated: is_saturated(report),
+            is_scheduled_rate,
             unit,
             estimate: latency.map_or(estimate, |latency| without_jitter(latency, report)),
         })

@@ -106,6 +106,7 @@ impl Collector {
         ) {
             observation.bound = peaks.find_map(|peak| bound_of(peak, report));
         }
+        let known_traffic = own_traffic.classified();
         for name in [
             metric::SERVER_LATENCY,
             metric::SERVER_ETCD_LATENCY,
@@ -127,7 +128,9 @@ impl Collector {
                         metric::SERVER_ETCD_LATENCY => format!("server: etcd {labels}"),
                         _ => format!("server: {labels}"),
                     };
+                    let row = self.0.len();
                     self.add(&name, Measure::Mean, metric.value, false);
+                    self.mark_explanatory(row, |_| !known_traffic.includes(metric));
                 }
             }
         }

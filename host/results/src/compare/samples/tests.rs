@@ -12,7 +12,8 @@ fn runs_without_lagged(lagged_seconds: f64) -> usize {
 }
 
 #[test]
-fn keeps_lagged_runs_whose_latency_the_lag_cannot_explain() {
+fn excludes_a_lagged_run_only_if_the_lag_explains_a_difference() {
+    assert_eq!(runs_without_lagged(0.1), 5);
     assert_eq!(runs_without_lagged(0.2), 3);
     assert_eq!(runs_without_lagged(0.6), 5);
 }

@@ -46,6 +46,15 @@ fn only_large_send_lag_masks_a_regression() {
 }
 
 #[test]
+fn equal_send_lag_on_both_sides_blocks_only_a_measured_regression() {
+    let before = samples([10.0, 10.1, 10.2], 5.0);
+    for (after, prevents_pass) in [([10.0, 10.1, 10.2], false), ([14.0, 14.1, 14.2], true)] {
+        let verdict = test_p50(&before, &samples(after, 5.0)).verdict;
+        assert_eq!(verdict.prevents_pass(), prevents_pass, "{verdict:?}");
+    }
+}
+
+#[test]
 fn regression_that_needs_equal_variances_asks_for_more_runs() {
     let result = test_p50(
         &samples([10.0, 10.02, 9.98], 0.0),
