@@ -86,7 +86,7 @@ impl ThresholdSpec {
         let borrowed = Vec::from_iter(&phases);
         let totals = Totals::from_phases(&borrowed);
         let metrics = [workflow_results::run_metrics(&borrowed), totals.rates].concat();
-        // The self-check of another phase says nothing about this one. A finding starts with the name of its phase.
+        // The self-check of another phase does not apply to this one. A finding starts with the name of its phase.
         let is_about = |finding: &Finding, phase: &str| {
             let rest = finding.message.strip_prefix(phase);
             rest.is_some_and(|rest| rest.starts_with(": "))

@@ -30,7 +30,7 @@ enum Stage {
     Starting,
     /// The plugin has added a node pool, and has written nothing else. The pool is set-up if other work follows.
     AfterNodePool,
-    /// The plugin has written single objects. They are set-up only if the plugin says so, or if a warm-up follows.
+    /// The plugin has written single objects. They are set-up only if the plugin marks them, or if a warm-up follows.
     Writing,
     SettingUp,
     Measuring,

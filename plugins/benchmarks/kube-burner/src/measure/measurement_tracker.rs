@@ -264,7 +264,7 @@ impl MeasurementTracker {
                 let is_node = self.definition.kind == "Node";
                 stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || is_node))
             };
-            // An object that churn deleted within the usual time to ready says nothing about the cluster.
+            // An object that churn deleted within the usual time to ready may have been healthy.
             let age_ns = self.age_at_early_deletion_ns(&object, ready);
             let was_withdrawn = age_ns.is_some_and(|age_ns| age_ns <= usual_ready_ns);
             if is_in_job && !was_withdrawn && (is_new || has_changed && was_ready()) {
