@@ -64,7 +64,11 @@ impl Execution {
             "--kubeconfig=kubeconfig --seed=1 --output=json=report.json --observe=operator={}",
             cluster.metrics.url()
         );
-        flags.push_str(if scenario.has(Event::FailedCleanup) {
+        let fails_cleanup = scenario.has(Event::FailedCleanup);
+        flags.push_str(if fails_cleanup && scenario.has(Event::SignalInCleanup) {
+            // On a busy machine, the cleanup must still be running when the signal arrives.
+            " --cleanup-timeout=15s"
+        } else if fails_cleanup {
             " --cleanup-timeout=3s"
         } else {
             " --cleanup-timeout=60s"
