@@ -21,6 +21,7 @@ use crate::{
     plan::{Outline, RunRequest},
     process::exit_code::ExitError,
     run::target::TargetChoice,
+    terminal::did_you_mean::closest_match,
 };
 
 pub(super) const REPETITION_LABEL: &str = "repetition";
@@ -55,6 +56,17 @@ fn find_flag(flags: &'static str, name: &str) -> Option<&'static str> {
 
 fn find_unrestricted_flag(name: &str) -> Option<&'static str> {
     find_flag(LOAD_FLAGS, name).or_else(|| find_flag(OTHER_FLAGS, name))
+}
+
+pub(super) fn is_load_flag(name: &str) -> bool {
+    find_flag(LOAD_FLAGS, name).is_some()
+}
+
+/// Returns the flag that can vary, and of which `name` may be a misspelling.
+pub(super) fn closest_flag(name: &str, outline: &Outline) -> Option<&'static str> {
+    let load_flags = LOAD_FLAGS.split(' ').filter(|_| outline.is_load);
+    let other_flags = OTHER_FLAGS.split(' ').chain(COMMAND_LINE_FLAGS.split(' '));
+    closest_match(name, load_flags.chain(other_flags))
 }
 
 pub(super) fn selects_target(flag: &str) -> bool {
@@ -139,7 +151,7 @@ fn select_levels(factor: &mut FactorSpec, mut levels: Vec<Level>) -> anyhow::Res
     Ok(())
 }
 
-fn origin(factor: &FactorSpec) -> String {
+pub(super) fn origin(factor: &FactorSpec) -> String {
     factor
         .location
         .clone()
