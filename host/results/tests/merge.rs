@@ -566,6 +566,28 @@ fn runners_of_a_group_are_concurrent_although_their_loads_did_not_overlap() {
 }
 
 #[test]
+fn peak_of_consecutive_runs_is_their_maximum() {
+    let part = exchanges(&mut Random::new(15), 20);
+    let run = |id, position: u64, peak: &str| {
+        let mut report = document(&Run {
+            id,
+            start_unix_us: START_US + position * 2 * LENGTH_NS / 1_000,
+            length_ns: LENGTH_NS,
+            exchanges: &part,
+            derived: false,
+        });
+        report["phases"][0]["settings"]["peak_clients"] = peak.into();
+        report
+    };
+    let peak = |runs: &[Value]| merge(runs).report.phases[0].settings["peak_clients"].clone();
+    let (a, b, c) = (run("a", 0, "3"), run("b", 1, "40"), run("c", 1, "5"));
+    assert_eq!(peak(&[a.clone(), b.clone()]), "40");
+    let merged_before = merge(&[b.clone(), c.clone()]).evaluate(&[], 1).report;
+    assert_eq!(peak(&[a.clone(), b, c]), "45");
+    assert_eq!(peak(&[a, json!(merged_before)]), "45");
+}
+
+#[test]
 fn abandoned_requests_fail_an_error_threshold_only_in_a_completed_run() {
     use run_result::ThresholdStatus::{self, Failed, NotEvaluated, Passed};
     let part = exchanges(&mut Random::new(16), 100);

@@ -9,7 +9,7 @@ use super::{
     active_periods::ActivePeriods,
     metadata::{MergedLabels, WorstStatus},
     metrics::Metrics,
-    profile_check::{add_settings, concurrent_runners, limit_to_concurrent},
+    profile_check::{PEAK_SETTINGS, add_settings, concurrent_runners, count, limit_to_concurrent},
     raw_samples,
 };
 use crate::{
@@ -25,7 +25,9 @@ use crate::{
 struct ActiveGroup {
     start_ns: u64,
     end_ns: u64,
-    runners: i128,
+    runners: u64,
+    /// The sum of each of [`PEAK_SETTINGS`] over the runners.
+    settings: [u64; PEAK_SETTINGS.len()],
 }
 
 #[derive(Debug, Default)]
@@ -63,10 +65,15 @@ impl PhaseAccumulator {
             start_ns,
             end_ns,
             runners: 0,
+            settings: Default::default(),
         });
         group.start_ns = group.start_ns.min(start_ns);
         group.end_ns = group.end_ns.max(end_ns);
-        group.runners += i128::from(concurrent_runners(&phase.settings));
+        let runners = concurrent_runners(&phase.settings);
+        group.runners = group.runners.saturating_add(runners);
+        for (sum, key) in group.settings.iter_mut().zip(PEAK_SETTINGS) {
+            *sum = sum.saturating_add(count(&phase.settings, key).unwrap_or(0));
+        }
         add_settings(&mut self.settings, runner, &phase.settings);
         add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
@@ -85,19 +92,18 @@ impl PhaseAccumulator {
         self.runners += 1;
     }
 
-    fn peak_runners(&self) -> u64 {
+    /// Returns the highest sum of a value over the groups that were active at the same time.
+    fn peak(&self, value: impl Fn(&ActiveGroup) -> u64) -> u64 {
         let mut changes: Vec<(u64, i128)> = self
             .groups
             .values()
             .flat_map(|group| {
-                [
-                    (group.start_ns, group.runners),
-                    (group.end_ns, -group.runners),
-                ]
+                let value = i128::from(value(group));
+                [(group.start_ns, value), (group.end_ns, -value)]
             })
             .collect();
         changes.sort_unstable();
-        let (mut active, mut peak) = (0, 1);
+        let (mut active, mut peak) = (0, 0);
         for (_, change) in changes {
             active += change;
             peak = active.max(peak);
@@ -106,9 +112,14 @@ impl PhaseAccumulator {
     }
 
     pub(super) fn finish(mut self, name: String) -> Phase {
-        let peak_runners = self.peak_runners();
-        let mut settings = self.settings.finish();
-        limit_to_concurrent(&mut settings, peak_runners);
+        let mut settings = std::mem::take(&mut self.settings).finish();
+        limit_to_concurrent(&mut settings, self.peak(|group| group.runners).max(1));
+        for (index, key) in PEAK_SETTINGS.into_iter().enumerate() {
+            let peak = self.peak(|group| group.settings.get(index).copied().unwrap_or(0));
+            if peak > 0 {
+                settings.insert(key.to_owned(), peak.to_string());
+            }
+        }
         let length_ns = self.periods.length_ns();
         let series = self.series.finish();
         let overall = SeriesSum::total("overall", &series);

@@ -19,6 +19,8 @@ const SUMMED_SETTINGS: [&str; 8] = [
     "shards",
     "max_backlog",
 ];
+/// The summed settings whose merged value is their highest sum at any time, instead of the mean of consecutive runs.
+pub(super) const PEAK_SETTINGS: [&str; 4] = ["conns", "clients", "peak_conns", "peak_clients"];
 /// Settings that must be equal for all runners. For summed settings, the per-runner value is compared.
 const MATCHED_SETTINGS: [&str; 11] = [
     "rate",
@@ -144,7 +146,7 @@ fn per_runner_settings(settings: &Labels) -> Vec<String> {
     MATCHED_SETTINGS.iter().map(per_runner).collect()
 }
 
-fn count(settings: &Labels, key: &str) -> Option<u64> {
+pub(super) fn count(settings: &Labels, key: &str) -> Option<u64> {
     settings.get(key)?.parse().ok().filter(|count| *count > 0)
 }
 
@@ -199,12 +201,6 @@ pub(super) fn limit_to_concurrent(settings: &mut Labels, concurrent: u64) {
         let summed = summed_runners(settings, key);
         if let Some(value) = settings.get_mut(key) {
             *value = rescale(value, all, summed);
-            // The mean of runs with different settings may be fractional.
-            if let Ok(mean) = value.parse::<f64>()
-                && ROUNDED_UP_SETTINGS.contains(&key)
-            {
-                *value = mean.ceil().to_string();
-            }
         }
     }
 }
