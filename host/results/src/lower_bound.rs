@@ -16,6 +16,10 @@ pub const AT_MOST: &str = "at-most";
 /// Marks a value of an incomplete or shifted period. The true value may be higher or lower.
 pub const PARTIAL: &str = "partial";
 
+/// The name of a metric that exists only while a part of a benchmark is evaluated: the fraction of the part's load that
+/// was served before the first scrape of the API servers.
+pub const MISSED_LOAD: &str = "kperf-host.io/missed-load";
+
 pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
     // Reports of earlier releases do not label this peak.
     let is_unsampled = metric.name == metric::SERVER_MEMORY

@@ -29,6 +29,8 @@ pub enum Uncertainty {
     TimestampResolution,
     /// A scrape was late or failed.
     ScrapeGap,
+    /// The first scrape of the API servers ended after a part of the load had been served.
+    LateScrape,
     /// The scraped API servers do not account for the run's requests.
     UnscrapedServer,
     /// An instance of the server or of the component restarted.
@@ -108,6 +110,7 @@ impl Uncertainty {
             Self::ScrapeGap | Self::PartialPeriod => {
                 "check the warnings about the scrapes, or scrape more often during a longer run"
             }
+            Self::LateScrape => "measure for longer (--step in a search)",
             Self::UnscrapedServer => {
                 "run from a machine that reaches every API server, and after all of them have started"
             }
@@ -167,6 +170,7 @@ impl fmt::Display for Uncertainty {
                 f.write_str("the objects' timestamps have only whole seconds")
             }
             Self::ScrapeGap => f.write_str("the metric was not sampled throughout the run"),
+            Self::LateScrape => f.write_str("the first scrape missed a part of the load"),
             Self::UnscrapedServer => {
                 f.write_str("an API server that received a part of the load was not scraped")
             }

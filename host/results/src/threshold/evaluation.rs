@@ -274,6 +274,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::UnfinishedObjects
         | Uncertainty::TimestampResolution
         | Uncertainty::ScrapeGap
+        | Uncertainty::LateScrape
         | Uncertainty::UnscrapedServer
         | Uncertainty::PartialPeriod
         | Uncertainty::Restart

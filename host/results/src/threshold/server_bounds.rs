@@ -1,13 +1,33 @@
 //! Extends the bounds of server-side metrics by the time and the requests that the scrapes have missed.
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
 
 use super::ThresholdSpec;
 use crate::{
     estimate::{Estimate, MissingCause, Uncertainty},
-    lower_bound::{BOUND_LABEL, has_unscraped_server},
+    lower_bound::{BOUND_LABEL, MISSED_LOAD, has_unscraped_server},
     names::metric,
 };
+
+/// A larger fraction of uncounted requests may also be the share of an API server that was never scraped.
+const MAX_MISSED_LOAD: f64 = 0.2;
+/// The metrics that are sums over the time between two scrapes.
+const TOTALS: [&MetricName; 13] = [
+    metric::SERVER_ANSWERED,
+    metric::SERVER_CPU,
+    metric::SERVER_ETCD_REQUESTS,
+    metric::SERVER_REJECTED,
+    metric::SERVER_REJECTED_SUM,
+    metric::SERVER_REQUESTS,
+    metric::SERVER_REQUESTS_FAILED,
+    metric::SERVER_TERMINATED_WATCHERS,
+    metric::SERVER_TOTAL_CPU,
+    metric::SERVER_WATCH_CACHE_INITIALIZATIONS,
+    metric::SERVER_WEBHOOK_CALLS,
+    metric::SERVER_WEBHOOK_FAILED_OPEN,
+    metric::SERVER_WEBHOOK_TIME,
+];
 
 impl ThresholdSpec {
     pub(super) fn bound_by_scrapes(&self, mut estimate: Estimate, report: &Report) -> Estimate {
@@ -24,6 +44,16 @@ impl ThresholdSpec {
             && !self.is_on(metric::SERVER_UNSCRAPED_SHARE)
         {
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::UnscrapedServer);
+        }
+        if let Some(missed) = run_result::named(report, MISSED_LOAD).next() {
+            let upper = if missed.value > MAX_MISSED_LOAD {
+                f64::INFINITY
+            } else if TOTALS.iter().any(|total| self.is_on(total)) {
+                value / (1.0 - missed.value)
+            } else {
+                value
+            };
+            estimate = estimate.widen(value, upper, Uncertainty::LateScrape);
         }
         // An instance has no first or last scrape, or one of the merged runs has no scrapes.
         if !precedes_run && has_bound(metric::SERVER_ANSWERED) {

@@ -37,6 +37,8 @@ pub(crate) struct LoadShares<'a> {
     instances: Vec<InstanceLoad<'a>>,
     /// The responses that no scraped server counted; 0 if their number is insignificant.
     unscraped: f64,
+    /// The fraction of the responses that no scraped server counted, for any reason.
+    pub(crate) uncounted_ratio: f64,
 }
 
 impl<'a> LoadShares<'a> {
@@ -78,6 +80,7 @@ impl<'a> LoadShares<'a> {
             all_counted += counted;
             unscraped += (responses - counted).max(0.0);
         }
+        let uncounted_ratio = unscraped / f64::max(all_responses, 1.0);
         if unscraped <= all_responses * (missed_ratio + MAX_UNCOUNTED_RATIO) + UNCOUNTED_SLACK {
             unscraped = 0.0;
         }
@@ -88,6 +91,7 @@ impl<'a> LoadShares<'a> {
             load,
             instances,
             unscraped,
+            uncounted_ratio,
         };
         (shares.total() > 0.0).then_some(shares)
     }

@@ -14,7 +14,7 @@ use std::{
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_report::{Metric, Phase, Severity};
-use kperf_results::{names::code, threshold::ThresholdSpec};
+use kperf_results::{lower_bound::MISSED_LOAD, names::code, threshold::ThresholdSpec};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{
@@ -29,7 +29,7 @@ use super::{
     checkpoints::{Checkpoints, Span, overlap, sending_span},
     component_observer,
     host_state::{Host, unless_stopped},
-    plugin_thresholds::{PluginThresholds, part_name},
+    plugin_thresholds::{PluginThresholds, covers_whole_part, part_name},
 };
 use crate::monitoring::{
     diagnosis::{Load, LoadShares, Window},
@@ -53,6 +53,7 @@ impl ServersHost for Host {
             true => ServerMetrics::ForThresholds,
             false => ServerMetrics::BeforeAndAfter { explicit: true },
         };
+        let requested_at = SystemTime::now();
         let observations = Observations {
             before: self.servers.scrape().await?,
             in_process: self.targets_simulator,
@@ -60,6 +61,7 @@ impl ServersHost for Host {
             ..Observations::default()
         };
         Ok(Box::new(Reading {
+            requested_at,
             servers: Arc::clone(&self.servers),
             classes: Arc::clone(&self.loads.classes),
             sampler: Sampler::start(self.servers.scraper().await.clone(), observations),
@@ -195,6 +197,7 @@ impl Servers {
 
 /// Measures the servers' activity since the first scrape.
 struct Reading {
+    requested_at: SystemTime,
     servers: Arc<Servers>,
     classes: Arc<SeriesClasses>,
     sampler: Sampler,
@@ -221,11 +224,21 @@ impl ReadingHandle for Reading {
         let observations = self.observations().await?;
         let mut metrics = to_report_metrics(&observations);
         let (phases, _) = self.servers.thresholds.recorder.part(part_name(&part));
-        let phases = phases.iter().map(|phase| &phase.report);
-        let missed_ratio = load_ratio_before(&observations.before, phases.clone());
-        let load = Load::new(phases, |series| self.classes.key(series));
-        let shares = LoadShares::after_late_scrape(&load, &observations.changes, missed_ratio);
+        let phases = Vec::from_iter(phases.iter().map(|phase| &phase.report));
+        let before_scrape = load_ratio_before(last_scraped_at(&observations.before), &phases);
+        let load = Load::new(phases.iter().copied(), |series| self.classes.key(series));
+        let shares = LoadShares::after_late_scrape(&load, &observations.changes, before_scrape);
         metrics.extend(shares.iter().flat_map(LoadShares::metrics));
+        // A server reads its counters at some time during a scrape, and its request counters show when.
+        let uncounted = shares.map_or(1.0, |shares| shares.uncounted_ratio);
+        let excluded = match covers_whole_part(&part) {
+            true => 0.0,
+            false => load_ratio_before(self.requested_at, &phases),
+        };
+        let missed = before_scrape.min(uncounted) - excluded;
+        if missed > 0.0 {
+            metrics.push(Metric::new(MISSED_LOAD, missed / (1.0 - excluded), "ratio"));
+        }
         self.servers
             .thresholds
             .evaluate(&part, &thresholds, metrics)
@@ -252,12 +265,16 @@ impl ReadingHandle for Reading {
     }
 }
 
-/// A benchmark may start a reading while its load is already running.
-fn load_ratio_before<'a>(scrape: &Scrape, phases: impl Iterator<Item = &'a Phase>) -> f64 {
+fn last_scraped_at(scrape: &Scrape) -> SystemTime {
     let samples = scrape.samples.iter();
     let age = samples.map(|sample| sample.scraped_at.elapsed()).min();
-    let before_scrape = (UNIX_EPOCH, SystemTime::now() - age.unwrap_or_default());
-    let ratios = phases.map(|phase| overlap(sending_span(phase), before_scrape));
+    SystemTime::now() - age.unwrap_or_default()
+}
+
+/// A benchmark may start a reading while its load is already running.
+fn load_ratio_before(time: SystemTime, phases: &[&Phase]) -> f64 {
+    let spans = phases.iter().map(|phase| sending_span(phase));
+    let ratios = spans.map(|span| overlap(span, (UNIX_EPOCH, time)));
     ratios.fold(0.0, f64::max)
 }
 

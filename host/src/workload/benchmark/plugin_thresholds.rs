@@ -41,6 +41,11 @@ pub(super) fn part_name(part: &str) -> &str {
         .trim_start_matches(STATUS_PREFIX)
 }
 
+/// Whether thresholds on the API servers apply to the whole part, instead of the time since the start of their reading.
+pub(super) fn covers_whole_part(part: &str) -> bool {
+    part.starts_with(STATUS_PREFIX)
+}
+
 #[derive(Clone)]
 pub(super) struct PluginThresholds {
     pub(super) planned: PlannedBenchmark,

@@ -180,7 +180,7 @@ fn search(cluster: &Cluster, flags: &[&str]) -> (String, String) {
 }
 
 #[test]
-fn slow_scrape_does_not_void_the_server_threshold_of_a_search() {
+fn slow_scrape_bounds_the_server_thresholds_of_a_search() {
     let cluster = Cluster::start_servers([""; 3], false);
     let server = cluster.servers[0].address().to_string();
     cluster.use_url(&serve(move |request| {
@@ -189,11 +189,21 @@ fn slow_scrape_does_not_void_the_server_threshold_of_a_search() {
         }
         Action::Forward(server.clone())
     }));
-    search(&cluster, &["--timeout=10s", "--threshold=server_cpu < 1m"]);
-    let report = cluster.kperf.json("r.json");
-    assert!(!report.to_string().contains("not scraped"), "{report}");
-    let passed = metric(&report, "highest_rate", &[]);
-    assert!(passed >= Some(20.0), "{report}");
+    let passes = |step: &str, threshold: &str| {
+        let args = SEARCH.replace("--to=80 --step=1s", &format!("--to=21 --step={step}"));
+        let args = Vec::from_iter(args.split(' ').chain(["--threshold", threshold]));
+        let _ = cluster.kperf.run(&args);
+        let report = cluster.kperf.json("r.json");
+        assert!(!report.to_string().contains("not scraped"), "{report}");
+        let is_late = report.to_string().contains("the first scrape missed");
+        (metric(&report, "highest_rate", &[]) >= Some(20.0), is_late)
+    };
+    assert_eq!(passes("5s", "server_cpu < 1m"), (true, false));
+    // The server receives 100 requests in the lowest step, of which the scrapes see at most 95.
+    let requests = r#"server_requests{verb="LIST"} < 99"#;
+    assert_eq!(passes("5s", requests), (false, true));
+    // A missing third of the requests could also be the share of an unscraped server.
+    assert_eq!(passes("1s", "server_cpu < 1m"), (false, true));
 }
 
 #[test]
