@@ -289,6 +289,15 @@ pub struct Waits {
 }
 
 impl Waits {
+    /// The total wait of one request, which may be zero.
+    #[must_use]
+    pub fn single(wait: Duration) -> Self {
+        Self {
+            count: u64::from(!wait.is_zero()),
+            max: wait,
+        }
+    }
+
     #[must_use]
     pub fn merged(self, other: Self) -> Self {
         Self {
@@ -419,6 +428,7 @@ pub struct PhaseResult {
     pub watch_delivery: TimeHistogram,
     /// Number of events that the watches never received.
     pub missing_watch_events: u64,
+    pub credential_waits: Waits,
     /// True if the source provided the arrival times, so that the configured pacing was not used.
     pub is_replay: bool,
     pub end_reason: EndReason,

@@ -7,7 +7,11 @@
 mod build_request;
 mod dry_run;
 
-use std::{borrow::Cow, sync::Arc, time::Instant};
+use std::{
+    borrow::Cow,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use kperf_engine::StopSignal;
@@ -21,6 +25,7 @@ use crate::{
     object_tracking::request_timing::{RequestTiming, Write},
     session::Session,
     session::pending_operations::PendingOperation,
+    target::credentials::snapshot::time_waits,
 };
 
 /// Maximum number of retries after a conflict with another client's write. The API server uses the same number.
@@ -115,6 +120,8 @@ pub(crate) struct OperationOutcome {
     pub(crate) sent_at: Instant,
     /// When the last response was read.
     pub(crate) completed_at: Instant,
+    /// The time between the two for which the request waited for renewed credentials.
+    pub(crate) credential_wait: Duration,
     pub(crate) result: Result<Bytes, ApiFailure>,
 }
 
@@ -244,15 +251,12 @@ impl Session {
             may_create: prepared.may_create,
             sent_at,
         });
-        let RetryOutcome {
-            result,
-            may_have_executed,
-            ..
-        } = tokio::select! {
+        let (outcome, credential_wait) = tokio::select! {
             biased;
-            () = stop.aborted() => RetryOutcome::interrupted(),
-            outcome = self.send(prepared, stop, on_retry) => outcome,
+            () = stop.aborted() => (RetryOutcome::interrupted(), Duration::ZERO),
+            timed = time_waits(self.send(prepared, stop, on_retry)) => timed,
         };
+        let (result, may_have_executed) = (outcome.result, outcome.may_have_executed);
         let completed_at = Instant::now();
         drop(pending);
         let is_outcome_known = match &result {
@@ -263,7 +267,7 @@ impl Session {
             && !self.is_unmanaged
         {
             let timing = RequestTiming {
-                sent_ns: self.ns_since_start(sent_at),
+                sent_ns: self.ns_since_start(sent_at + credential_wait),
                 response_ns: self.ns_since_start(completed_at),
             };
             // In this order, an apply that creates the object does not also count as its update.
@@ -296,6 +300,7 @@ impl Session {
             series: prepared.request.series().to_owned(),
             sent_at,
             completed_at,
+            credential_wait,
             result,
         }
     }

@@ -1,19 +1,24 @@
 use std::{
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicI32, Ordering},
+    },
     time::{Duration, Instant},
 };
 
 use kperf_cluster::{
-    Operation, OperationType, Session,
-    api::{Code, PatchType, Scope},
+    Operation, OperationType, Session, TargetSource,
+    api::{Cluster, Code, PatchType, Scope},
+    resolve,
     session::bulk::{Action, Bulk, BulkOptions},
 };
 use kperf_engine::{
     StopSignal,
+    config::HeaderProvider,
     phase_result::{EndReason, counter},
 };
 
-use crate::harness::{TestCluster, configmap};
+use crate::harness::{TestCluster, configmap, session_on};
 
 fn options() -> BulkOptions {
     BulkOptions {
@@ -438,4 +443,48 @@ async fn abort_cancels_in_flight_requests() {
     let outcome = bulk.finish().await;
     assert_eq!(outcome.succeeded, 0);
     assert_eq!(outcome.phase.end_reason, EndReason::Interrupted);
+}
+
+/// Credentials whose renewal lasts for a number of polls, which are 20 ms apart.
+#[derive(Debug)]
+struct SlowRenewal {
+    headers: http::HeaderMap,
+    remaining_polls: AtomicI32,
+}
+
+impl HeaderProvider for SlowRenewal {
+    fn headers(&self) -> http::HeaderMap {
+        self.headers.clone()
+    }
+
+    fn is_renewing(&self) -> bool {
+        self.remaining_polls.fetch_sub(1, Ordering::Relaxed) > 0
+    }
+}
+
+#[tokio::test]
+async fn wait_for_credentials_is_not_service_time() {
+    let test = TestCluster::start().await;
+    let source = TargetSource::from_kubeconfig_text(&test.sim.kubeconfig()).unwrap();
+    let mut target = resolve(&source).await.unwrap().target;
+    let credentials = Arc::new(SlowRenewal {
+        headers: target.headers.headers(),
+        remaining_polls: AtomicI32::new(0),
+    });
+    target.headers = credentials.clone();
+    let cluster = Cluster::new(&target).unwrap();
+    let session = session_on(&cluster, "r1", "", StopSignal::new());
+    session.create_namespace("mine", &[]).await.unwrap();
+
+    // The first bulk is the control, and fills the discovery cache.
+    for (name, polls, waits) in [("a", 0, 0), ("b", 25, 1)] {
+        credentials.remaining_polls.store(polls, Ordering::Relaxed);
+        let bulk = Bulk::start(&session, &options()).unwrap();
+        bulk.push(vec![create_action("mine", name)]).await.unwrap();
+        let phase = bulk.finish().await.phase;
+        assert_eq!(phase.credential_waits.count, waits);
+        let series = &phase.series[0];
+        let excluded_ms = (series.response_time.max() - series.service_time.max()) / 1_000_000;
+        assert_eq!(excluded_ms >= 490, waits > 0, "{excluded_ms} ms");
+    }
 }

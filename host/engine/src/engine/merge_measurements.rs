@@ -17,7 +17,7 @@ use crate::{
     },
     phase_result::{
         Counters, EndReason, Interval, PhaseResult, Samples, Series, ServerMessages, ShardReport,
-        counter,
+        Waits, counter,
     },
     request::SourceError,
     shard::{event_loop::ShardMessage, measurement_intervals::ShardInterval},
@@ -336,7 +336,9 @@ impl Merger {
         self.emit(&mut |_| {});
         self.reports.sort_by_key(|report| report.shard);
         let elapsed = self.elapsed();
+        let credential_waits = self.reports.iter().map(|report| report.credential_waits);
         PhaseResult {
+            credential_waits: credential_waits.fold(Waits::default(), Waits::merged),
             name: self.name,
             start: self.start,
             length: elapsed,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+pub use self::connection_waits::check_credentials;
 use super::busy_clients;
 use crate::{
     config::{Pacing, PhaseConfig},
@@ -106,6 +107,18 @@ pub struct SelfCheckResult {
     pub findings: Vec<Finding>,
 }
 
+impl SelfCheckResult {
+    #[must_use]
+    pub fn new(findings: Vec<Finding>) -> Self {
+        let status = match findings.iter().map(|finding| finding.severity).max() {
+            Some(Severity::Error) => SelfCheckStatus::Saturated,
+            Some(Severity::Warning) => SelfCheckStatus::Degraded,
+            _ => SelfCheckStatus::Ok,
+        };
+        Self { status, findings }
+    }
+}
+
 /// Evaluates a phase from the engine's measurements of itself. `tick` is [`crate::config::EngineConfig::tick`].
 #[must_use]
 pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> SelfCheckResult {
@@ -120,7 +133,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
         .is_some_and(|finding| finding.severity > Severity::Note);
     findings.extend(stream_wait);
     findings.extend(connection_waits::check_dials(result));
-    findings.extend(connection_waits::check_credentials(result));
+    findings.extend(check_credentials(result));
     if !lacks_streams {
         check_clients(result, phase, &mut findings);
     }
@@ -129,12 +142,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
     check_rate(result, phase, &mut findings);
     check_end(result, &mut findings);
     check_abandoned(result, &mut findings);
-    let status = match findings.iter().map(|finding| finding.severity).max() {
-        Some(Severity::Error) => SelfCheckStatus::Saturated,
-        Some(Severity::Warning) => SelfCheckStatus::Degraded,
-        _ => SelfCheckStatus::Ok,
-    };
-    SelfCheckResult { status, findings }
+    SelfCheckResult::new(findings)
 }
 
 fn severity_for(value: f64, degraded: f64, saturated: f64) -> Option<Severity> {

@@ -67,6 +67,57 @@ impl SendLag {
     }
 }
 
+/// The requests that waited for renewed credentials.
+#[derive(Clone, Copy, Debug)]
+struct CredentialWaits {
+    count: f64,
+    /// Also counts the late requests, which may have waited for a client that was waiting for credentials.
+    delayed: f64,
+    /// In seconds. Infinite if the report lacks it.
+    max: f64,
+    /// Whether so few requests waited that the waits may affect latencies, but no rate.
+    are_few: bool,
+}
+
+impl CredentialWaits {
+    /// Returns `None` if all waits were short.
+    fn of(report: &Report, phases: &[&Phase]) -> Option<Self> {
+        let waits = |phase: &&Phase| phase.overall.counter(counter::CREDENTIAL_WAITS) as f64;
+        let count: f64 = phases.iter().map(waits).sum();
+        let late = phases
+            .iter()
+            .map(|phase| phase.counter(counter::LATE) as f64);
+        let maxima = (phases.iter()).filter_map(|phase| phase.metric(metric::CREDENTIAL_WAIT_MAX));
+        let mut findings = report.findings.iter();
+        let is_reported = findings.any(|finding| finding.code == SELF_CHECK_CREDENTIAL_WAIT);
+        (is_reported && count > 0.0).then(|| Self {
+            count,
+            delayed: count + late.sum::<f64>(),
+            max: maxima.reduce(f64::max).unwrap_or(f64::INFINITY),
+            are_few: !has_warning(report, SELF_CHECK_CREDENTIAL_WAIT),
+        })
+    }
+
+    /// Returns a lower bound of a statistic without these waits. `value` is the measured statistic.
+    fn subtract_from(
+        &self,
+        value: f64,
+        latencies: Latencies<'_>,
+        statistic: LatencyStatistic,
+    ) -> f64 {
+        let times = latencies.times;
+        let undelayed = match statistic {
+            LatencyStatistic::Quantile(q) => {
+                let level = q - self.delayed / times.count as f64;
+                quantile_seconds(times, level).filter(|_| level >= 0.0)
+            }
+            LatencyStatistic::Mean => Some(value - self.max * self.delayed / times.count as f64),
+        };
+        let max_delay = self.max * self.count.min(latencies.requests);
+        (value - max_delay).max(undelayed.unwrap_or(0.0))
+    }
+}
+
 /// How a load generator has affected the measurements.
 #[derive(Clone, Copy, Debug)]
 pub struct GeneratorEffect {
@@ -76,8 +127,8 @@ pub struct GeneratorEffect {
     length: f64,
     /// The shortest service time in seconds. No delay explains a latency below it.
     fastest: f64,
-    /// Whether so few requests waited for credentials that the waits may affect latencies, but no rate.
-    has_only_few_waits: bool,
+    /// Present if they are the reason.
+    credential_waits: Option<CredentialWaits>,
 }
 
 impl GeneratorEffect {
@@ -117,13 +168,14 @@ impl GeneratorEffect {
         let lag = SendLag::of(phases);
         let is_saturated = report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
             && !report.is_server_behind();
+        let credential_waits = CredentialWaits::of(report, phases);
         let reason = if GeneratorState::of(report) == Some(GeneratorState::Failed) {
             Uncertainty::GeneratorFailed
         } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
             Uncertainty::UndeliveredLoad
         } else if lacked_streams(report, phases) {
             Uncertainty::StreamWait
-        } else if awaited_credentials(report, phases) {
+        } else if credential_waits.is_some() {
             Uncertainty::CredentialWait
         } else if is_saturated || (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max) {
             Uncertainty::SendLag { seconds: lag.max }
@@ -143,8 +195,7 @@ impl GeneratorEffect {
                 .map(|phase| phase.length_ns as f64 / 1e9)
                 .sum(),
             fastest: fastest_ns.unwrap_or(0) as f64 / 1e9,
-            has_only_few_waits: reason == Uncertainty::CredentialWait
-                && !has_warning(report, SELF_CHECK_CREDENTIAL_WAIT),
+            credential_waits: credential_waits.filter(|_| reason == Uncertainty::CredentialWait),
         })
     }
 
@@ -187,6 +238,9 @@ impl GeneratorEffect {
         // The lag does not show how long other requests have waited inside the load generator.
         let delivered = self.is_only_late().then_some(latencies.times);
         lower_bounds.extend(delivered.map(|_| estimate.value - delays * lag.max));
+        lower_bounds.extend(self.credential_waits.map(|waits| {
+            waits.subtract_from(estimate.value, latencies, statistic) - delays * lag.max
+        }));
         match (latencies.service_times.or(delivered), statistic) {
             (None, _) => {}
             (Some(times), LatencyStatistic::Mean) => {
@@ -214,7 +268,8 @@ impl GeneratorEffect {
     pub fn bound_rate(&self, estimate: Estimate) -> Estimate {
         let remaining = 1.0 - DELAYS_PER_REQUEST * self.lag.max / self.length;
         let value = estimate.value;
-        let upper = if (self.is_only_late() || self.has_only_few_waits) && remaining > 0.0 {
+        let has_few_waits = self.credential_waits.is_some_and(|waits| waits.are_few);
+        let upper = if (self.is_only_late() || has_few_waits) && remaining > 0.0 {
             value / remaining
         } else {
             f64::INFINITY
@@ -229,14 +284,6 @@ fn lacked_streams(report: &Report, phases: &[&Phase]) -> bool {
         && phases.iter().any(|phase| {
             phase.setting("rate") == Some("0") && phase.metric(metric::STREAM_WAIT_P99) > Some(0.0)
         })
-}
-
-/// Few waits may suffice to raise a high percentile, and each wait of a fixed client also delays later arrivals.
-fn awaited_credentials(report: &Report, phases: &[&Phase]) -> bool {
-    let has_waited = |phase: &&Phase| phase.overall.counter(counter::CREDENTIAL_WAITS) > 0;
-    let mut findings = report.findings.iter();
-    findings.any(|finding| finding.code == SELF_CHECK_CREDENTIAL_WAIT)
-        && phases.iter().any(has_waited)
 }
 
 fn has_warning(report: &Report, code: &str) -> bool {

@@ -102,6 +102,10 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
             "seconds",
         ));
     }
+    if result.credential_waits.count > 0 {
+        let seconds = result.credential_waits.max.as_secs_f64();
+        metrics.push(Metric::new(metric::CREDENTIAL_WAIT_MAX, seconds, "seconds"));
+    }
     // A gap of the whole load is a gap of every shard.
     if let Some(gap) = result.shards.iter().map(|shard| shard.max_gap).min() {
         metrics.push(Metric::new(

@@ -8,7 +8,7 @@ use std::{
 
 use kperf_engine::{
     histogram::TimeHistogram,
-    phase_result::{Counters, EndReason, PhaseResult, Series, counter},
+    phase_result::{Counters, EndReason, PhaseResult, Series, Waits, counter},
     request::SourceError,
 };
 use parking_lot::Mutex;
@@ -42,11 +42,11 @@ impl RecentRequests {
             .record_failure(started.unwrap_or(UNSENT_SERIES), failure);
     }
 
-    pub fn take(&self) -> Vec<Series> {
-        std::mem::take(&mut *self.0.lock())
-            .series
-            .into_values()
-            .collect()
+    /// Also returns the longest wait for credentials.
+    pub fn take(&self) -> (Vec<Series>, Duration) {
+        let recorder = std::mem::take(&mut *self.0.lock());
+        let series = recorder.series.into_values().collect();
+        (series, recorder.credential_waits.max)
     }
 }
 
@@ -60,6 +60,7 @@ pub(super) struct Recorder {
     messages: BTreeMap<String, Vec<String>>,
     already_existing: u64,
     conflicts: usize,
+    credential_waits: Waits,
     pub(super) actions: u64,
     pub(super) started_actions: u64,
     pub(super) late: u64,
@@ -114,7 +115,15 @@ impl Recorder {
             let time = outcome.completed_at.saturating_duration_since(from);
             u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
         };
+        let wait = Waits::single(outcome.credential_wait);
+        self.credential_waits = self.credential_waits.merged(wait);
         let series = self.series_mut(&outcome.series);
+        if wait.count > 0 {
+            *series
+                .counters
+                .entry(counter::CREDENTIAL_WAITS)
+                .or_default() += 1;
+        }
         if is_late {
             *series.counters.entry(counter::LATE).or_default() += 1;
         }
@@ -123,7 +132,8 @@ impl Recorder {
                 series.succeeded += 1;
                 series.received_bytes += body.len() as u64;
                 series.response_time.record(ns_since(scheduled));
-                series.service_time.record(ns_since(outcome.sent_at));
+                let sent_at = outcome.sent_at + outcome.credential_wait;
+                series.service_time.record(ns_since(sent_at));
             }
             Err(failure) => self.record_failure(&outcome.series, failure),
         }
@@ -229,6 +239,7 @@ impl Recorder {
                 raw: None,
                 watch_delivery: TimeHistogram::default(),
                 missing_watch_events: 0,
+                credential_waits: self.credential_waits,
                 users: Vec::new(),
                 workflows: Vec::new(),
                 generator_counters: BTreeMap::new(),

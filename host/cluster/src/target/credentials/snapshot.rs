@@ -1,11 +1,25 @@
 //! The credentials of one request outside the engine, and their renewal after a 401.
 
-use std::time::Duration;
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
 
 use http::HeaderMap;
 use kperf_engine::config::HeaderProvider;
 
 const RENEWAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+tokio::task_local! {
+    /// The kube client between [`time_waits`] and the wait cannot pass a value.
+    static WAITED: Cell<Duration>;
+}
+
+/// Returns the output of `requests`, and how long they waited for renewed credentials.
+pub(crate) async fn time_waits<T>(requests: impl Future<Output = T>) -> (T, Duration) {
+    let timed = async { (requests.await, WAITED.with(Cell::get)) };
+    WAITED.scope(Cell::default(), timed).await
+}
 
 #[derive(PartialEq, Eq)]
 pub(crate) struct CredentialSnapshot {
@@ -17,7 +31,10 @@ impl CredentialSnapshot {
     /// Waits for a renewal that is in progress, and returns the current credentials.
     pub(crate) async fn take(provider: &dyn HeaderProvider) -> Self {
         while provider.is_renewing() {
+            let start = Instant::now();
             tokio::time::sleep(RENEWAL_POLL_INTERVAL).await;
+            let add_wait = |waited: &Cell<Duration>| waited.set(waited.get() + start.elapsed());
+            WAITED.try_with(add_wait).ok();
         }
         Self {
             headers: provider.headers(),

@@ -3,7 +3,7 @@
 use super::{Finding, Severity, count, limit, ratio};
 use crate::{
     names::code,
-    phase_result::{PhaseResult, ShardReport, SlowestDial, Waits, counter},
+    phase_result::{PhaseResult, SlowestDial, Waits, counter},
 };
 
 /// Reports only waits that a slow dial explains. Requests also wait for the backoff after a refused dial, which their
@@ -21,7 +21,8 @@ pub(super) fn check_dials(result: &PhaseResult) -> Option<Finding> {
             "connecting took up to {total:.1?}; check the load balancer, the proxy and the server's TLS handshakes"
         )
     };
-    let (severity, summary) = summarize(result, |shard| shard.connection_waits)?;
+    let waits = result.shards.iter().map(|shard| shard.connection_waits);
+    let (severity, summary) = summarize(result, waits.reduce(Waits::merged)?)?;
     Some(Finding {
         severity,
         code: code::SELF_CHECK_CONNECTION_WAIT,
@@ -31,8 +32,10 @@ pub(super) fn check_dials(result: &PhaseResult) -> Option<Finding> {
     })
 }
 
-pub(super) fn check_credentials(result: &PhaseResult) -> Option<Finding> {
-    let (severity, summary) = summarize(result, |shard| shard.credential_waits)?;
+/// Reports the waits for renewed credentials, unless all of them were short.
+#[must_use]
+pub fn check_credentials(result: &PhaseResult) -> Option<Finding> {
+    let (severity, summary) = summarize(result, result.credential_waits)?;
     Some(Finding {
         severity,
         code: code::SELF_CHECK_CREDENTIAL_WAIT,
@@ -44,8 +47,7 @@ pub(super) fn check_credentials(result: &PhaseResult) -> Option<Finding> {
 }
 
 /// Returns `None` if all waits were short.
-fn summarize(result: &PhaseResult, waits: fn(&ShardReport) -> Waits) -> Option<(Severity, String)> {
-    let waits = result.shards.iter().map(waits).reduce(Waits::merged)?;
+fn summarize(result: &PhaseResult, waits: Waits) -> Option<(Severity, String)> {
     let sent = count(result, counter::SENT);
     let severity = if ratio(waits.count, sent) >= limit::MIN_WAITED_RATIO {
         Severity::Warning

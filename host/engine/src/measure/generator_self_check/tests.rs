@@ -52,6 +52,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
         raw: None,
         watch_delivery: TimeHistogram::default(),
         missing_watch_events: 0,
+        credential_waits: Default::default(),
         users: Vec::new(),
         workflows: Vec::new(),
         generator_counters: Default::default(),

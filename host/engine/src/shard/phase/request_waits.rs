@@ -25,10 +25,7 @@ pub(in crate::shard) struct WaitRecorder {
 impl WaitRecorder {
     /// Records the total waits of a finished request.
     pub(super) fn record(&mut self, waited: WaitTimes, series: &mut SeriesRecord) {
-        let single = |ns: u64| Waits {
-            count: u64::from(ns > 0),
-            max: Duration::from_nanos(ns),
-        };
+        let single = |ns| Waits::single(Duration::from_nanos(ns));
         if waited.stream_ns > 0 {
             series.stream_waits += 1;
             self.streams.record(waited.stream_ns);

@@ -80,6 +80,7 @@ fn few_waits_for_credentials_void_only_a_failure_that_they_explain() {
     assert_statuses(&report, &[("response p99 < 500ms", Failed)]);
 
     report.phases[0].overall.counters = counts([("credential_waits", 2)]);
+    report.phases[0].counters = counts([("late", 18)]);
     report.metrics = vec![metric(
         "request_throughput",
         100.0,
@@ -100,6 +101,33 @@ fn few_waits_for_credentials_void_only_a_failure_that_they_explain() {
             ("request_throughput > 200", Failed),
         ],
     );
+}
+
+#[test]
+fn wait_for_credentials_does_not_void_a_failed_workflow_latency() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated};
+    let mut report = lagging_report(100, 0);
+    let waited = kperf_report::Finding::info("self-check/credential-wait", "waited".to_owned());
+    (report.verdict, report.findings) = ("certified".to_owned(), vec![waited]);
+    report.phases[0].overall.counters = counts([("credential_waits", 1)]);
+    let wait = metric("credential_wait_max", 5.0, "seconds", &[]);
+    report.phases[0].metrics.push(wait);
+    // Each iteration takes 2 s, and one has also waited for 5 s.
+    let mut times = [2_000_000_000; 1000];
+    times[0] = 7_000_000_000;
+    report.distributions = vec![distribution("workflow", &[("name", "w")], &times, 0)];
+    assert_statuses(
+        &report,
+        &[
+            ("workflow p99 < 1s", Failed),
+            ("workflow mean < 1s", Failed),
+            ("workflow max < 1s", Failed),
+            ("workflow max < 3s", NotEvaluated),
+        ],
+    );
+    // The wait may have caused a backlog that delayed all other iterations.
+    report.phases[0].counters = counts([("late", 999)]);
+    assert_statuses(&report, &[("workflow p99 < 1s", NotEvaluated)]);
 }
 
 #[test]

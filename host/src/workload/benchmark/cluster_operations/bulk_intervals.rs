@@ -5,7 +5,7 @@ use std::{
         Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant, SystemTime},
+    time::{Instant, SystemTime},
 };
 
 use kperf_cluster::session::bulk::{Bulk, RecentRequests};
@@ -53,7 +53,7 @@ impl BulkIntervals {
 
     fn end_interval(&self) {
         let length = std::mem::replace(&mut *self.interval_start.lock(), Instant::now()).elapsed();
-        let series = self.requests.take();
+        let (series, max_credential_wait) = self.requests.take();
         let sent: u64 = series.iter().map(|series| series.sent).sum();
         let sum = |name: &str| -> u64 {
             let counts = series.iter().filter_map(|series| series.counters.get(name));
@@ -80,7 +80,7 @@ impl BulkIntervals {
             ]
             .into(),
             in_flight: 0,
-            max_send_lag: Duration::ZERO,
+            max_send_lag: max_credential_wait,
         });
     }
 }

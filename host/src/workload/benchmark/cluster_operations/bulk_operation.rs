@@ -8,7 +8,7 @@ use kperf_cluster::{
     session::bulk::{self, Bulk},
 };
 use kperf_engine::{
-    measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity},
+    measure::{Finding, SelfCheckResult, Severity, generator_self_check::check_credentials},
     phase_result::counter,
 };
 use kperf_results::{names::code, report_builder::MeasuredPhase};
@@ -219,18 +219,12 @@ fn phase_settings(
         .collect()
 }
 
-/// The load generator is degraded if too many actions had to wait for in-flight actions.
+/// The load generator is degraded if too many actions had to wait for in-flight actions or for credentials.
 fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
+    let mut findings = Vec::from_iter(check_credentials(&outcome.phase));
     let late_ratio = outcome.late as f64 / outcome.actions.max(1) as f64;
-    if late_ratio < DEGRADED_LATE_RATIO {
-        return SelfCheckResult {
-            status: SelfCheckStatus::Ok,
-            findings: Vec::new(),
-        };
-    }
-    SelfCheckResult {
-        status: SelfCheckStatus::Degraded,
-        findings: vec![Finding {
+    if late_ratio >= DEGRADED_LATE_RATIO {
+        findings.push(Finding {
             severity: Severity::Warning,
             code: code::SELF_CHECK_BULK_LATE,
             message: format!(
@@ -238,6 +232,7 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
                  or the in-flight limit is too low",
                 late_ratio * 100.0
             ),
-        }],
+        });
     }
+    SelfCheckResult::new(findings)
 }

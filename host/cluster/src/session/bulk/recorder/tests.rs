@@ -9,6 +9,7 @@ fn operation_outcome(
         series: "POST /x".into(),
         sent_at: sent,
         completed_at: sent + Duration::from_millis(ms),
+        credential_wait: Duration::ZERO,
         result: result.map(Into::into),
     }
 }
