@@ -60,6 +60,14 @@
       meaning: "A benchmark's actions started late, because it reached its in-flight limit."
       fix: "Lower its rate, or raise that limit."
 
+- title: Input
+  by: [host]
+  findings:
+    - code: input/warning
+      severity: [warning]
+      meaning: "A key, flag or value does not take effect as written, or is probably a mistake. The warning is also printed before the run."
+      fix: "Change or remove the setting that the message names."
+
 - title: Failed requests
   by: [host]
   findings:

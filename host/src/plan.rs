@@ -16,13 +16,14 @@ mod outline;
 mod request;
 mod runner_groups;
 mod search;
+mod second_document;
 mod template_env_vars;
 pub mod validation;
 
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use kperf_cluster::{access::authorization_gate::Access, observe::ComponentSpec};
+use kperf_cluster::access::authorization_gate::Access;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{Plugin, World};
 
@@ -114,6 +115,7 @@ impl RunPlan {
     }
 }
 
+/// A warning about the input. The caller prints it, and the plan keeps it for the report.
 #[derive(Debug, thiserror::Error)]
 pub enum Warning {
     #[error("{0}")]
@@ -143,7 +145,18 @@ impl<'a> Resolver<'a> {
     }
 
     /// `kind` is the format of the request's file, if it has [`Input::Files`].
-    pub fn resolve(mut self, kind: Option<FileKind>) -> Result<RunPlan, ExitError> {
+    pub fn resolve(self, kind: Option<FileKind>) -> Result<RunPlan, ExitError> {
+        let mut messages = Vec::new();
+        let record = &mut |warning: Warning| {
+            messages.push(warning.to_string());
+            (self.warn)(warning);
+        };
+        let mut plan = Resolver::new(self.request, self.plugins, record).workload(kind)?;
+        plan.job.input_warnings.extend(messages);
+        Ok(plan)
+    }
+
+    fn workload(mut self, kind: Option<FileKind>) -> Result<RunPlan, ExitError> {
         if let Some(options) = &self.request.search {
             return self.search(options);
         }
@@ -158,6 +171,11 @@ impl<'a> Resolver<'a> {
             world.is_generator() || world == World::Benchmark
         })?;
         if plugin.world() == World::Benchmark {
+            // A third-party plugin that reads the file itself may use all documents.
+            if input.config_file.is_some() || self.plugins.is_builtin(&plugin) {
+                let file = self.request.input.file();
+                self.warn_all(file.and_then(second_document::warning).as_slice());
+            }
             self.benchmark(plugin, &input)
         } else {
             self.generator(&plugin, &input)
@@ -186,7 +204,7 @@ impl<'a> Resolver<'a> {
         &mut self,
         common: &CommonKeys,
         files: &FileAccess,
-    ) -> Result<Vec<ComponentSpec>, ExitError> {
+    ) -> Result<Components, ExitError> {
         let request = self.request;
         let mut components = Components::default();
         if let (Some(_), Some(document)) = (&common.observe, &common.document) {
@@ -199,7 +217,7 @@ impl<'a> Resolver<'a> {
                 .add_flag(text, request.files.as_deref())
                 .or_exit(Exit::Usage)?;
         }
-        for (token, problem) in components.external_tokens {
+        for (token, problem) in std::mem::take(&mut components.external_tokens) {
             // `validate` has no `--allow-token`.
             if request.mode == Mode::Validate {
                 components.warnings.push(problem);
@@ -208,7 +226,7 @@ impl<'a> Resolver<'a> {
             }
         }
         self.warn_all(&components.warnings);
-        Ok(components.specs)
+        Ok(components)
     }
 
     /// Combines the common keys of a file with the flags of the request.
@@ -238,7 +256,16 @@ impl<'a> Resolver<'a> {
         let prometheus = request.prometheus.clone().map(|config| {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
         });
-        let thresholds = [&common.thresholds[..], &request.thresholds].concat();
+        for file in &request.parameters.variable_files {
+            self.warn_all(second_document::warning(file).as_slice());
+        }
+        let components = self.components(common, files)?;
+        let thresholds = [
+            &common.thresholds[..],
+            &components.thresholds,
+            &request.thresholds,
+        ]
+        .concat();
         for warning in thresholds
             .iter()
             .filter_map(|threshold| threshold.ratio_warning())
@@ -252,7 +279,7 @@ impl<'a> Resolver<'a> {
             cleanup: request.cleanup,
             deletes_load_objects: request.deletes_load_objects,
             server: request.server,
-            observe: self.components(common, files)?,
+            observe: components.specs,
             prometheus: prometheus.transpose().or_exit(Exit::Usage)?,
             timeout: request.timeout,
             thresholds,

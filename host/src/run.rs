@@ -7,6 +7,7 @@ pub mod cleanup;
 mod conclusion;
 pub mod driver;
 pub mod earlier_reports;
+mod input_warnings;
 pub mod job;
 pub mod leftovers;
 mod live_thresholds;
@@ -28,6 +29,7 @@ mod workload;
 
 pub use self::{
     conclusion::{FinishedRun, conclude, conclude_and_export, export, print_and_export},
+    input_warnings::InputWarnings,
     live_thresholds::{LiveThresholds, LoadFeed},
     observation::{Observation, count_work},
     period::{Opening, Period},

@@ -6,6 +6,7 @@ mod inline_manifests;
 mod input_limits;
 mod invalid_input;
 mod large_inputs;
+mod unused_input;
 mod validate_json;
 mod validation_consistency;
 mod variables;

@@ -70,6 +70,10 @@ impl RunWarnings {
 
 impl Group {
     fn includes(&self, finding: &Finding) -> bool {
+        // The figures in a warning about the input are locations and settings, not measurements.
+        if finding.code == code::INPUT_WARNING {
+            return *finding == self.first;
+        }
         // One code may cover several subjects, such as two components.
         finding.code == self.first.code && words(&finding.message).eq(words(&self.first.message))
     }

@@ -23,7 +23,7 @@ use crate::{
     run::{FinishedRun, driver, job::Job, run_id, setup::Setup},
     workload::{
         load::{
-            self, Role,
+            self, Role, object_hints,
             phases::{PreparedPhase, planned_seconds},
             prepare_phases::prepare_phases,
             required_grants,
@@ -274,6 +274,9 @@ impl Resolver<'_> {
             checked => checked.or_exit(Exit::Usage)?,
         }
         for warning in PlannedLoad::new(phases).abort_warnings(&job.thresholds) {
+            warn(warning);
+        }
+        for warning in object_hints::repetition_warnings(phases, false) {
             warn(warning);
         }
         // A third-party generator may read the label `namespace`.

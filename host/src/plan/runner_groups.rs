@@ -1,5 +1,7 @@
 //! The plans of runner group files: one job for each group.
 
+use std::cell::RefCell;
+
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::grant::Grant;
 
@@ -14,7 +16,7 @@ use crate::{
     },
     run::{earlier_reports, job::Job, setup::Setup},
     workload::{
-        load::required_grants,
+        load::{object_hints, required_grants},
         runner_group::{
             Group, GroupOptions, Launcher, Site, SpecUri, Supervision, connect, find_groups,
             report_results,
@@ -58,7 +60,12 @@ impl GroupRequest {
             .run
             .new_plugins()?
             .sending_load(is_local && launcher.mode == Mode::Execute);
-        let warn = &mut |warning: Warning| live.warn(warning);
+        // The warnings about the current group.
+        let messages = RefCell::new(Vec::new());
+        let warn = &mut |warning: Warning| {
+            messages.borrow_mut().push(warning.to_string());
+            live.warn(warning);
+        };
         let mut resolver = Resolver::new(&self.run, plugins, warn);
         let mut inputs = Vec::<(&SpecUri, String, GroupFile, Job)>::new();
         for (uri, text) in uris {
@@ -79,12 +86,15 @@ impl GroupRequest {
             } else {
                 file.profile.set_files_directory(self.run.files.as_deref());
             }
+            resolver.warn_all(&file.warnings);
+            resolver.warn_all(&file.profile.resolve().or_exit(Exit::Usage)?.warnings);
             let files = file.profile.files();
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
             job.deletes_load_objects |= file.profile.cleanup;
             if launcher.supervision == Supervision::Detached {
                 check_detached(&file, &job)?;
             }
+            job.input_warnings.extend(messages.take());
             inputs.push((uri, name, file, job));
         }
         if launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached {
@@ -92,7 +102,7 @@ impl GroupRequest {
         }
         let launch_id = launcher.launch_id(&target);
         let mut groups = Vec::with_capacity(inputs.len());
-        for (uri, name, file, job) in inputs {
+        for (uri, name, file, mut job) in inputs {
             let options = GroupOptions {
                 launch_id: Some(launch_id.clone()),
                 ..options.clone()
@@ -102,7 +112,10 @@ impl GroupRequest {
                 check_untrusted_load(&group).or_exit(Exit::Usage)?;
             }
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
-            live.warn_all(&PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds));
+            let mut warnings = PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds);
+            warnings.extend(object_hints::repetition_warnings(group.phases(), false));
+            live.warn_all(&warnings);
+            job.input_warnings.extend(warnings);
             live.warn_all(&group.warnings);
             groups.push((job, group));
         }

@@ -162,7 +162,7 @@ impl Resolver<'_> {
             self.request.namespace.clone(),
         )?;
         job.setup.set_seed(job.seed)?;
-        job.observe = self.components(&file.common, &input.files)?;
+        job.observe = self.components(&file.common, &input.files)?.specs;
         *content = file.config;
         Ok(())
     }
@@ -284,7 +284,9 @@ impl Resolver<'_> {
             load.check_thresholds(&job.thresholds)
                 .or_exit(Exit::Usage)?;
         }
-        object_hints::warn_about_repetition(&phases, true);
+        for warning in object_hints::repetition_warnings(&phases, true) {
+            (self.warn)(Warning::General(warning));
+        }
         if request.mode == Mode::Execute {
             kind_discovery::check(&phases, &job.target, job.setup.defined_kinds())?;
         }

@@ -10,6 +10,7 @@ use kperf_engine::{StopSignal, config::EngineConfig};
 use kperf_results::threshold::ThresholdSpec;
 
 use super::{
+    InputWarnings,
     cleanup::CleanupOptions,
     run_id,
     setup::Setup,
@@ -41,6 +42,8 @@ pub struct Job {
     pub labels: Vec<(String, String)>,
     /// The file's variables, as entries of the report's `environment`.
     pub variable_facts: Vec<(String, String)>,
+    /// Have been printed already.
+    pub input_warnings: InputWarnings,
     pub target: TargetChoice,
     /// The API requests that plugins may make.
     pub access: Access,
@@ -110,6 +113,7 @@ impl Job {
             description: String::new(),
             labels: Vec::new(),
             variable_facts: Vec::new(),
+            input_warnings: InputWarnings::default(),
             target,
             access,
             seed,

@@ -45,6 +45,7 @@ pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result
         let (run, Ok(Some(measured))) = (&active.run, &mut active.measured) else {
             continue;
         };
+        run.job.input_warnings.add_to(&mut measured.report);
         explain_timeout(run, &mut measured.report);
         run.add_observation(&mut measured.report);
         let note = idle_time_note(&measured.report);

@@ -39,6 +39,9 @@ pub struct Plan {
     /// Additional facts of the merged report, such as the values of variables.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub environment: Vec<(String, String)>,
+    /// Warnings about the input, which become findings of the merged report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub input_warnings: Vec<String>,
     /// The runners together send this multiple of the profile's load. With `None`, each runner sends the whole load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total_load: Option<u32>,
@@ -131,6 +134,7 @@ impl Plan {
             measured: Vec::new(),
             labels: Vec::new(),
             environment: Vec::new(),
+            input_warnings: Vec::new(),
             total_load: None,
             engine: None,
             streams_intervals: false,

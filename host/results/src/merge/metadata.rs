@@ -156,16 +156,16 @@ impl MergedLabels {
 pub(super) struct Findings {
     groups: OrderedMap<(String, String), DistinctValues<3>>,
     /// Each of these has its own subject, and none depends on the runner.
-    server_warnings: Vec<Finding>,
+    shared_warnings: Vec<Finding>,
 }
 
 impl Findings {
     pub(super) fn add(&mut self, runner: &str, finding: Finding) {
-        if finding.code == code::TARGET_SERVER_WARNING {
-            if self.server_warnings.len() <= MAX_WARNINGS
-                && !self.server_warnings.contains(&finding)
+        if finding.code == code::TARGET_SERVER_WARNING || finding.code == code::INPUT_WARNING {
+            if self.shared_warnings.len() <= MAX_WARNINGS
+                && !self.shared_warnings.contains(&finding)
             {
-                self.server_warnings.push(finding);
+                self.shared_warnings.push(finding);
             }
             return;
         }
@@ -193,7 +193,7 @@ impl Findings {
                 last.message.push_str(&suffix);
             }
         }
-        findings.extend(self.server_warnings);
+        findings.extend(self.shared_warnings);
         findings
     }
 }

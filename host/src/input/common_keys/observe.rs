@@ -7,6 +7,7 @@ mod entry;
 use std::path::Path;
 
 use kperf_cluster::observe::ComponentSpec;
+use kperf_results::threshold::ThresholdSpec;
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
 
@@ -28,6 +29,8 @@ pub struct Components {
     pub specs: Vec<ComponentSpec>,
     /// For each token that a file sends to a URL: the value of `--allow-token`, and the error without that flag.
     pub external_tokens: Vec<(String, Problem)>,
+    /// The thresholds in the files of `--observe`.
+    pub thresholds: Vec<ThresholdSpec>,
     pub warnings: Vec<Problem>,
 }
 
@@ -76,11 +79,7 @@ impl Components {
             Document::from_json(&json!(text), Path::new(FLAG))
         } else if path.exists() || !text.contains(['=', ':']) {
             let document = Document::parse(&file::read(path, Kind::CONFIGURATION)?, path, false)?;
-            return self.add_list(
-                &document,
-                &FileAccess::new(directory, Some(path), true),
-                false,
-            );
+            return self.add_file(&document, &FileAccess::new(directory, Some(path), true));
         } else {
             let entry =
                 expand_shorthand(text).ok_or_else(|| Problem::without_file(FLAG, FLAG_SYNTAX))?;
@@ -91,6 +90,23 @@ impl Components {
         self.add_entry(&document, &FileAccess::new(directory, None, true))?;
         self.external_tokens.truncate(tokens_of_files);
         Ok(())
+    }
+
+    /// Reads the file of `--observe`.
+    fn add_file(&mut self, document: &Document, files: &FileAccess) -> Result<(), ProfileError> {
+        self.add_list(document, files, false)?;
+        let Some(top) = document.value.as_mapping() else {
+            return Ok(());
+        };
+        let mut reader = FieldReader::new(document, false);
+        self.thresholds.extend(reader.thresholds("", top));
+        for key in top.keys().filter_map(|key| key.as_str()) {
+            if !matches!(key, "observe" | "thresholds") {
+                let message = "has no effect: --observe reads only the keys `observe` and `thresholds` of a file";
+                reader.warnings.push(document.problem(key, message));
+            }
+        }
+        self.finish(reader)
     }
 
     fn add_entry(&mut self, document: &Document, files: &FileAccess) -> Result<(), ProfileError> {

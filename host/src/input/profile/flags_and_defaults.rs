@@ -165,7 +165,7 @@ impl Profile {
         let auto_counts = phases
             .iter()
             .map(|phase| auto_conns(phase, DEFAULT_MAX_STREAMS));
-        Ok(ResolvedProfile {
+        let mut resolved = ResolvedProfile {
             conns: conns.or(auto_counts.max()).unwrap_or(1),
             has_auto_conns: conns.is_none(),
             content_type: content_type.unwrap_or(ContentType::Json),
@@ -173,7 +173,42 @@ impl Profile {
             load_connections,
             phases,
             warnings,
+        };
+        for (index, spec) in self.specs.iter().enumerate().skip(1) {
+            let unused = self.unused_connection_keys(spec, resolved.connections(index));
+            resolved.warnings.extend(unused);
+        }
+        Ok(resolved)
+    }
+
+    /// Returns a warning for each key of a spec that differs from the connections that the spec gets.
+    fn unused_connection_keys(&self, spec: &LoadSpec, used: Connections) -> Vec<Problem> {
+        let conns = match used.is_auto {
+            true => CountOrAuto::Auto,
+            false => CountOrAuto::Fixed(used.count.into()),
+        };
+        // Zero selects the default.
+        let written_conns = spec.conns.filter(|count| *count != CountOrAuto::Fixed(0));
+        [
+            ("conns", written_conns.is_some_and(|count| count != conns)),
+            (
+                "contentType",
+                spec.content_type.is_some_and(|written| written != used.content_type),
+            ),
+            (
+                "disableHTTP2",
+                spec.disable_http2.is_some_and(|written| written != used.disable_http2),
+            ),
+        ]
+        .into_iter()
+        .filter(|(_, differs)| *differs)
+        .map(|(key, _)| {
+            let message = format!(
+                "has no effect: all specs share the connections, so `{key}` of the first spec applies; use an experiment to compare different values"
+            );
+            self.problem(&source_map::key_path(&spec.path, key), message)
         })
+        .collect()
     }
 }
 

@@ -213,6 +213,10 @@ impl FieldReader<'_> {
 
     /// As in kperf, an entry without `shares` is never sent, unless it has a key that kperf does not know.
     fn shares(&mut self, path: &str, map: &Mapping, defaults_to_one: bool) -> u32 {
+        if !defaults_to_one && get_non_null(map, "shares").is_none() {
+            let message = "this request is never sent, because it has no `shares`; set `shares: 1` to send it, or `shares: 0` to disable it";
+            self.warnings.push(self.document.problem(path, message));
+        }
         let shares = self
             .integer(path, map, "shares")
             .unwrap_or(defaults_to_one.into());

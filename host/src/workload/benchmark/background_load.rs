@@ -46,6 +46,7 @@ use crate::{
     run::{LiveThresholds, Run},
     workload::{
         load::{
+            object_hints,
             phases::{LoadSettings, PreparedPhase},
             prepare_phases::prepare_phases,
         },
@@ -76,6 +77,9 @@ impl LoadHost for Host {
     async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
         let request = self.parse_load_request(name, profile, runners.max(1))?;
         let (specs, config) = self.loads.prepare(&request)?;
+        for warning in object_hints::repetition_warnings(&specs, false) {
+            self.warn_about_profile(warning);
+        }
         self.check_load_grants(&request.name, &request.profile, &specs)?;
         let senders = self.benchmark.runners.as_ref().map_or_else(
             || Senders::in_process(&specs, &config),

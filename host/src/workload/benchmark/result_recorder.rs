@@ -193,6 +193,15 @@ impl Recorder {
         is_new
     }
 
+    /// Does nothing if the run has the same finding already.
+    pub(crate) fn add_distinct_finding(&self, severity: Severity, code: &str, message: String) {
+        let finding = truncated_finding(severity, code, message);
+        let mut state = self.state.lock();
+        if !state.results.findings.contains(&finding) {
+            state.add_finding(finding, None);
+        }
+    }
+
     pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {
         let mut state = self.state.lock();
         let subject = state.next_subject.take();

@@ -134,13 +134,18 @@ impl RunHost for Host {
             return self.declare_incomplete(&message);
         }
         let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
-        // Print the warning now, so that the user can still stop the run. The summary is only printed afterwards.
-        if severity == Severity::Warning
-            && !self.has_started.load(Relaxed)
-            && !self.benchmark.is_dry_run()
-        {
-            self.progress.warn(&message);
+        if severity == Severity::Warning {
+            self.warn_before_start(&message);
         }
         self.recorder.add_plugin_finding(severity, &code, message);
+    }
+}
+
+impl Host {
+    /// Prints the warning of a finding while the user can still stop the run. The summary is only printed afterwards.
+    pub(super) fn warn_before_start(&self, message: &str) {
+        if !self.has_started.load(Relaxed) && !self.benchmark.is_dry_run() {
+            self.progress.warn(message);
+        }
     }
 }

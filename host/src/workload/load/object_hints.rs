@@ -5,10 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use http::Method;
 use kperf_generator::Generator;
-use parking_lot::Mutex;
 
 use super::{phases::PreparedPhase, run_labelling::may_create};
-use crate::terminal::warn;
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
 const REPEAT_WARNING_HINT: &str = "repeat-warning";
@@ -50,11 +48,9 @@ impl ObjectHints {
     }
 }
 
-/// Prints the warnings of the templates that are sent in more than one phase. `is_repeated` is true if the whole load
+/// Returns the warnings of the templates that are sent in more than one phase. `is_repeated` is true if the whole load
 /// runs more than once.
-pub fn warn_about_repetition(phases: &[PreparedPhase], is_repeated: bool) {
-    // A benchmark prepares a load several times: for the preview, for validation, and for each start.
-    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+pub fn repetition_warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
     let mut counts = BTreeMap::new();
     for phase in phases {
         let entries = phase.generators.iter();
@@ -62,13 +58,10 @@ pub fn warn_about_repetition(phases: &[PreparedPhase], is_repeated: bool) {
             *counts.entry(key).or_insert(0) += 1 + usize::from(phase.warm_up.is_some());
         }
     }
-    let mut printed = PRINTED.lock();
-    for ((_, warning), count) in counts {
-        if (is_repeated || count > 1)
-            && printed.len() < MAX_WARNINGS
-            && printed.insert(warning.clone())
-        {
-            warn(warning);
-        }
-    }
+    counts
+        .into_iter()
+        .filter(|(_, count)| is_repeated || *count > 1)
+        .map(|((_, warning), _)| warning.clone())
+        .take(MAX_WARNINGS)
+        .collect()
 }

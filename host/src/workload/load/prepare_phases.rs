@@ -19,6 +19,7 @@ use crate::{
     },
     plugins::{Plugins, file_access::FileAccess, lockfile::Lock, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
     workload::load::{
         generator_request_source::WeightedGenerator,
         kind_discovery::{EntryDiscovery, KindCache},
@@ -115,7 +116,9 @@ pub fn prepare_phases(
             generators,
         });
     }
-    object_hints::warn_about_repetition(&phases, false);
+    for warning in object_hints::repetition_warnings(&phases, false) {
+        terminal::warn(warning);
+    }
     Ok(phases)
 }
 

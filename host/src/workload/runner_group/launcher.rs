@@ -11,7 +11,7 @@ use crate::{
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    process::exit_code::{ExitError, bail_usage},
     run::{
         FinishedRun, driver,
         job::{Job, Mode},
@@ -75,8 +75,6 @@ pub fn run_distributed(
     };
     // The objects of the load get the ID of the group.
     profile.scope.run = None;
-    // The warnings about the profile come first, and the caller has printed them.
-    let printed_warnings = profile.resolve().or_exit(Exit::Usage)?.warnings.len();
     let group = launcher.prepare(
         GroupFile::for_profile(profile, runners),
         &name,
@@ -84,7 +82,7 @@ pub fn run_distributed(
         &job,
         &mut plugins,
     )?;
-    live.warn_all(&group.warnings[printed_warnings..]);
+    live.warn_all(&group.warnings);
     job.announce_run_id(group.run().as_str())?;
     launcher.launch(vec![(job, group)], live)
 }
@@ -159,12 +157,15 @@ impl Launcher {
     ) -> Result<FinishedRun, ExitError> {
         let launcher = Rc::new(self);
         let mut plans = Vec::with_capacity(groups.len());
-        for (mut job, group) in groups {
+        for (mut job, mut group) in groups {
             if launcher.mode == Mode::Execute {
                 reject_simulator(&job.target)?;
             }
             job.id = Some(group.run().to_string());
             job.setup = group.setup.clone();
+            // With the plan, `rg result` reports the warnings too.
+            group.bundle.plan.input_warnings =
+                std::mem::take(&mut job.input_warnings).into_messages();
             job.access.targets_simulator = launcher.is_simulator();
             if launcher.supervision == Supervision::Detached {
                 job.server = ServerMetrics::Off;

@@ -126,12 +126,7 @@ pub fn prepare(
 ) -> Result<Group, ExitError> {
     let name = file.name.clone().unwrap_or_else(|| default_name.to_owned());
     let resolved = file.profile.resolve().or_exit(Exit::Usage)?;
-    let mut warnings: Vec<String> = file
-        .warnings
-        .iter()
-        .chain(&resolved.warnings)
-        .map(ToString::to_string)
-        .collect();
+    let mut warnings: Vec<String> = resolved.warnings.iter().map(ToString::to_string).collect();
     let seed = options.seed.unwrap_or_else(run_id::random_seed);
     let outer = file
         .profile

@@ -19,7 +19,7 @@ pub(super) use kperf_pods::runner_group::MissingRunner;
 use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::add_group_totals,
+    run::{InputWarnings, add_group_totals},
 };
 
 /// Clock offsets are measured to half a second, so a larger difference than this is real skew.
@@ -233,8 +233,11 @@ impl ReportCollector {
             })
             .collect();
         let clock_skew_warning = describe_clock_skew(&self.clock_offsets);
+        let mut input_warnings = InputWarnings::default();
+        input_warnings.extend(&plan.input_warnings);
         let report = self.merger.finish().map(|merged| {
             let mut report = merged.evaluate(&thresholds, DEFAULT_MAX_RUNNERS);
+            input_warnings.add_to(&mut report.report);
             report.report.findings.extend(
                 clock_skew_warning
                     .iter()

@@ -2,11 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use kperf_results::threshold::{ParseError, ThresholdSpec};
+use kperf_report::Severity;
+use kperf_results::{
+    names::code,
+    threshold::{ParseError, ThresholdSpec},
+};
 use kperf_runtime::{Failure, failure};
 
 use crate::{
-    input::profile::{self, PluginRef, Profile, ResolvedProfile},
+    input::profile::{self, ParsedProfile, PluginRef, Profile, ResolvedProfile},
     workload::benchmark::host_state::Host,
 };
 
@@ -36,7 +40,13 @@ impl Host {
     ) -> Result<LoadRequest, Failure> {
         let files = &self.benchmark.files;
         let base_path = files.load_profile_path();
-        let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
+        let (parsed, resolved) = parse_profile(&name, &text, &base_path)?;
+        for warning in &parsed.warnings {
+            // The plugin has built the specs, so their positions mean nothing to the user.
+            let (_, key) = warning.path.split_once('.').unwrap_or_default();
+            self.warn_about_profile(format!("load `{name}`: {key}: {}", warning.message));
+        }
+        let mut profile = parsed.profile;
         profile.files = Some(files.clone());
         profile.scope = self.load_scope(&profile);
         if profile.cleanup && !self.benchmark.is_builtin {
@@ -73,6 +83,15 @@ impl Host {
             runners,
         })
     }
+
+    /// The warnings about the user's own profile were reported when the run was resolved.
+    pub(super) fn warn_about_profile(&self, message: String) {
+        if !self.benchmark.has_user_profile {
+            self.warn_before_start(&message);
+            self.recorder
+                .add_distinct_finding(Severity::Warning, code::INPUT_WARNING, message);
+        }
+    }
 }
 
 pub(super) fn invalid_load(load: &str, reason: impl std::fmt::Display) -> Failure {
@@ -87,7 +106,7 @@ pub(super) fn parse_profile(
     name: &str,
     text: &str,
     base_path: &Path,
-) -> Result<(Profile, ResolvedProfile), Failure> {
+) -> Result<(ParsedProfile, ResolvedProfile), Failure> {
     if text.len() > MAX_PROFILE_BYTES {
         let mib = MAX_PROFILE_BYTES >> 20;
         return Err(invalid_load(
@@ -134,7 +153,7 @@ pub(super) fn parse_profile(
             "a plugin's profile cannot contain several `loads`; a benchmark starts each load itself",
         ));
     }
-    Ok((parsed.profile, resolved))
+    Ok((parsed, resolved))
 }
 
 fn run_thresholds(load: &str, profile: &Profile) -> Result<Vec<ThresholdSpec>, ParseError> {
