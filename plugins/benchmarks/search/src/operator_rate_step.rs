@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
 use operator_workload::{OperatorFile, OperatorWorkload};
-use thresholds::{Period, evaluate};
+use thresholds::{Period, can_abort, evaluate, is_on};
 
 use crate::{
     Config, StepResult,
@@ -39,7 +39,7 @@ impl OperatorSteps {
         let workload = OperatorWorkload::new(context, &file)?;
         workload.warn_about_ignored_aborts(|name| {
             let mut limits = config.limits.iter();
-            limits.any(|limit| limit.contains(name) && limit.contains(" abort"))
+            limits.any(|limit| is_on(limit, name) && can_abort(limit))
         });
         Ok(Self {
             workload,
@@ -137,7 +137,7 @@ impl OperatorSteps {
             || evaluation
                 .failed_thresholds
                 .iter()
-                .any(|threshold| threshold.contains(metric::CREATE_TO_READY.as_str()));
+                .any(|threshold| is_on(threshold, metric::CREATE_TO_READY.as_str()));
         Ok(StepResult {
             is_incomplete: !is_complete && create.requests.failed == 0,
             failures,

@@ -1,7 +1,7 @@
 //! A search step that creates pods at a fixed rate and checks their startup latency.
 
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::Period;
+use thresholds::{Period, is_on};
 
 use crate::{
     Config, StepResult,
@@ -162,7 +162,7 @@ impl PodWorkload {
             && !evaluation
                 .failed_thresholds
                 .iter()
-                .any(|threshold| threshold.contains(metric::POD_STARTUP.as_str()));
+                .any(|threshold| is_on(threshold, metric::POD_STARTUP.as_str()));
         if failures.is_empty() {
             failures.extend(check_rising_startup(&tracker, rate));
         }

@@ -4,7 +4,8 @@ use std::cell::{Cell, RefCell};
 
 use kperf_sdk::benchmark::prelude::*;
 use thresholds::{
-    Period, comparison, evaluate, has_options, is_on_components, latency_bound, parse_bound,
+    Period, evaluate, has_options, is_on_components, is_on_workflows, latency_bound, parse_bound,
+    words,
 };
 
 use crate::{
@@ -337,8 +338,7 @@ impl RequestWorkload {
 
     /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
     fn has_unfinished_iterations(&self, step: &str) -> Result<bool, Failure> {
-        let is_on_workflows = |threshold: &String| threshold.trim_start().starts_with("workflow");
-        if !self.has_workflows() || self.thresholds.iter().any(is_on_workflows) {
+        if !self.has_workflows() || self.thresholds.iter().any(|text| is_on_workflows(text)) {
             return Ok(false);
         }
         // An unfinished iteration counts as a failure for every reason, and no other failure has this reason.
@@ -391,22 +391,16 @@ impl RequestWorkload {
     }
 }
 
-/// Splits a threshold such as `response p99 <= 1s` into `response`, `p99` and `1s`.
-fn tokens(threshold: &str) -> impl Iterator<Item = &str> {
-    let parts = comparison(threshold).split(|c: char| c.is_whitespace() || "<>=".contains(c));
-    parts.filter(|word| !word.is_empty())
-}
-
 /// Returns the number of requests that a step needs so that no threshold is decided by noise.
 fn min_requests(thresholds: &[String]) -> f64 {
     let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
     let needed = on_requests.map(|threshold| {
         let parse_tail_ratio =
             |word: &str| Some(1.0 - word.strip_prefix('p')?.parse::<f64>().ok()? / 100.0);
-        let tail_ratio = tokens(threshold).find_map(parse_tail_ratio).unwrap_or(0.01);
-        let is_ratio = |word: &str| word.split('{').any(|name| name.ends_with("ratio"));
+        let tail_ratio = words(threshold).find_map(parse_tail_ratio).unwrap_or(0.01);
+        let is_ratio = |word: &str| word.ends_with("ratio");
         let error_ratio = Some(parse_bound(threshold))
-            .filter(|bound| *bound > 0.0 && tokens(threshold).any(is_ratio))
+            .filter(|bound| *bound > 0.0 && words(threshold).any(is_ratio))
             .unwrap_or(1.0);
         let samples_for = |min_count: f64, ratio: f64| min_count / ratio.clamp(0.000_1, 1.0);
         samples_for(MIN_TAIL_SAMPLES, tail_ratio).max(samples_for(MIN_ALLOWED_ERRORS, error_ratio))

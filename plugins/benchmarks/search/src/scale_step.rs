@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{Period, has_options, is_on_components};
+use thresholds::{Period, has_options, is_on, is_on_components, is_on_servers};
 
 use crate::{
     Config, StepResult,
@@ -215,7 +215,7 @@ impl<'c> GrowthWorkload<'c> {
             mean_time_to_ready: None,
         };
         if failures.is_empty() {
-            let is_on_readiness = |threshold: &String| threshold.contains("reached");
+            let is_on_readiness = |threshold: &String| is_on(threshold, metric::REACHED.as_str());
             if !evaluation.failed_thresholds.iter().any(is_on_readiness)
                 && !evaluation.is_component_failure()
             {
@@ -350,7 +350,7 @@ impl<'c> GrowthWorkload<'c> {
     fn max_wait_ms(&self) -> u64 {
         let thresholds = self.thresholds.iter();
         let on_condition =
-            thresholds.filter(|threshold| threshold.trim_start().starts_with("reached"));
+            thresholds.filter(|threshold| is_on(threshold, metric::REACHED.as_str()));
         match max_latency_seconds(&Vec::from_iter(on_condition.cloned())) {
             seconds if seconds > 0.0 && self.load.is_none() => (seconds * 2000.0) as u64,
             _ => WAIT_TIMEOUT_MS,
@@ -403,7 +403,7 @@ impl<'c> GrowthWorkload<'c> {
 }
 
 fn is_scraped(threshold: &str) -> bool {
-    is_on_components(threshold) || threshold.trim_start().starts_with("server")
+    is_on_components(threshold) || is_on_servers(threshold)
 }
 
 /// Reports the latency from the creation of each object to its condition. The first `existing` objects are not timed.

@@ -1,46 +1,24 @@
 //! Evaluates thresholds and metric expressions for one phase of a run.
 
+mod expression;
 mod names;
 
-use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
 
-use crate::names::metric;
+pub use crate::expression::{
+    can_abort, comparison, has_options, is_on, is_on_components, is_on_servers, is_on_workflows,
+    latency_bound, parse_bound, words,
+};
+use crate::{expression::is_upper_bound, names::metric};
 
-const API_SLOS_PRESET: &str = "kubernetes-api-slos";
-/// The strictest threshold of [`API_SLOS_PRESET`].
-const SINGLE_OBJECT_SLO: &str = "api_call_latency p99 <= 1s";
 /// The metrics that each observed period reports. `component_instances` also lists the components without data.
 const SUMMARY_PREFIXES: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
 /// With this prefix on a part, the host gives a threshold that has a value but no decision the unit [`INCONCLUSIVE`].
 const STATUS_PREFIX: &str = "kperf-host.io/status/";
-/// The server-side metrics in seconds that are sums over a period.
-const SERVER_TOTALS: [&str; 3] = ["server_cpu", "server_total_cpu", "server_webhook_time"];
 const INCONCLUSIVE: &str = "inconclusive";
 /// Likewise, the unit of a threshold that has failed without a value, because all of its work failed.
 const FAILED: &str = "failed";
-
-/// Returns the position of the window or the abort that follows the comparison.
-fn options_start(threshold: &str) -> Option<usize> {
-    let bound_start = threshold.rfind(['<', '>', '=']).unwrap_or(0);
-    let offsets = ["over", "abort"].map(|keyword| threshold.get(bound_start..)?.find(keyword));
-    Some(bound_start + offsets.into_iter().flatten().min()?)
-}
-
-/// Returns true if the threshold has a window or an abort.
-pub fn has_options(threshold: &str) -> bool {
-    options_start(threshold).is_some()
-}
-
-/// Returns the threshold without its options. A preset becomes its strictest threshold.
-pub fn comparison(threshold: &str) -> &str {
-    let comparison = options_start(threshold).and_then(|end| threshold.get(..end));
-    match comparison.unwrap_or(threshold).trim() {
-        API_SLOS_PRESET => SINGLE_OBJECT_SLO,
-        comparison => comparison,
-    }
-}
 
 pub struct Evaluation {
     /// A message for each threshold that did not pass.
@@ -97,11 +75,6 @@ impl Evaluation {
     }
 }
 
-/// Returns true if the threshold is on an observed component.
-pub fn is_on_components(threshold: &str) -> bool {
-    threshold.trim_start().starts_with("component")
-}
-
 /// Measures the API servers and the observed components during a part of the run, if its thresholds need them.
 /// For the components, the period ends at the next checkpoint.
 pub struct Period<'a> {
@@ -118,9 +91,7 @@ impl<'a> Period<'a> {
         if thresholds.iter().any(|text| is_on_components(text)) {
             observer.start(Some(part))?;
         }
-        let needs_reading = thresholds
-            .iter()
-            .any(|threshold| threshold.trim_start().starts_with("server"));
+        let needs_reading = thresholds.iter().any(|threshold| is_on_servers(threshold));
         let reading = needs_reading
             .then(servers::Reading::start)
             .and_then(Result::ok);
@@ -143,10 +114,13 @@ impl<'a> Period<'a> {
         // The last values of a component can take seconds, which must not count for the API servers.
         let mut results = judge(&part, self.thresholds, expressions, self.reading.as_ref())?;
         let observed = self.observer.finish(None);
-        let thresholds = self.thresholds.join(" ").replace('-', "_");
         for mut measure in observed.measures {
             let has_prefix = |prefix| measure.name.starts_with(prefix);
-            if SUMMARY_PREFIXES.iter().any(has_prefix) || thresholds.contains(&measure.name) {
+            let has_threshold = self
+                .thresholds
+                .iter()
+                .any(|text| is_on(text, &measure.name));
+            if SUMMARY_PREFIXES.iter().any(has_prefix) || has_threshold {
                 measure.labels.push(Label::from(("part", self.part)));
                 run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
             }
@@ -256,7 +230,7 @@ const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
 
 /// True if the measured value alone would have passed an upper bound.
 fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
-    comparison(threshold).contains('<')
+    is_upper_bound(threshold)
         && result
             .measured
             .is_some_and(|value| value < parse_bound(threshold))
@@ -302,46 +276,9 @@ pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
     }
 }
 
-/// Returns the bound of a threshold in seconds, if it has a unit of time and is no total, such as the servers' CPU time.
-pub fn latency_bound(threshold: &str) -> Option<f64> {
-    let has_time_unit = comparison(threshold).ends_with(['s', 'm', 'h']);
-    let name = threshold.trim_start().split(['{', ' ', '<', '>']).next();
-    let is_total = name.is_some_and(|name| SERVER_TOTALS.contains(&name));
-    Some(parse_bound(threshold)).filter(|bound| has_time_unit && !is_total && bound.is_finite())
-}
-
-/// Returns the bound of a threshold in its base unit, or NaN if it cannot be parsed.
-pub fn parse_bound(threshold: &str) -> f64 {
-    let bound = comparison(threshold)
-        .rsplit(['<', '>', '='])
-        .next()
-        .unwrap_or_default();
-    let bound = bound.replace(' ', "");
-    let percent = bound
-        .strip_suffix('%')
-        .and_then(|digits| digits.parse().ok());
-    // A component's limit is no latency, and its `m` may stand for millicores.
-    let duration = || {
-        go_duration::parse(&bound)
-            .ok()
-            .filter(|_| !is_on_components(threshold))
-    };
-    percent
-        .map(|percent: f64| percent / 100.0)
-        .or_else(|| bound.parse().ok())
-        .or_else(|| duration().map(|ns| ns as f64 / 1e9))
-        .unwrap_or(f64::NAN)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn cpu_time_is_no_latency() {
-        assert_eq!(latency_bound("server_latency p99 < 2s"), Some(2.0));
-        assert_eq!(latency_bound("server_cpu<1m"), None);
-    }
 
     #[test]
     fn failure_message_has_enough_digits_to_distinguish_value_from_threshold() {

@@ -62,6 +62,14 @@ fn warns_that_the_latency_of_a_child_cannot_abort() {
             warns,
             "{output:?}"
         );
+        // A search has its own check, which must know every spelling of the name.
+        let threshold = "--threshold=create-to-ready max < 1m abort";
+        let mut file = file;
+        file["thresholds"] = json!([]);
+        kperf.write("o.yaml", &file.to_string());
+        let output = kperf.run(&["search", "o.yaml", "--sim", "--dry-run", threshold]);
+        let has_warning = output.text().contains("ends at a child");
+        assert_eq!(has_warning, warns, "{output:?}");
     }
 }
 
