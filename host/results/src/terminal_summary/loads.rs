@@ -81,8 +81,8 @@ pub(super) fn setup_fields(report: &Report, verbose: bool) -> Vec<Field> {
         ),
         None => (count("clients", "client"), count("conns", "connection")),
     };
-    let is_held = load.length_ns > rates::completion_ns(load).saturating_mul(2)
-        && (load.series.iter()).any(|series| series.name.starts_with("WATCH "));
+    // Only watches extend a load beyond its completion period.
+    let is_held = load.length_ns > rates::completion_ns(load).saturating_mul(2);
     let watches = match is_held {
         true => format!(
             ", watches held for {}",

@@ -259,6 +259,25 @@ fn reopened_watch_does_not_extend_the_periods_of_its_load() {
 }
 
 #[test]
+fn recognises_held_watches_with_a_custom_name() {
+    let kperf = kperf!();
+    let config = json!({"version": "v1", "resource": "configmaps", "watchers": 1});
+    let watch = json!({"shares": 1, "name": "informers", "plugin": "watch", "config": config});
+    let spec = json!({"rate": 50, "duration": 2, "requests": [watch]});
+    let profile = json!({"version": 1, "specs": [spec]});
+    kperf.write("p.yaml", &profile.to_string());
+    let output = kperf.run(&["run", "p.yaml", "--sim"]).assert_exit_code(0);
+    assert!(output.stdout.contains("watches held for"), "{output:?}");
+
+    let faults = "--sim-faults=respond=403:watch:configmaps:1000";
+    let output = kperf.run(&["run", "p.yaml", "--sim", faults, "-o", "r.json"]);
+    assert!(!output.stdout.contains("watches held for"), "{output:?}");
+    let report = kperf.json("r.json");
+    let message = finding(&report, "load/watches-not-held").unwrap();
+    assert!(message.contains("check the errors of the"), "{message}");
+}
+
+#[test]
 fn warns_if_held_watches_start_late() {
     for (shares, warns) in [(1, true), (1000, false)] {
         let kperf = kperf!();

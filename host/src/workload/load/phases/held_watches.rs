@@ -1,6 +1,8 @@
 //! The watches that a phase holds open from their start until its end, such as `watchers`. The phase needs a client for
 //! each of them, and is inconclusive if it does not hold them all.
 
+use std::collections::BTreeSet;
+
 use kperf_engine::{
     config::PhaseConfig,
     phase_result::{EndReason, PhaseResult, counter},
@@ -27,25 +29,31 @@ pub(super) struct HeldWatches<'a> {
     phase: &'a PreparedPhase,
     /// The shares and the number of watches of each generator that has only held watches.
     entries: Vec<(u32, u32)>,
+    /// The names of the series of these generators.
+    series: BTreeSet<String>,
 }
 
 impl<'a> HeldWatches<'a> {
     pub(super) fn new(phase: &'a PreparedPhase) -> Self {
         let mut instances = SharedInstances::default();
+        let mut series = BTreeSet::new();
         let count = |entry: &WeightedGenerator| {
             // The generator's messages would repeat those of the run.
             tracing::subscriber::with_default(NoSubscriber::new(), || {
-                Some((
-                    entry.shares,
-                    count_requests(&mut *open_sample(entry, &mut instances)?)?,
-                ))
+                let mut source = open_sample(entry, &mut instances)?;
+                let watches = count_requests(&mut *source)?;
+                let templates = source.templates().iter();
+                series.extend(templates.map(|template| template.series.clone()));
+                Some((entry.shares, watches))
             })
         };
         let generators = phase.generators.iter();
         let entries = generators.filter(|entry| entry.only_holds_watches);
+        let entries = entries.filter_map(count).collect();
         Self {
             phase,
-            entries: entries.filter_map(count).collect(),
+            entries,
+            series,
         }
     }
 
@@ -117,7 +125,7 @@ impl<'a> HeldWatches<'a> {
     /// Returns a finding if the phase did not hold all its watches.
     pub(super) fn finding(&self, result: &PhaseResult) -> Option<Finding> {
         let planned = u64::from(self.count());
-        let watches = (result.series.iter()).filter(|series| series.name.starts_with("WATCH "));
+        let watches = (result.series.iter()).filter(|series| self.series.contains(&series.name));
         let has_errors = watches.clone().any(|series| series.failed > 0);
         let has_waited = watches
             .clone()
