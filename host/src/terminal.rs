@@ -73,7 +73,7 @@ pub fn warn(text: impl fmt::Display) {
 pub(crate) fn warn_with(text: impl fmt::Display, print: impl FnOnce(&str)) {
     let text = text.to_string();
     if register_warning(&text) {
-        print(&format!("{}: {text}", Severity::Warning));
+        line_filter::bypass(|| print(&format!("{}: {text}", Severity::Warning)));
     }
 }
 

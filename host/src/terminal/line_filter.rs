@@ -1,6 +1,6 @@
 //! Shortens the output of similar dry runs to the lines that the first one did not print.
 
-use std::{collections::BTreeSet, mem::take, sync::LazyLock};
+use std::{cell::Cell, collections::BTreeSet, mem::take, sync::LazyLock};
 
 use parking_lot::Mutex;
 use regex::Regex;
@@ -9,6 +9,10 @@ static ACTIVE: Mutex<Option<LineFilter>> = Mutex::new(None);
 #[expect(clippy::expect_used, reason = "the pattern is a constant")]
 static RUN_ID: LazyLock<Regex> =
     LazyLock::new(|| Regex::new("r[0-9a-f]{8}-[0-9a-f]{6}").expect("valid pattern"));
+
+thread_local! {
+    static IS_BYPASSED: Cell<bool> = const { Cell::new(false) };
+}
 
 #[derive(Default)]
 pub struct LineFilter {
@@ -28,10 +32,17 @@ impl LineFilter {
     }
 }
 
-/// A remaining line keeps its headings, which are the less indented lines above it. A warning remains complete.
+/// Keeps the text that `print` prints complete.
+pub(super) fn bypass(print: impl FnOnce()) {
+    IS_BYPASSED.set(true);
+    print();
+    IS_BYPASSED.set(false);
+}
+
+/// A remaining line keeps its headings, which are the less indented lines above it.
 pub(super) fn filter(text: String) -> String {
     let mut active = ACTIVE.lock();
-    let Some(filter) = active.as_mut().filter(|_| !text.starts_with("warning")) else {
+    let Some(filter) = active.as_mut().filter(|_| !IS_BYPASSED.get()) else {
         return text;
     };
     let indent = |line: &str| line.len() - line.trim_start_matches(' ').len();
@@ -50,4 +61,18 @@ pub(super) fn filter(text: String) -> String {
         printed_depth = path.len();
     }
     output
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_bypassed_text_is_repeated() {
+        let text = || "warning-events: 5 requests\n".to_owned();
+        let mut line_filter = LineFilter::default();
+        assert_eq!(line_filter.apply(|| filter(text())), text());
+        assert_eq!(line_filter.apply(|| filter(text())), "");
+        line_filter.apply(|| bypass(|| assert_eq!(filter(text()), text())));
+    }
 }

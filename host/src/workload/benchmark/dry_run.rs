@@ -81,10 +81,14 @@ pub(super) struct Declarations {
     pub(super) components: Vec<ComponentSpec>,
     /// The phases are scaled to the load of all runners together.
     loads: Vec<(String, Vec<PreparedPhase>)>,
+    /// Whether the plugin attempted a write that was not a mere declaration.
+    pub(super) has_attempted_write: bool,
     has_node_pool: bool,
     can_abort: bool,
     /// Whether the plugin passed a silent dry run.
     has_passed: bool,
+    /// Whether the plugin ended a silent dry run by returning the denial of a write.
+    has_ended_at_write: bool,
     /// The error of a plugin that rejected its configuration in a silent dry run.
     config_error: Option<String>,
 }
@@ -183,13 +187,10 @@ pub fn validate_silently(
         bail_usage!("{error}");
     }
     // The benchmark may need objects that only the real target has. It need not support dry runs.
-    for caveat in declared
-        .intents
-        .caveats()
-        .iter()
-        .filter(|caveat| !declared.has_passed && !caveat.contains(WRITE_DENIED))
-    {
-        warn(format!("on the simulator, {caveat}"));
+    if !declared.has_passed && !declared.has_ended_at_write {
+        for caveat in declared.intents.caveats() {
+            warn(format!("on the simulator, {caveat}"));
+        }
     }
     Ok(declared
         .loads
@@ -477,6 +478,10 @@ fn silent_dry_run(
     };
     let mut declared = host.take_declared();
     declared.has_passed = outcome.is_pass();
+    if let PluginOutcome::Failed(error) = &outcome {
+        let is_denial = error.details().plugin_code.as_deref() == Some("denied");
+        declared.has_ended_at_write = is_denial && declared.has_attempted_write;
+    }
     if let (PluginOutcome::Failed(error), true) = (&outcome, outcome.is_invalid_config()) {
         declared.config_error = Some(plugin_execution::describe_error(error, benchmark));
     }

@@ -162,6 +162,7 @@ impl Host {
 
     pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
         if self.benchmark.is_dry_run() {
+            self.declared.lock().has_attempted_write = true;
             return Err(failure("denied", super::dry_run::WRITE_DENIED));
         }
         self.has_started.store(true, Relaxed);
