@@ -5,6 +5,7 @@ mod completions_and_man;
 mod data_command;
 pub(crate) mod help_pages;
 mod node_pools;
+mod suggested_commands;
 mod target_flags;
 mod usage_error_hints;
 mod virtual_node_warnings;

@@ -1,4 +1,4 @@
-//! Detects a plugin or a URL in place of an input file, and an input file in place of a plugin.
+//! Detects a plugin, a URL or an API path in place of an input file, and an input file in place of a plugin.
 
 use std::path::{Path, PathBuf};
 
@@ -7,9 +7,14 @@ use kperf_text::{flag, shell_quote};
 use crate::{
     output::url_redaction::{is_url, redact_urls},
     plan::Input,
-    plugins::{is_known_name, is_reference},
+    plugins::{is_known_name, is_reference, shorthands},
     process::exit_code::{ExitError, bail_usage},
 };
+
+/// The first segments of the API server's paths.
+const API_ROOTS: [&str; 8] = [
+    "api", "apis", "healthz", "livez", "metrics", "openapi", "readyz", "version",
+];
 
 /// Checks FILE and `--plugin` of `command`, and combines them with `--config`.
 pub(super) fn to_input(
@@ -50,7 +55,23 @@ fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
             flag("--plugin", &name)
         );
     }
+    if let Some(path) = to_api_path(&name) {
+        bail_usage!(
+            "{name} is an API path, not a file; to send requests to it, use `kperf-host {command} --plugin {} {}`",
+            shorthands::REQUEST,
+            flag("--set", format_args!("path={path}"))
+        );
+    }
     Ok(())
+}
+
+/// Returns the path on the API server that `name` spells, with or without the first slash.
+fn to_api_path(name: &str) -> Option<String> {
+    let path = name.strip_prefix('/').unwrap_or(name);
+    let root = path.split(['/', '?']).next()?;
+    // A relative name may also be a misspelt file in a directory such as `api`.
+    let is_file = path == name && (Path::new(root).exists() || !path.contains('/'));
+    (API_ROOTS.contains(&root) && !is_file).then(|| format!("/{path}"))
 }
 
 fn check_plugin(name: &str, command: &str) -> Result<(), ExitError> {

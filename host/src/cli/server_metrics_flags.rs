@@ -1,6 +1,6 @@
 //! Flags that control the scraping of the API server and other components.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use clap::{Args, ValueEnum};
 
@@ -29,7 +29,7 @@ pub struct ServerArgs {
     /// COMPONENT is `control-plane` (the scheduler, the controller manager and etcd), NAME=URL,
     /// NAME=pods:NAMESPACE/SELECTOR, NAME=service:NAMESPACE/NAME:PORT, an entry of the key
     /// `observe` as a YAML mapping in braces, or a file with a list of entries. Repeatable.
-    #[arg(long, value_name = "COMPONENT", hide_short_help = true)]
+    #[arg(long, value_name = "COMPONENT", value_parser = parse_component, hide_short_help = true)]
     pub observe: Vec<String>,
     /// Allow `observe` in a file to send a service account's token to a host: NAMESPACE/NAME=https://HOST:PORT. Repeatable.
     #[arg(long, value_name = "ACCOUNT=URL", hide_short_help = true)]
@@ -61,6 +61,26 @@ impl ServerArgs {
             (Some(ScrapeMode::Ends), _) => ServerMetrics::BeforeAndAfter { explicit: true },
             (None, _) => ServerMetrics::BeforeAndAfter { explicit: false },
         })
+    }
+}
+
+/// Rejects the mere name of a control plane component, which would be read as a file.
+fn parse_component(text: &str) -> Result<String, &'static str> {
+    if text == "control-plane" || Path::new(text).exists() {
+        return Ok(text.to_owned());
+    }
+    let name = text.to_lowercase().replace(['-', '_'], "");
+    match name.trim_start_matches("kube") {
+        "api" | "apiserver" | "apiservers" => Err(
+            "the API server needs no --observe; to record its CPU, memory and requests every second, use `--server-metrics intervals`",
+        ),
+        "controlplane" | "controllermanager" | "etcd" | "scheduler" => Err(
+            "to observe the scheduler, the controller manager and etcd, use `--observe control-plane`",
+        ),
+        word if word.chars().all(char::is_alphanumeric) => Err(
+            "no such file; a component needs an address, as in NAME=URL or NAME=pods:NAMESPACE/SELECTOR",
+        ),
+        _ => Ok(text.to_owned()),
     }
 }
 

@@ -2,10 +2,13 @@
 
 use std::{cmp::Reverse, path::Path};
 
-use kperf_text::flag;
+use kperf_text::{flag, shell_quote};
 
 use super::{FileHead, HostFormat, PluginFileType, file_head::MAX_DOCUMENT_BYTES, with_article};
-use crate::input::file_types::FileType;
+use crate::{
+    input::{file_types::FileType, profile},
+    plugins::shorthands,
+};
 
 /// The keys that identify the host's input files.
 const HOST_KEYS: [(&str, HostFormat); 2] = [
@@ -19,13 +22,10 @@ pub(super) fn is_kubernetes_manifest(head: &FileHead) -> bool {
 
 /// Names the closest format, or else all formats.
 pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &Path) -> String {
-    let path = path.display();
     if is_kubernetes_manifest(head) {
-        return format!(
-            "{path} is a Kubernetes manifest: create it with `kubectl apply -f`; to benchmark many such objects, use it as the \
-             template of a workload (see examples/workloads)"
-        );
+        return commands_for_manifest(head, path);
     }
+    let path = path.display();
     if head.is_truncated {
         return format!(
             "cannot detect the format of {path}: it is not a known kind of log, and other input files are limited to {} MiB",
@@ -57,6 +57,33 @@ pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &P
     )
 }
 
+fn commands_for_manifest(head: &FileHead, path: &Path) -> String {
+    let file = path.display();
+    let is_pod = profile::yaml_to_json(head.text()).is_ok_and(|manifest| manifest["kind"] == "Pod");
+    let search = if is_pod {
+        format!(
+            "the highest creation rate: `kperf-host search {}`",
+            shell_quote(&file)
+        )
+    } else {
+        format!(
+            "the highest number of such objects: `kperf-host search {}`",
+            flag("--grow", &file)
+        )
+    };
+    let name = path.file_name().unwrap_or_default().display();
+    let mut file_flags = flag("--set", format_args!("file={name}"));
+    if let Some(directory) = path.parent().filter(|parent| *parent != Path::new("")) {
+        file_flags = format!("{} {file_flags}", flag("--files", directory.display()));
+    }
+    format!(
+        "{file} is a Kubernetes manifest, not a test\n\
+         to find {search}\n\
+         to measure creates without storing objects: `kperf-host run --plugin {} --set verb=create --set dryRun=true {file_flags}`",
+        shorthands::REQUEST
+    )
+}
+
 /// For a file that has none of the types of the plugin that the user selected.
 pub(super) fn not_declared(plugin: &str, types: &[PluginFileType], path: &Path) -> String {
     let formats = describe(types);
@@ -82,7 +109,7 @@ pub(super) fn ambiguous(matches: &[&PluginFileType], path: &Path) -> String {
         "several installed plugins recognise {}: {}; select one with `kperf-host run --plugin NAME {}`",
         path.display(),
         plugins.join(" and "),
-        kperf_text::shell_quote(path.display())
+        shell_quote(path.display())
     )
 }
 
