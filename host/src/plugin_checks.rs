@@ -25,6 +25,7 @@ use serde_json::Value;
 
 pub use self::simulation::Simulation;
 use crate::{
+    input::{benchmark_file::BenchmarkFile, common_keys::CommonKeys, profile::Profile, units},
     plugins::{Plugins, file_access::FileAccess},
     process::blocking_runtime::BlockingRuntime,
 };
@@ -35,9 +36,18 @@ pub struct Subject {
     pub argument: String,
     pub plugin: Arc<Plugin>,
     pub is_builtin: bool,
-    /// `None` means the plugin's default configuration.
-    pub config: Option<Value>,
+    pub config: Config,
     pub files: FileAccess,
+}
+
+/// The configuration of the plugin under test.
+pub enum Config {
+    Default,
+    /// Not validated yet.
+    Written(Value),
+    BenchmarkFile(Box<BenchmarkFile>),
+    /// The reason why a benchmark's file is invalid.
+    Invalid(String),
 }
 
 /// The result of a check. The text is the observation if it passed, and otherwise the reason.
@@ -191,35 +201,24 @@ pub fn check_plugin(
         return;
     }
     checks.add("unknown keys", || check_unknown_keys(plugin));
-    let mut profile = simulation.profile(&subject.argument, subject.config.clone());
+    let written = match &subject.config {
+        Config::Written(config) => Some(config.clone()),
+        _ => None,
+    };
+    let mut profile = simulation.profile(&subject.argument, written);
     profile.files = Some(subject.files.clone());
-    let config = if plugin.world().is_generator() {
-        // As in a run, the schema applies after `$namespace` and `$run` are substituted.
-        let profile = profile.with_variables();
-        let mut entries = profile.specs.iter().flat_map(|spec| &spec.entries);
-        entries.find_map(|entry| entry.config.clone())
-    } else {
-        subject.config.clone()
-    };
-    let has_user_config = config.is_some();
-    let config = match crate::input::units::resolve_config(plugin, config) {
+    let config = match resolve_config(subject, &profile) {
         Ok(config) => config,
-        Err(error) if has_user_config => {
-            checks.add("configuration", || Outcome::Failed(error.to_string()));
-            return;
-        }
-        Err(error) if concerns_present_value(&error, &plugin.default_config()) => {
-            let reason = format!("{error}; correct the `default` at the top of the schema");
-            checks.add("configuration", || Outcome::Failed(reason));
-            return;
-        }
-        Err(error) => {
-            let reason =
-                format!("{error}; provide a configuration with --set KEY=VALUE or --config FILE");
-            checks.skip("configuration", &reason);
+        Err(outcome) => {
+            checks.add("configuration", || outcome);
             return;
         }
     };
+    let common = match &subject.config {
+        Config::BenchmarkFile(file) => file.common.clone(),
+        _ => CommonKeys::default(),
+    };
+    skip_keys_of_runs(checks, &common);
     let run_namespace = profile.scope.default_namespace();
     let needed_grants = match plugin.world() {
         World::Exporter => {
@@ -228,7 +227,9 @@ pub fn check_plugin(
         World::Tool => return tool::check(checks, plugin, &config),
         World::Benchmark => {
             benchmark::check_denied_calls(checks, plugin, &config);
-            let run = || simulation.run_benchmark(plugin, &config, subject.files.clone(), plugins);
+            let run = || {
+                simulation.run_benchmark(plugin, &config, common, subject.files.clone(), plugins)
+            };
             full_run::check(checks, simulation, run, full_run::describe_benchmark)
         }
         _ => {
@@ -242,6 +243,55 @@ pub fn check_plugin(
         checks.add("grants", || {
             grants::check(&needed, plugin.manifest(), &config, &run_namespace)
         });
+    }
+}
+
+/// Returns the validated configuration, or the outcome of the check `configuration`.
+fn resolve_config(subject: &Subject, profile: &Profile) -> Result<Value, Outcome> {
+    let plugin = &subject.plugin;
+    let config = match &subject.config {
+        Config::BenchmarkFile(file) => return Ok(file.config.clone()),
+        Config::Invalid(reason) => return Err(Outcome::Failed(reason.clone())),
+        _ if plugin.world().is_generator() => {
+            // As in a run, the schema applies after `$namespace` and `$run` are substituted.
+            let profile = profile.with_variables();
+            let mut entries = profile.specs.iter().flat_map(|spec| &spec.entries);
+            entries.find_map(|entry| entry.config.clone())
+        }
+        Config::Written(config) => Some(config.clone()),
+        Config::Default => None,
+    };
+    let has_user_config = config.is_some();
+    units::resolve_config(plugin, config).map_err(|error| {
+        if has_user_config {
+            Outcome::Failed(error.to_string())
+        } else if concerns_present_value(&error, &plugin.default_config()) {
+            Outcome::Failed(format!(
+                "{error}; correct the `default` at the top of the schema"
+            ))
+        } else {
+            Outcome::Skipped(format!(
+                "{error}; provide a configuration with --set KEY=VALUE or --config FILE"
+            ))
+        }
+    })
+}
+
+/// Names the common keys of the file that the test does not apply.
+fn skip_keys_of_runs(checks: &mut Checks, common: &CommonKeys) {
+    let keys = [
+        (common.observe.is_some(), "`observe`"),
+        (!common.thresholds.is_empty(), "`thresholds`"),
+        (common.has_experiment, "`experiment`"),
+        (!common.grants.is_empty(), "`grants`"),
+    ];
+    let keys: Vec<&str> = keys
+        .into_iter()
+        .filter_map(|(is_set, key)| is_set.then_some(key))
+        .collect();
+    if !keys.is_empty() {
+        let reason = format!("the test ignores {}; use `run --sim`", keys.join(", "));
+        checks.skip("common keys", &reason);
     }
 }
 

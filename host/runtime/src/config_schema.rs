@@ -9,7 +9,10 @@ use boon::{CompileError, Compiler, Draft, SchemaIndex, Schemas, UrlLoader};
 use kperf_text::one_line;
 use serde_json::{Map, Value, json};
 
-pub use self::{defaults::is_required, problems::choices};
+pub use self::{
+    defaults::is_required,
+    problems::{choices, unknown_key_message},
+};
 use crate::limited_subprocess::{ProcessLimits, SubprocessError, SubprocessRunner, Task};
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -45,7 +45,7 @@ mod wasmtime_errors;
 
 pub use bindings_v0_1::kperf::core::vocabulary::Label;
 pub use compilation_cache::evict_oldest;
-pub use config_schema::{ConfigError, ConfigProblem, choices, is_required};
+pub use config_schema::{ConfigError, ConfigProblem, choices, is_required, unknown_key_message};
 pub use data_files::DataFiles;
 pub use discovery::{ApiResource, Discovery};
 pub use error::{Phase, PluginError, PluginErrorDetails};

@@ -14,6 +14,7 @@ use kperf_engine::{
 use crate::{
     input::{
         duration::{parse_duration, parse_seconds_or_duration},
+        overrides::{Override, Overrides},
         profile::{ContentType, CountOrAuto, LoadSpec},
         units::parse_rate,
     },
@@ -28,7 +29,8 @@ const DEFAULT_MAX_OUTAGE: Duration = Duration::from_secs(5 * 60);
 pub struct LoadArgs {
     /// Requests per second, 0 = closed loop.
     ///
-    /// Also accepted as --qps and --rps. In a closed loop, each client sends as fast as it can.
+    /// Also accepted as --qps and --rps. In a closed loop, each client sends as fast as it can. For a benchmark, a load
+    /// flag sets the key of the same name, such as `rate` in an operator file.
     #[arg(long, aliases = ["qps", "rps"], value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = parse_rate)]
     pub rate: Option<f64>,
     /// Total number of requests.
@@ -100,19 +102,35 @@ impl LoadArgs {
 
     /// Returns the first load flag that is set, for error messages.
     pub fn first_set_flag(&self) -> Option<&'static str> {
+        let first = self.set_flags().next().map(|(flag, ..)| flag);
+        first.or(self.live.then_some("--live"))
+    }
+
+    /// Converts the flags to overrides for a benchmark whose configuration has the same keys as a spec.
+    pub fn to_overrides(&self) -> Overrides {
+        let to_override = |(flag, key, text)| Override::typed(key, text, flag);
+        Overrides(self.set_flags().map(to_override).collect())
+    }
+
+    /// Returns the name, the key and the value of each flag that is set.
+    fn set_flags(&self) -> impl Iterator<Item = (&'static str, &'static str, String)> {
+        fn text(value: Option<impl ToString>) -> Option<String> {
+            value.map(|value| value.to_string())
+        }
+        let duration = self.duration.map(|time| format!("{}s", time.as_secs_f64()));
+        let content_type = self.content_type.map(|content_type| content_type.as_str());
         [
-            (self.rate.is_some(), "--rate"),
-            (self.total.is_some(), "--total"),
-            (self.duration.is_some(), "--duration"),
-            (self.conns.is_some(), "--conns"),
-            (self.client.is_some(), "--client"),
-            (self.content_type.is_some(), "--content-type"),
-            (self.disable_http2.is_some(), "--disable-http2"),
-            (self.max_retries.is_some(), "--max-retries"),
-            (self.live, "--live"),
+            ("--rate", "rate", text(self.rate)),
+            ("--total", "total", text(self.total)),
+            ("--duration", "duration", duration),
+            ("--conns", "conns", text(self.conns)),
+            ("--client", "client", text(self.client)),
+            ("--content-type", "contentType", text(content_type)),
+            ("--disable-http2", "disableHTTP2", text(self.disable_http2)),
+            ("--max-retries", "maxRetries", text(self.max_retries)),
         ]
         .into_iter()
-        .find_map(|(is_set, flag)| is_set.then_some(flag))
+        .filter_map(|(flag, key, text)| Some((flag, key, text?)))
     }
 }
 

@@ -81,6 +81,7 @@ impl CommonArgs {
             namespace: None,
             load: LoadOptions {
                 spec: load.to_spec(),
+                benchmark_keys: load.to_overrides(),
                 flag: load.first_set_flag(),
                 has_dashboard: load.live,
                 ..LoadOptions::default()

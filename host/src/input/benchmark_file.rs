@@ -1,9 +1,9 @@
 //! Splits the file of a benchmark into the common keys and the plugin's own configuration.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin, PluginManifest};
+use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin, PluginManifest, unknown_key_message};
 use kperf_text::file::{self, Kind};
 use kperf_variables::{Variables, used_in};
 use serde_json::{Map, Value, json};
@@ -22,6 +22,9 @@ use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
+/// The common keys that the host reads even without `x-common-keys`.
+const BASIC_KEYS: [&str; 2] = ["thresholds", "grants"];
+
 #[derive(Clone, Debug)]
 pub struct BenchmarkFile {
     /// The plugin's own keys, validated against its schema.
@@ -30,18 +33,19 @@ pub struct BenchmarkFile {
 }
 
 /// Reads the user's file, or else the plugin's default configuration, and applies the overrides. The default
-/// configuration cannot set common keys.
+/// configuration cannot set common keys. `flags` set keys of the plugin, even if a variable has the same name.
 pub fn read(
     plugin: &Plugin,
     file: Option<&Path>,
     overrides: &Overrides,
+    flags: &Overrides,
     files: &FileAccess,
 ) -> Result<BenchmarkFile, ExitError> {
     let document = file
         .map(|file| read_document(plugin, file))
         .transpose()
         .or_exit(Exit::Usage)?;
-    resolve(plugin, document, file, overrides, files)
+    resolve(plugin, document, file, overrides, flags, files)
 }
 
 /// Like [`read`], for the content of a file that is embedded in another configuration. `key` names it in errors.
@@ -52,14 +56,17 @@ pub fn from_value(
     files: &FileAccess,
 ) -> Result<BenchmarkFile, ExitError> {
     let document = Document::from_json(value, Path::new(key));
-    resolve(plugin, Some(document), None, &Overrides::default(), files)
+    let none = &Overrides::default();
+    resolve(plugin, Some(document), None, none, none, files)
 }
 
-fn resolve(
+/// Like [`read`], with the result of [`read_document`].
+pub fn resolve(
     plugin: &Plugin,
     document: Option<Document>,
     file: Option<&Path>,
     overrides: &Overrides,
+    flags: &Overrides,
     files: &FileAccess,
 ) -> Result<BenchmarkFile, ExitError> {
     let parts = match &plugin.manifest().declarations.common_keys {
@@ -70,8 +77,13 @@ fn resolve(
         None => split_host_keys(document.as_ref(), plugin, overrides),
     };
     let BenchmarkFile { config, common } = parts.or_exit(Exit::Usage)?;
+    let config = flags
+        .apply(config, &plugin.manifest().config_schema)
+        .or_exit(Exit::Usage)?;
+    let is_as_written = overrides.is_empty() && flags.is_empty();
     let config = units::resolve_config(plugin, Some(config))
-        .map_err(|error| add_error_locations(error, file, &common, overrides))
+        .map_err(|error| add_common_keys(error, plugin.manifest(), &common))
+        .map_err(|error| add_error_locations(error, file, &common, is_as_written))
         .or_exit(Exit::Usage)?;
     Ok(BenchmarkFile { config, common })
 }
@@ -134,7 +146,7 @@ fn split_host_keys(
     plugin: &Plugin,
     overrides: &Overrides,
 ) -> anyhow::Result<BenchmarkFile> {
-    let written_name = |key| matches!(key, "thresholds" | "grants").then_some(key);
+    let written_name = |key| BASIC_KEYS.contains(&key).then_some(key);
     let mut file = match document {
         Some(document) => split(document, ResolvedVariables::default(), written_name)?,
         None => BenchmarkFile {
@@ -315,7 +327,7 @@ fn default_document(plugin: &Plugin, opt_in: &CommonKeysOptIn) -> Document {
 }
 
 /// A configuration that is also the input file of another tool is parsed by the rules of that tool.
-fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
+pub fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
     let types = file_types(plugin.manifest()).unwrap_or_default();
     let rules = yaml::Rules::Kubernetes;
     if types
@@ -331,17 +343,48 @@ fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
     )?)
 }
 
+/// The plugin's schema lacks the common keys, so its errors for unknown top-level keys neither suggest nor list them.
+fn add_common_keys(
+    mut error: ConfigError,
+    manifest: &PluginManifest,
+    common: &CommonKeys,
+) -> ConfigError {
+    let schema = &manifest.config_schema;
+    let is_closed =
+        schema["additionalProperties"] == false && schema["patternProperties"].is_null();
+    let Some(document) = common.document.as_ref().filter(|_| is_closed) else {
+        return error;
+    };
+    let common_keys = match manifest.declarations.common_keys {
+        Some(_) => key_names(COMMON_KEYS),
+        None => BASIC_KEYS.to_vec(),
+    };
+    let own_keys = schema["properties"].as_object().into_iter().flatten();
+    let known: BTreeSet<&str> = own_keys
+        .map(|(key, _)| key.as_str())
+        .chain(common_keys)
+        .collect();
+    let known = Vec::from_iter(known);
+    for problem in &mut error.problems {
+        let key = problem.pointer.trim_start_matches('/');
+        if document.value.get(key).is_some() && !known.contains(&key) {
+            problem.message = unknown_key_message(key, &known);
+        }
+    }
+    error
+}
+
 /// Adds the file name to validation errors, and line numbers unless overrides changed the configuration.
 fn add_error_locations(
     mut error: ConfigError,
     path: Option<&Path>,
     common: &CommonKeys,
-    overrides: &Overrides,
+    is_as_written: bool,
 ) -> anyhow::Error {
     let Some(path) = path else {
         return error.into();
     };
-    if overrides.is_empty() {
+    if is_as_written {
         for problem in &mut error.problems {
             let keys = problem.pointer.replace('/', ".");
             if let Some((line, _)) = common.problem(&keys, "").position {

@@ -1,4 +1,4 @@
-//! The plan of a benchmark. The benchmark controls its own load, so load flags are rejected.
+//! The plan of a benchmark. The benchmark controls its own load, so a load flag applies only if the benchmark has its key.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use kperf_cluster::access::grant::Grant;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use super::{Resolver, RunPlan, Workload, input_file::PluginInput};
+use super::{LoadOptions, Resolver, RunPlan, Workload, input_file::PluginInput};
 use crate::{
     input::benchmark_file::{self, BenchmarkFile},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -21,17 +21,8 @@ impl Resolver<'_> {
         plugin: Arc<Plugin>,
         input: &PluginInput,
     ) -> Result<RunPlan, ExitError> {
-        let load = &self.request.load;
         self.request.check_user_flags(&Value::Null)?;
-        if let Some(flag) = load
-            .flag
-            .or((!load.expect.is_empty()).then_some("--expect"))
-        {
-            bail_usage!(
-                "{flag} applies only to load tests; {} is a benchmark, so configure it with --config and --set",
-                plugin.manifest().name
-            );
-        }
+        check_load_flags(&self.request.load, &plugin)?;
         let (mut job, mut file) = self.read_benchmark_file(&plugin, input)?;
         self.resolve_embedded_operator(&plugin, &mut file.config, &mut job, input)?;
         job.target = job.target.with_simulator_addons();
@@ -62,6 +53,7 @@ impl Resolver<'_> {
             plugin,
             input.config_file.as_deref(),
             &input.overrides,
+            &self.request.load.benchmark_keys,
             &files,
         )?;
         if is_builtin {
@@ -96,6 +88,30 @@ impl Resolver<'_> {
             )
         }
     }
+}
+
+fn check_load_flags(load: &LoadOptions, plugin: &Plugin) -> Result<(), ExitError> {
+    let manifest = plugin.manifest();
+    let (name, properties) = (&manifest.name, &manifest.config_schema["properties"]);
+    let mut flags = load.benchmark_keys.0.iter();
+    if let Some(flag) = flags.find(|flag| properties.get(flag.key()).is_none()) {
+        bail_usage!(
+            "{} does not apply to the benchmark {name}, which has no key `{}`; `kperf-host plugin inspect {name}` lists its keys for --set",
+            flag.origin,
+            flag.key()
+        );
+    }
+    for (is_set, flag) in [
+        (load.has_dashboard, "--live"),
+        (!load.expect.is_empty(), "--expect"),
+    ] {
+        if is_set {
+            bail_usage!(
+                "{flag} applies only to load tests, and {name} is a benchmark; remove the flag"
+            );
+        }
+    }
+    Ok(())
 }
 
 pub fn declared_grants(plugin: &Plugin) -> Result<Vec<Grant>, ExitError> {

@@ -97,11 +97,13 @@ pub struct TargetRequest {
     pub is_explicit: bool,
 }
 
-/// The flags that apply only to loads.
+/// The flags that describe a load.
 #[derive(Clone, Debug, Default)]
 pub struct LoadOptions {
     /// Overrides the values of the profile.
     pub spec: LoadSpec,
+    /// The same values, for a benchmark that has these keys.
+    pub benchmark_keys: Overrides,
     /// The name of a flag that sets `spec` or `has_dashboard`, for error messages.
     pub flag: Option<&'static str>,
     pub has_dashboard: bool,

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::{
     input::{
-        common_keys::SetupEntry,
+        common_keys::{CommonKeys, SetupEntry},
         profile::{self, CountOrAuto, Profile},
     },
     monitoring::server_metrics::ServerMetrics,
@@ -123,15 +123,16 @@ impl Simulation {
         &self,
         plugin: &Arc<Plugin>,
         config: &Value,
+        mut common: CommonKeys,
         files: FileAccess,
         plugins: Plugins,
     ) -> Result<FinishedRun, ExitError> {
         let access = Access::for_user_profile(Vec::new());
         let target = self.target().with_simulator_addons();
-        let profile = self.profile("", None);
+        common.setup.splice(..0, self.setup.iter().cloned());
         let setup = match plugin.manifest().declarations.common_keys {
-            Some(_) => Setup::for_benchmark(plugin, &profile.common, &files, None)?,
-            None => Setup::from_profile(&profile)?,
+            Some(_) => Setup::for_benchmark(plugin, &common, &files, None)?,
+            None => Setup::from_profile(&self.profile("", None))?,
         };
         let job = Job {
             setup,

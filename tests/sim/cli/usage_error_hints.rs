@@ -291,3 +291,54 @@ fn rg_run_accepts_local_and_runners_flags() {
         assert_eq!(report["overall"]["sent"], json!(sent), "{flags}");
     }
 }
+
+const OPERATOR: &str = "operator: test\ncount: 1\nready: {field: /metadata/uid}\n\
+    manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}\n";
+
+#[test]
+#[rustfmt::skip]
+fn errors_for_unknown_keys_know_the_common_keys() {
+    let kperf = with_files();
+    let load = profile("", "total: 3,", GET);
+    kperf.write("unknown.yaml", &format!("{OPERATOR}zzzzzz: 1\n"));
+    kperf.write("misspelt.yaml", &format!("{OPERATOR}treshold: []\n"));
+    kperf.write("nested.yaml", &OPERATOR.replace("field:", "setup: 1, field:"));
+    kperf.write("scenario.yaml", "zzzzzz: 1\n");
+    kperf.write("group.yaml", &format!("count: 1\nzzzzzz: 1\nloadProfile: {load}"));
+    assert_rejected(&kperf, 2, &[
+        ("validate unknown.yaml", "experiment, file, grants, manifest, metrics, observe, observedGeneration, operator, rate, ready, setup, thresholds,"),
+        ("validate misspelt.yaml", "did you mean `thresholds`?"),
+        ("validate nested.yaml", "expected one of child, condition, equals, field"),
+        // Without `x-common-keys`, a file has only two of them.
+        ("run --plugin read_update --config scenario.yaml --sim", "duration, grants, rate,"),
+        ("run --plugin read_update --config scenario.yaml --sim", "runners, thresholds, total"),
+        ("validate group.yaml", "variables, setup, observe, thresholds, experiment"),
+    ]);
+}
+
+#[test]
+fn load_flag_sets_the_key_of_a_benchmark() {
+    let kperf = kperf!();
+    kperf.write(
+        "o.yaml",
+        &format!("{OPERATOR}variables: {{rate: 120}}\nrate: $rate/m\n"),
+    );
+    for (flags, expected) in [
+        ("", "at 2 per second"),
+        ("--rate 7", "at 7 per second"),
+        ("--qps 300/m --set rate=60", "at 5 per second"),
+    ] {
+        let output = run(&kperf, &format!("run o.yaml --sim --dry-run {flags}"));
+        let output = output.assert_exit_code(0);
+        assert!(output.text().contains(expected), "{flags}: {output:?}");
+    }
+    assert_rejected(
+        &kperf,
+        2,
+        &[
+            ("run o.yaml --sim --rate 5 --total 5", "has no key `total`"),
+            ("run o.yaml --sim --rate 5 --live", "--live applies only to"),
+            ("run o.yaml --sim --rate=-1", "`/rate`: must be at least 0"),
+        ],
+    );
+}

@@ -173,3 +173,29 @@ fn run_gets_scripted_responses_in_order_after_the_preflight() {
     assert_eq!(overall["succeeded"], 7, "{}", output.text());
     assert_eq!(overall["errors"], json!({"http/404": 2, "http/503": 1}));
 }
+
+#[test]
+fn benchmark_file_has_the_common_keys_of_a_run() {
+    let kperf = kperf!();
+    // The measured object needs the CRD of the set-up.
+    let crd = std::fs::read_to_string(example("widget-crd.yaml")).unwrap();
+    kperf.write("crd.yaml", &crd);
+    let file = json!({
+        "operator": "test", "variables": {"objects": 1}, "count": "$objects",
+        "setup": [{"file": "crd.yaml"}], "thresholds": ["create_to_ready p99 < 1m"],
+        "manifest": {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w-$index"}},
+        "ready": {"field": "/metadata/uid"},
+    });
+    kperf.write("o.yaml", &file.to_string());
+    let test = |flags: &[&str]| {
+        let flags = [&["--config", "o.yaml"], flags].concat();
+        test_plugin(&kperf, Path::new("operator"), &flags)
+    };
+    let output = test(&[]).assert_exit_code(0);
+    assert_check(&output, "ok", "full run", &[]);
+    assert_check(&output, "skipped", "common keys", &["`thresholds`"]);
+    let output = test(&["--set", "setup=[]"]);
+    assert_check(&output, "warning", "full run", &["Widget"]);
+    let output = test(&["--set", "objects=0"]).assert_exit_code(5);
+    assert_check(&output, "FAILED", "configuration", &["`/count`"]);
+}

@@ -288,7 +288,9 @@ fn display_value(value: &Value) -> String {
         .map_or_else(|| value.to_string(), str::to_owned)
 }
 
-fn unknown_key_message(key: &str, known: &[&str]) -> String {
+/// Suggests the closest of the `known` keys, or else lists them.
+#[must_use]
+pub fn unknown_key_message(key: &str, known: &[&str]) -> String {
     if let Some(known) = crate::key_for_synonym(key, known) {
         return format!("unknown key, did you mean `{known}`?");
     }

@@ -8,9 +8,8 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use kperf_results::overall_result::{self, ConclusionInputs};
-use kperf_runtime::Plugin;
+use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
-use serde_json::Value;
 
 use crate::{
     cli::{
@@ -19,13 +18,14 @@ use crate::{
         sim,
     },
     input::{
+        benchmark_file,
         common_keys::{ManifestSource, SetupEntry, SetupObjects},
         duration::parse_seconds_or_duration,
         overrides::Overrides,
     },
     output::run_exporters::Exporters,
     plan::generator_config,
-    plugin_checks::{self, Checks, Outcome, Simulation, Subject},
+    plugin_checks::{self, Checks, Config, Outcome, Simulation, Subject},
     plugins::{Plugins, file_access::FileAccess},
     process::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -53,10 +53,11 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
     if let Some(plugin) = loaded {
         name.clone_from(&plugin.manifest().name);
         let is_builtin = plugins.is_builtin(&plugin);
+        let files = FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin);
         let subject = Subject {
             argument: args.plugin.clone(),
-            config: build_config(args, &plugin)?,
-            files: FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin),
+            config: build_config(args, &plugin, &files)?,
+            files,
             is_builtin,
             plugin,
         };
@@ -95,6 +96,8 @@ pub struct TestArgs {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
     /// Plugin configuration file (YAML or JSON); --set overrides it.
+    ///
+    /// A benchmark's file is read as in `run`. Of its common keys, the test applies `variables` and `setup`.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Directory from which the plugin may read files.
@@ -169,16 +172,29 @@ fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
     Ok(entries.collect())
 }
 
-/// Builds the configuration from the flags. `None` means the plugin's default configuration.
-fn build_config(args: &TestArgs, plugin: &Plugin) -> Result<Option<Value>, ExitError> {
-    let base = match &args.config {
+fn build_config(args: &TestArgs, plugin: &Plugin, files: &FileAccess) -> Result<Config, ExitError> {
+    let path = args.config.as_deref();
+    let sets = Overrides::parse(&args.sets).or_exit(Exit::Usage)?;
+    if path.is_none() && sets.is_empty() {
+        return Ok(Config::Default);
+    }
+    if plugin.world() == World::Benchmark {
+        let document = path.map(|path| benchmark_file::read_document(plugin, path));
+        let document = document.transpose().or_exit(Exit::Usage)?;
+        let no_flags = Overrides::default();
+        return Ok(
+            match benchmark_file::resolve(plugin, document, path, &sets, &no_flags, files) {
+                Ok(file) => Config::BenchmarkFile(Box::new(file)),
+                Err(error) => Config::Invalid(error.to_string()),
+            },
+        );
+    }
+    let base = match path {
         Some(path) => generator_config::read_file(path)?,
-        None if args.sets.is_empty() => return Ok(None),
         None => plugin.default_config(),
     };
-    Overrides::parse(&args.sets)
-        .and_then(|sets| sets.apply(base, &plugin.manifest().config_schema))
-        .map(Some)
+    sets.apply(base, &plugin.manifest().config_schema)
+        .map(Config::Written)
         .or_exit(Exit::Usage)
 }
 

@@ -1,6 +1,6 @@
 //! The value of `client`, `conns` and their flags.
 
-use std::str::FromStr;
+use std::{fmt, str::FromStr};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CountOrAuto {
@@ -18,6 +18,15 @@ impl CountOrAuto {
         match self {
             Self::Auto => None,
             Self::Fixed(count) => Some(count),
+        }
+    }
+}
+
+impl fmt::Display for CountOrAuto {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Auto => f.write_str(Self::AUTO),
+            Self::Fixed(count) => write!(f, "{count}"),
         }
     }
 }

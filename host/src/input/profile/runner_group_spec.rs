@@ -222,7 +222,12 @@ impl FieldReader<'_> {
             );
             return None;
         };
-        self.check_keys("", top, GROUP_KEYS);
+        // The common keys have moved to the profile, but an error for an unknown key lists them.
+        let common_keys = COMMON_KEYS
+            .iter()
+            .filter(|key| movable_keys().any(|name| name == key.name));
+        let keys: Vec<Key> = GROUP_KEYS.iter().chain(common_keys).copied().collect();
+        self.check_keys("", top, &keys);
         if get_non_null(top, "loadProfile").is_none() {
             self.add_problem("loadProfile", "a runner group needs a load profile");
         }

@@ -34,7 +34,7 @@ pub(super) fn given_config(
     if !plugin.world().is_generator() {
         let files = FileAccess::new(None, file, true);
         return Ok(Some(
-            benchmark_file::read(plugin, file, &overrides, &files)?.config,
+            benchmark_file::read(plugin, file, &overrides, &Overrides::default(), &files)?.config,
         ));
     }
     let config = units::resolve_config(plugin, generator_config::read(plugin, file, &overrides)?);
