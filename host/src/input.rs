@@ -4,6 +4,7 @@ pub mod benchmark_file;
 pub mod common_keys;
 pub mod document;
 pub mod duration;
+mod field_types;
 pub mod file_types;
 pub mod format_detection;
 pub mod keys;

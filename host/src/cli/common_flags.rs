@@ -17,8 +17,8 @@ use crate::{
 pub struct ParameterArgs {
     /// Set a variable, or a key of the file or of the plugin's configuration.
     ///
-    /// VALUE is parsed as JSON if possible, unless the variable or key is declared as a string. Overrides the file, or
-    /// else the plugin's default configuration (see `plugin inspect`). Repeatable.
+    /// VALUE keeps its text, and gets the type of the field that it fills. If that type is unknown, VALUE is parsed as
+    /// JSON if possible. Overrides the file, or else the plugin's default configuration (see `plugin inspect`). Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Input")]
     pub sets: Vec<String>,
     /// File with values of variables, like ClusterLoader2's --testoverrides and kube-burner's --user-data. Later files

@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use kperf_variables::{Variables, used_in};
+use kperf_variables::{Variables, used_in, written_text};
 use serde_json::{Map, Value};
 
 use super::{Experiment, journal::Factor, provenance::Redactor};
@@ -16,6 +16,7 @@ use crate::{
             CommandSpec, ExperimentFile, ExperimentSpec, FactorSpec, Level, MAX_RUNS,
         },
         overrides::{Override, Overrides, unqualified},
+        variables::nested,
     },
     output::selection::OutputSelection,
     plan::{Outline, RunRequest},
@@ -218,6 +219,7 @@ pub(super) fn expand(
             scope.add_setting(factor, setting, &mut variant)?;
         }
         variant.name = parts.join(" ");
+        variant.values = nested::expand(&variant.values).map_err(anyhow::Error::msg)?;
         variant.before = substitute(&spec.before, &variant.values)?;
         variant.after = substitute(&spec.after, &variant.values)?;
         variants.push(variant);
@@ -248,9 +250,15 @@ fn render(
                     .into_iter()
                     .map(str::to_owned),
             );
-            setting.render(&values).with_context(|| origin(factor))?;
+            nested::expand(&values)
+                .map_err(anyhow::Error::msg)
+                .and_then(|values| setting.render(&values))
+                .with_context(|| origin(factor))?;
         }
-        values.insert(name, setting.value(&defaults, &Value::Null));
+        values.insert(
+            name,
+            setting.keep_text(setting.value(&defaults, &Value::Null)),
+        );
     }
     Ok(())
 }
@@ -320,7 +328,13 @@ fn substitute(
     commands: &[CommandSpec],
     values: &Map<String, Value>,
 ) -> anyhow::Result<Vec<CommandSpec>> {
-    let variables = Variables::declared(values.clone());
+    let texts = values
+        .iter()
+        .map(|(name, value)| match written_text(value) {
+            Some(text) => (name.clone(), text.into()),
+            None => (name.clone(), value.clone()),
+        });
+    let variables = Variables::declared(texts.collect());
     let mut commands = commands.to_vec();
     for command in &mut commands {
         let origin = command.location.as_deref().unwrap_or("--before or --after");
@@ -375,6 +389,7 @@ impl Scope<'_> {
             }
         }
         setting.origin = origin;
+        setting.is_varied = true;
         variant.overrides.push(setting);
         Ok(())
     }

@@ -3,6 +3,7 @@
 mod diagnostic;
 mod field_reader;
 mod inline_manifests;
+mod request_scalars;
 pub(super) mod source_map;
 mod unquoted_variables;
 
@@ -53,6 +54,7 @@ impl Document {
         }
         if let Some(root) = &mut root {
             inline_manifests::resolve_typed_fields(root);
+            request_scalars::keep_text(root);
         }
         let value = root.as_ref().map(|root| node_to_yaml(root, lenient));
         let document = Self {
@@ -146,6 +148,14 @@ impl Document {
         let value = source_map::find_value(&self.value, path)?;
         let is_unchanged = *value == scalar_to_yaml(&scalar.resolved, &scalar.text);
         (scalar.is_plain && is_unchanged).then_some(&scalar.text)
+    }
+
+    /// Adds the source text of the scalar at `path`, if there is one, to its `parsed` value.
+    pub(super) fn keep_text(&self, path: &str, parsed: Value) -> Value {
+        match self.find_node(path).map(|(_, node)| &node.content) {
+            Some(Content::Scalar(scalar)) => kperf_variables::with_text(parsed, &scalar.text),
+            _ => parsed,
+        }
     }
 
     fn find_node(&self, path: &str) -> Option<(Position, &Node)> {

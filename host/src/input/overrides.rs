@@ -4,20 +4,18 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use kperf_text::flag;
-use kperf_variables::Variables;
+use kperf_variables::{Variables, into_parsed, referenced_value, to_text, with_text, written_text};
 use serde_json::{Map, Value};
 use yaml::Rules;
 
 use super::{
-    document::{Document, ProfileError},
+    document::{Document, ProfileError, source_map::key_path},
     duration::parse_duration,
+    field_types,
     profile::CountOrAuto,
     units::{parse_percent, parse_rate},
     variables::check_growth,
 };
-
-/// The number of `$ref`s that one lookup follows, because a schema may refer to itself.
-const MAX_SCHEMA_REFERENCES: usize = 32;
 
 /// `--set` and `--variables` as written. The format of the run's file determines how the variable files are parsed.
 #[derive(Clone, Debug, Default)]
@@ -50,12 +48,15 @@ pub struct Override {
     value: OverrideValue,
     /// The flag that the override comes from, for error messages.
     pub origin: String,
+    /// Whether the override is a value of an experiment.
+    pub is_varied: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 enum OverrideValue {
     /// As typed. The type depends on the declaration of the key.
     Text(String),
+    /// May have the text of a scalar too; see [`with_text`].
     Json(Value),
     /// Items or entries to add to a list or mapping.
     Addition(Value),
@@ -93,6 +94,7 @@ impl Override {
             path: path.split('.').map(str::to_owned).collect(),
             value: OverrideValue::Json(value.into()),
             origin: origin.into(),
+            is_varied: false,
         }
     }
 
@@ -119,8 +121,14 @@ impl Override {
     pub fn render(&mut self, values: &Map<String, Value>) -> anyhow::Result<()> {
         if let OverrideValue::Template(template) = &self.value {
             check_growth(template, values).map_err(anyhow::Error::msg)?;
-            self.value = match Variables::declared(values.clone()).substitute_declared(template) {
-                text @ Value::String(_) => OverrideValue::Json(text),
+            let referenced = template
+                .as_str()
+                .and_then(|text| referenced_value(text, values));
+            let substitute = || Variables::declared(values.clone()).substitute_declared(template);
+            self.value = match referenced.cloned().unwrap_or_else(substitute) {
+                value if value.is_string() || written_text(&value).is_some() => {
+                    OverrideValue::Json(value)
+                }
                 value => OverrideValue::Text(value.to_string()),
             };
         }
@@ -142,7 +150,27 @@ impl Override {
             OverrideValue::Text(text) => text.clone(),
             OverrideValue::Json(value)
             | OverrideValue::Addition(value)
-            | OverrideValue::Template(value) => kperf_variables::to_text(value.clone()),
+            | OverrideValue::Template(value) => to_text(value.clone()),
+        }
+    }
+
+    /// The text of a scalar, unless quotes have made it a string.
+    pub fn unquoted_text(&self) -> Option<&str> {
+        match &self.value {
+            OverrideValue::Text(text) => {
+                Some(text.as_str()).filter(|text| !text.starts_with(['"', '[', '{']))
+            }
+            OverrideValue::Json(value) => written_text(value),
+            OverrideValue::Addition(_) | OverrideValue::Template(_) => None,
+        }
+    }
+
+    /// Adds the typed text to `parsed`, the result of [`Self::value`].
+    pub fn keep_text(&self, parsed: Value) -> Value {
+        match self.unquoted_text() {
+            Some("null") if self.is_varied => kperf_variables::null_with_text(),
+            Some(text) => with_text(parsed, text),
+            None => parsed,
         }
     }
 
@@ -170,25 +198,31 @@ impl Override {
         parts.unwrap_or_else(|| vec![self])
     }
 
-    /// Returns the value for a configuration. Typed text is JSON if possible, unless the key is declared as a string: by
-    /// `schema`, or else by its value in `config`.
+    /// Returns the value for a configuration. Unquoted text gets the type of its field, if that type is known.
     pub fn value(&self, config: &Value, schema: &Value) -> Value {
-        let text = match &self.value {
-            OverrideValue::Text(text) => text.as_str(),
+        let parsed = match &self.value {
+            OverrideValue::Text(text) => self.parse_text(text, config, schema),
             OverrideValue::Json(value)
             | OverrideValue::Addition(value)
-            | OverrideValue::Template(value) => return value.clone(),
+            | OverrideValue::Template(value) => into_parsed(value.clone()),
         };
-        let types = declared_types(schema, schema, &self.path, &mut 0);
-        let requires_string = types.contains(&"string")
-            && types.iter().all(|name| matches!(*name, "string" | "null"));
+        let field = self
+            .unquoted_text()
+            .and_then(|_| field_types::find(schema, config, &self.path));
+        field
+            .and_then(|field| field.convert(&self.keep_text(parsed.clone())))
+            .unwrap_or(parsed)
+    }
+
+    /// Parses text as JSON if possible. Without a declaration in `schema`, digits that replace a string are a string.
+    fn parse_text(&self, text: &str, config: &Value, schema: &Value) -> Value {
         let current = self.path.iter().try_fold(config, |value, key| {
             value
                 .get(key)
                 .or_else(|| value.get(key.parse::<usize>().ok()?))
         });
-        let replaces_text =
-            types.is_empty() && current.and_then(Value::as_str).is_some_and(is_plain_text);
+        let replaces_text = field_types::declared_types(schema, &self.path).is_empty()
+            && current.and_then(Value::as_str).is_some_and(is_plain_text);
         match serde_json::from_str(text) {
             // An empty string is also the placeholder of a required count.
             Ok(number @ Value::Number(_))
@@ -196,8 +230,7 @@ impl Override {
             {
                 number
             }
-            Ok(Value::Number(_)) if requires_string || replaces_text => text.into(),
-            Ok(Value::Bool(_)) if requires_string => text.into(),
+            Ok(Value::Number(_)) if replaces_text => text.into(),
             parsed => parsed.unwrap_or_else(|_| text.into()),
         }
     }
@@ -262,22 +295,20 @@ impl Overrides {
         let mut overrides = Vec::new();
         for path in files {
             let origin = flag("--variables", path.display());
-            let mut document = Document::read_with_rules(path, rules)?
-                .to_json()
-                .map_err(ProfileError::from)?;
+            let document = Document::read_with_rules(path, rules)?;
+            let mut content = document.to_json().map_err(ProfileError::from)?;
             if rules == Rules::Kubernetes {
-                yaml::numbers_to_floats(&mut document);
+                yaml::numbers_to_floats(&mut content);
             }
-            let variables = match document {
+            let variables = match content {
                 Value::Null => continue,
                 Value::Object(variables) => variables,
                 _ => bail!("{origin}: expected a mapping of `NAME: value` entries"),
             };
-            overrides.extend(
-                variables
-                    .into_iter()
-                    .map(|(name, value)| Override::new(&name, value, &origin)),
-            );
+            for (name, value) in variables {
+                let value = document.keep_text(&key_path("", &name), value);
+                overrides.push(Override::new(&name, value, &origin));
+            }
         }
         Ok(Self(overrides))
     }
@@ -320,39 +351,6 @@ fn is_plain_text(text: &str) -> bool {
         parse_duration(text).is_ok() || parse_rate(text).is_ok() || parse_percent(text).is_ok();
     let has_unit = is_amount && text.parse::<f64>().is_err();
     !has_unit && text != CountOrAuto::AUTO && !text.starts_with('$')
-}
-
-/// Returns the JSON types that a schema allows at `path`.
-fn declared_types<'a>(
-    root: &'a Value,
-    schema: &'a Value,
-    path: &[String],
-    references: &mut usize,
-) -> Vec<&'a str> {
-    let items = |key: &str| schema[key].as_array().into_iter().flatten();
-    let mut types: Vec<&str> = match path.split_first() {
-        None => items("type")
-            .chain([&schema["type"]])
-            .filter_map(Value::as_str)
-            .collect(),
-        Some((key, rest)) => schema["properties"]
-            .get(key)
-            .or_else(|| schema.get("additionalProperties"))
-            .map_or_else(Vec::new, |child| {
-                declared_types(root, child, rest, references)
-            }),
-    };
-    for variant in items("anyOf").chain(items("oneOf")) {
-        types.extend(declared_types(root, variant, path, references));
-    }
-    let target = schema["$ref"]
-        .as_str()
-        .and_then(|reference| root.pointer(reference.strip_prefix('#')?));
-    if let Some(target) = target.filter(|_| *references < MAX_SCHEMA_REFERENCES) {
-        *references += 1;
-        types.extend(declared_types(root, target, path, references));
-    }
-    types
 }
 
 #[cfg(test)]

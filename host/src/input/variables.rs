@@ -1,5 +1,6 @@
 //! The common key `variables`: applies `--set` to a file, and substitutes the variables before any other key is read.
 
+pub mod nested;
 pub mod report_facts;
 mod substitution;
 
@@ -9,7 +10,8 @@ pub use self::report_facts::fingerprint;
 pub(super) use self::substitution::check_growth;
 use super::{
     common_keys::experiment,
-    document::{Document, Problem, ProfileError},
+    document::{Document, Problem, ProfileError, source_map::key_path},
+    field_types,
     overrides::{Override, Overrides},
 };
 use crate::terminal::did_you_mean::closest_match;
@@ -29,6 +31,8 @@ pub(super) struct Format<'a> {
 #[derive(Default)]
 pub(super) struct ResolvedVariables {
     pub(super) values: Map<String, Value>,
+    /// The values before the variables inside them are substituted.
+    pub(super) written: Map<String, Value>,
     pub(super) facts: Vec<(String, String)>,
     /// The names that only an override defines, each with the error for a misspelling.
     undeclared: Vec<(String, Problem)>,
@@ -105,12 +109,23 @@ impl<'a> Format<'a> {
         let file = overrides
             .apply(file, self.schema)
             .map_err(|error| flag_problem(format!("{error:#}")))?;
-        let values = read_values(&file, document)?;
-        check_growth(&file, &values).map_err(|message| document.problem("variables", message))?;
-        document.update(&substitution::substitute_file(&file, &values, self));
+        let mut written = read_values(&file, document)?;
+        for (name, value) in &mut written {
+            *value = keep_text(name, value.take(), &overrides, document);
+        }
+        let problem = |message: String| document.problem("variables", message);
+        let values = nested::expand(&written).map_err(problem)?;
+        check_growth(&file, &values).map_err(problem)?;
+        let typed = kperf_variables::fill_typed_fields(&file, &values, |file, path| match path {
+            // The set-up renders its manifests itself, unless they are literal.
+            [key, _, entry_key, ..] if key == self.setup_key && entry_key == "manifest" => None,
+            _ => field_types::find(self.schema, file, path),
+        });
+        document.update(&substitution::substitute_file(&typed, &values, self));
         Ok(ResolvedVariables {
             facts: report_facts::describe(&file, &values),
             values,
+            written,
             undeclared,
         })
     }
@@ -156,6 +171,21 @@ impl<'a> Format<'a> {
         };
         format!("cannot set the unknown variable `{name}`; {hint}")
     }
+}
+
+/// Adds the text that the user wrote for a variable: in its last override, or else in the file.
+fn keep_text(name: &str, parsed: Value, overrides: &Overrides, document: &Document) -> Value {
+    let sets_variable =
+        |item: &&Override| item.path == ["variables"] || item.path == ["variables", name];
+    if let Some(item) = overrides.0.iter().rfind(sets_variable) {
+        return item.keep_text(parsed);
+    }
+    // The variables of a runner group file have been moved out of its profile.
+    let parent = match document.position("variables") {
+        Some(_) => "variables",
+        None => "loadProfile.variables",
+    };
+    document.keep_text(&key_path(parent, name), parsed)
 }
 
 fn read_values(file: &Value, document: &Document) -> Result<Map<String, Value>, Problem> {

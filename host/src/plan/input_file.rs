@@ -1,13 +1,14 @@
 //! Detects the format of a run's file, and passes the file to the plugin that declares its type.
 
+mod environment;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, bail};
 use kperf_runtime::{Plugin, World};
 use kperf_text::flag;
-use serde_json::{Map, Value};
 
-use super::{Input, Resolver, template_env_vars};
+use super::{Input, Resolver};
 use crate::{
     input::{
         file_types::{Environment, FileType},
@@ -127,10 +128,9 @@ impl Resolver<'_> {
         let mut root = self.request.files.clone();
         let (mut working_directory, mut input_file) = (None, None);
         // The user's overrides come later, and so take precedence over the environment.
-        let environment = file_type.environment.take();
-        let mut overrides = Vec::from_iter(
-            environment.and_then(|environment| environment_override(environment, file)),
-        );
+        let declared = file_type.environment.as_ref();
+        let mut overrides =
+            Vec::from_iter(declared.and_then(|declared| environment::read(declared, file)));
         if let (Some(key), Ok(directory)) = (&file_type.working_directory, std::env::current_dir())
         {
             overrides.push(Override::new(key, directory.to_string_lossy(), &origin));
@@ -138,7 +138,9 @@ impl Resolver<'_> {
             working_directory =
                 (root.is_none() && directory.parent().is_some()).then_some(directory);
         }
-        overrides.extend(self.user_overrides(&file_type, &plugin)?);
+        for item in self.user_overrides(&file_type, &plugin)? {
+            overrides.push(environment::type_varied(item, &file_type, self.warn));
+        }
         match &file_type.file {
             Some(key) if workload.is_builtin || root.is_some() => {
                 let root = root.get_or_insert_with(|| default_root(file, plugin.world()));
@@ -246,41 +248,6 @@ fn restrict_to_named_file(file_type: &mut FileType, plugin: &str) {
         terminal::warn(format_args!(
             "plugin {plugin} requests environment variables, which third-party plugins do not receive; pass values with --set {into}.NAME=VALUE"
         ));
-    }
-}
-
-/// Returns an override with the environment variables that the workload's templates may use.
-fn environment_override(environment: Environment, workload: &Path) -> Option<Override> {
-    let variables: Map<String, Value> = if let Some(prefix) = environment.prefix {
-        std::env::vars()
-            .filter(|(name, _)| name.starts_with(&prefix))
-            .map(|(name, text)| (name, infer_type(text)))
-            .collect()
-    } else if environment.names.is_empty() {
-        template_env_vars::referenced_variables(workload)
-            .into_iter()
-            .map(|(name, text)| (name, text.into()))
-            .collect()
-    } else {
-        let lookup = |name: String| std::env::var(&name).ok().map(|text| (name, text.into()));
-        environment.names.into_iter().filter_map(lookup).collect()
-    };
-    (!variables.is_empty()).then(|| Override::new(&environment.into, variables, "the environment"))
-}
-
-/// Infers the type of a value: integer, float, Go boolean, or else string.
-fn infer_type(text: String) -> Value {
-    if let Ok(number) = text.parse::<i64>() {
-        return number.into();
-    }
-    let float = text.parse::<f64>().ok();
-    if let Some(float) = float.filter(|float| float.is_finite()) {
-        return float.into();
-    }
-    match &*text {
-        "t" | "T" | "true" | "True" | "TRUE" => true.into(),
-        "f" | "F" | "false" | "False" | "FALSE" => false.into(),
-        _ => text.into(),
     }
 }
 

@@ -3,7 +3,7 @@
 use kperf_splitmix::{SplitMix64, mix64};
 use serde_json::{Map, Value};
 
-use crate::Reference;
+use crate::{Reference, into_parsed};
 
 /// The request size limit of API servers.
 pub const MAX_PADDING_BYTES: usize = 3 << 20;
@@ -36,7 +36,7 @@ impl BuiltIn {
     ) -> Result<Option<Self>, String> {
         let integer = |argument: &str| match argument.trim().strip_prefix('$') {
             Some(name) => {
-                let value = values.get(name.trim_matches(['{', '}']))?;
+                let value = into_parsed(values.get(name.trim_matches(['{', '}']))?.clone());
                 value.as_u64().or_else(|| value.as_str()?.parse().ok())
             }
             None => argument.trim().parse().ok(),

@@ -57,12 +57,7 @@ impl Variables {
     /// has the syntax of variables: `$$`, built-in variables and undefined names are left for the generator.
     pub fn substitute_for_generator(&self, config: &Value) -> Value {
         let steps = config.get("steps").and_then(Value::as_array);
-        let captures = steps.into_iter().flatten().map(|step| step.get("capture"));
-        let definitions = captures.chain([config.get("variables")]).flatten();
-        let local_names = definitions
-            .filter_map(Value::as_object)
-            .flat_map(|map| map.keys().map(String::as_str));
-        let mut rewriter = Rewriter::new(self, local_names.collect());
+        let mut rewriter = Rewriter::new(self, local_names(config).collect());
         let mut requests = steps.into_iter().flatten().chain([config]);
         if requests.any(|request| request.get("file").is_some()) {
             rewriter.forward_all();
@@ -77,6 +72,16 @@ impl Variables {
         }
         config
     }
+}
+
+/// Returns the names that a request or a workflow declares or captures.
+pub(crate) fn local_names(config: &Value) -> impl Iterator<Item = &str> {
+    let steps = config["steps"].as_array().into_iter().flatten();
+    steps
+        .map(|step| &step["capture"])
+        .chain([&config["variables"]])
+        .filter_map(Value::as_object)
+        .flat_map(|map| map.keys().map(String::as_str))
 }
 
 impl<'a> Rewriter<'a> {

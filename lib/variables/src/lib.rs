@@ -9,15 +9,21 @@
 //! | `$run`, `$namespace` | the ID and the namespace of the run |
 //! | `$index`, `$unique`, `$random(N)`, `$random(A,B)`, `$payload`, `$padding(BYTES)` | see [`BuiltIn`] |
 //!
-//! [`Variables`] substitutes them in JSON values. A request generator compiles the [`tokens`] instead.
+//! [`Variables`] substitutes them in JSON values. A request generator compiles the [`tokens`] instead. Before
+//! that, [`fill_typed_fields`] converts the values that fill a field of known type.
 
 mod built_in;
 mod declared;
+mod field_types;
 mod generator_config;
+pub mod manifest_fields;
 mod size;
 mod substitution;
 mod tokenizer;
+mod written_text;
 
 pub use built_in::{BuiltIn, MAX_PADDING_BYTES, derive_seed, first_position, random, unique};
-pub use substitution::{ObjectValues, Variables, to_text, undefined, used_in};
+pub use field_types::{Field, FieldType, fill_typed_fields, referenced_value};
+pub use substitution::{ObjectValues, Variables, undefined, used_in};
 pub use tokenizer::{Reference, Token, tokens, validate_name};
+pub use written_text::{into_parsed, null_with_text, to_text, with_text, written_text};

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use crate::{
-    BuiltIn, Reference, Token, derive_seed, first_position, random, tokenizer::parse_reference,
-    tokens, unique,
+    BuiltIn, Reference, Token, derive_seed, first_position, into_parsed, random, to_text,
+    tokenizer::parse_reference, tokens, unique,
 };
 
 /// The JSON pointer to the versions of a CRD, which contain its schemas.
@@ -102,7 +102,9 @@ impl Renderer<'_> {
     fn render(&mut self, value: &Value) -> Result<Value, String> {
         Ok(match value {
             Value::String(text) => match self.start_string(text).as_slice() {
-                [Token::Variable(reference)] => reference.convert(self.get(reference)?),
+                [Token::Variable(reference)] => {
+                    into_parsed(reference.convert(self.get(reference)?))
+                }
                 tokens => join(tokens, |reference| self.get(reference))?.into(),
             },
             Value::Array(items) => items
@@ -206,7 +208,7 @@ impl Variables {
 /// Applies `replace` to every string and key.
 pub(crate) fn map_strings(value: &Value, replace: &mut impl FnMut(&str) -> Value) -> Value {
     match value {
-        Value::String(text) => replace(text),
+        Value::String(text) => into_parsed(replace(text)),
         Value::Array(items) => items
             .iter()
             .map(|item| map_strings(item, replace))
@@ -250,14 +252,6 @@ fn join<'a>(
         }
     }
     Ok(joined)
-}
-
-/// Formats a string without quotes, and any other value as JSON.
-pub fn to_text(value: Value) -> String {
-    match value {
-        Value::String(text) => text,
-        other => other.to_string(),
-    }
 }
 
 /// The error message for a reference to `name`, which is not defined.

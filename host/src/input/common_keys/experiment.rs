@@ -6,6 +6,7 @@ use std::{
 };
 
 use kperf_text::file::{self, Kind};
+use kperf_variables::{to_text, with_text, written_text};
 use serde_json::{Map, Value};
 use serde_yaml::{Mapping, Value as Yaml};
 
@@ -103,7 +104,7 @@ impl From<Override> for Level {
 #[derive(Debug, Default)]
 pub struct ExperimentFile {
     pub spec: Option<ExperimentSpec>,
-    /// The declared variables, including overrides.
+    /// The declared variables, including overrides. They may still refer to each other.
     pub variables: Map<String, Value>,
     pub written: Yaml,
 }
@@ -120,7 +121,7 @@ impl ExperimentFile {
         });
         let variables = Format::without_plugin(keys)
             .resolve(&mut document, &overrides)?
-            .values;
+            .written;
         let mut reader = FieldReader::new(&document, lenient);
         let spec = reader
             .mapping(KEY, &document.value[KEY])
@@ -222,19 +223,25 @@ impl FieldReader<'_> {
         }
     }
 
-    /// A value that is not a string has the type that `--set` would give it.
+    /// An unquoted value has the type that `--vary` would give it, unless only YAML can parse it, like `False`.
     fn setting(&mut self, path: &str, name: &str, value: &Yaml) -> Override {
-        match value.as_str() {
-            Some(text) => Override::new(name, text, ""),
-            None => Override::typed(name, self.text(path, value), ""),
+        let is_quoted = value.is_string() && self.document.plain_text(path).is_none();
+        let value = self.value_with_text(path, value);
+        let text = to_text(value.clone());
+        if is_quoted
+            || written_text(&value).is_some() && serde_json::from_str::<Value>(&text).is_err()
+        {
+            Override::new(name, value, "")
+        } else {
+            Override::typed(name, text, "")
         }
     }
 
-    /// Keeps the source text of a float, which may be a version such as 1.30.
-    fn text(&mut self, path: &str, value: &Yaml) -> String {
-        match self.document.plain_text(path).filter(|_| value.is_f64()) {
-            Some(text) => text.to_owned(),
-            None => kperf_variables::to_text(self.json(path, value).unwrap_or_default()),
+    fn value_with_text(&mut self, path: &str, value: &Yaml) -> Value {
+        let parsed = self.json(path, value).unwrap_or_default();
+        match self.document.plain_text(path) {
+            Some(text) => with_text(parsed, text),
+            None => parsed,
         }
     }
 
@@ -268,7 +275,7 @@ impl FieldReader<'_> {
         let words = words
             .iter()
             .enumerate()
-            .map(|(index, word)| self.text(&item_path(path, index), word));
+            .map(|(index, word)| to_text(self.value_with_text(&item_path(path, index), word)));
         Some(CommandSpec {
             words: words.collect(),
             directory: parent_dir(&self.document.file),

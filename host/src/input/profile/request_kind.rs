@@ -8,9 +8,9 @@ pub struct RequestKind {
     pub key: &'static str,
     pub plugin: &'static str,
     /// Keys with string values.
-    pub(super) string_keys: &'static [&'static str],
+    pub(in crate::input) string_keys: &'static [&'static str],
     /// Keys with numeric or boolean values.
-    pub(super) other_keys: &'static [&'static str],
+    pub(in crate::input) other_keys: &'static [&'static str],
     /// Pairs of legacy name and current name.
     pub(super) legacy_keys: &'static [(&'static str, &'static str)],
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kperf_cluster::api::chunked_payload::sha256;
 use kperf_engine::request::redaction::names_credential;
 use kperf_results::compare::VARIABLE_PREFIX;
+use kperf_variables::{into_parsed, used_in};
 use serde_json::{Map, Value};
 
 /// Enough to detect a change, and too few to identify a secret by trying candidates.
@@ -46,11 +47,16 @@ pub fn fingerprint(text: &str) -> String {
 }
 
 /// Returns one entry of the report's `environment` for each variable. `file` is not substituted yet.
-pub(super) fn describe(file: &Value, values: &Map<String, Value>) -> Vec<(String, String)> {
+pub(in crate::input) fn describe(
+    file: &Value,
+    values: &Map<String, Value>,
+) -> Vec<(String, String)> {
     let uses = variable_uses(file, values);
     let describe = |(name, value): (&String, &Value)| {
-        let is_safe = match (value, uses.get(name.as_str())) {
+        let is_safe = match (&into_parsed(value.clone()), uses.get(name.as_str())) {
             (_, Some(Sensitivity::Secret)) => false,
+            // The other variables in the value may be secrets.
+            _ if file["variables"][name].to_string().contains('$') => false,
             (Value::Null | Value::Bool(_) | Value::Number(_), _) => true,
             (Value::String(text), Some(Sensitivity::None)) => is_plain(text),
             // Only the files that this file names can use the variable, and they may contain Secrets.
@@ -74,8 +80,23 @@ pub fn variable_uses<'a>(
     values: &Map<String, Value>,
 ) -> BTreeMap<&'a str, Sensitivity> {
     let mut uses = BTreeMap::new();
-    find_uses(file, Sensitivity::None, values, &mut uses);
-    uses
+    let keys = file.as_object().into_iter().flatten();
+    for (key, value) in keys.filter(|(key, _)| *key != "variables") {
+        find_uses(value, Sensitivity::of_key(key, false), values, &mut uses);
+    }
+    // A variable inside another variable is used wherever that variable is.
+    loop {
+        let previous = uses.clone();
+        for (name, value) in file["variables"].as_object().into_iter().flatten() {
+            let own = names_credential(name).then_some(Sensitivity::Secret);
+            // Only the files that this file names can use a variable that has no use here.
+            let outer = own.or(previous.get(name.as_str()).copied());
+            find_uses(value, outer.unwrap_or(Sensitivity::Text), values, &mut uses);
+        }
+        if uses == previous {
+            return uses;
+        }
+    }
 }
 
 fn find_uses<'a>(
@@ -95,7 +116,7 @@ fn find_uses<'a>(
             } else {
                 Sensitivity::None
             };
-            for name in kperf_variables::used_in(text, values) {
+            for name in used_in(text, values) {
                 let highest = uses.entry(name).or_insert(own);
                 *highest = sensitivity.max(own).max(*highest);
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_variables::Variables;
+use kperf_variables::{Variables, referenced_value};
 use serde_json::{Map, Value};
 
 use super::Format;
@@ -75,9 +75,13 @@ pub(super) fn substitute_file(
         };
         // Each variant substitutes its own values in the named values of an experiment.
         if key == experiment::KEY && format.schema.is_null() {
-            let factors = value["vary"].as_object().into_iter().flatten();
-            for (name, levels) in factors.filter(|(_, levels)| levels.is_object()) {
-                result["vary"][name].clone_from(levels);
+            for (name, levels) in value["vary"].as_object().into_iter().flatten() {
+                // The name of a factor may have been substituted.
+                match result["vary"].get_mut(name) {
+                    Some(Value::Array(results)) => keep_text_of_levels(levels, results, values),
+                    Some(result) if levels.is_object() => result.clone_from(levels),
+                    _ => {}
+                }
             }
         }
         for (item, result) in zip_items(value, &mut result) {
@@ -98,6 +102,18 @@ pub(super) fn substitute_file(
     keys.iter()
         .map(|(key, value)| (key.clone(), substitute(key, value)))
         .collect()
+}
+
+/// A level that consists of a variable fills no field yet, so it keeps the variable's text.
+fn keep_text_of_levels(levels: &Value, results: &mut [Value], values: &Map<String, Value>) {
+    for (level, result) in levels.as_array().into_iter().flatten().zip(results) {
+        if let Some(value) = level
+            .as_str()
+            .and_then(|text| referenced_value(text, values))
+        {
+            result.clone_from(value);
+        }
+    }
 }
 
 /// The generator of `request` and `steps` has variables of its own.

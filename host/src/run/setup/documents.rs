@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc};
 
 use anyhow::{anyhow, bail};
 use kperf_text::line;
-use kperf_variables::used_in;
+use kperf_variables::{fill_typed_fields, manifest_fields, used_in};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -17,7 +17,7 @@ const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 /// Install manifests with many CRDs have several MiB.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
-/// The manifest of one object, as written.
+/// The manifest of one object, before it is rendered.
 #[derive(Clone, Debug)]
 pub(super) struct Document {
     /// The line and key of the entry and, for a file, its name and document.
@@ -79,7 +79,22 @@ impl Document {
     }
 }
 
+/// Returns the manifests of an entry, with the variables that fill a field of known type.
 pub(super) fn read(
+    entry: &SetupObjects,
+    common: &CommonKeys,
+    files: &FileAccess,
+) -> anyhow::Result<Vec<Document>> {
+    let mut documents = read_source(entry, common, files)?;
+    if !entry.is_literal {
+        for Document { manifest, .. } in &mut documents {
+            *manifest = fill_typed_fields(manifest, &common.variables, manifest_fields::find);
+        }
+    }
+    Ok(documents)
+}
+
+fn read_source(
     entry: &SetupObjects,
     common: &CommonKeys,
     files: &FileAccess,

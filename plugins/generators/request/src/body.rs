@@ -117,7 +117,7 @@ impl Body {
                     .and_then(|pieces| pattern.push_pieces(&pieces, Encoding::Verbatim, encoding))
                     .map_err(|message| invalid("", message))
             }
-            value => push_json(&mut pattern, value, scope, None),
+            value => push_json(&mut pattern, &scope.fill_typed_fields(value), scope, None),
         };
         let is_secret = document
             .value
@@ -265,7 +265,10 @@ fn push_string(
         _ if is_number => pattern
             .push_pieces(&pieces, Encoding::Verbatim, Encoding::Verbatim)
             .map_err(|message| invalid("", message))?,
-        (_, Some(value)) => push_json(pattern, value, scope, Some(reference.name))?,
+        (_, Some(value)) => {
+            let value = kperf_variables::into_parsed(value.clone());
+            push_json(pattern, &value, scope, Some(reference.name))?;
+        }
         (_, None) => push_quoted(pattern, &pieces)?,
     }
     Ok(())

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use kperf_sdk::generator::prelude::*;
 use kperf_variables::{
-    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, to_text, tokens, validate_name,
+    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, manifest_fields, to_text, tokens,
+    validate_name,
 };
 use serde_json::Map;
 
@@ -140,6 +141,11 @@ impl Scope {
     /// Returns the value of one of the user's `variables`.
     pub(crate) fn variable(&self, name: &str) -> Option<&Value> {
         self.variables.get(name)
+    }
+
+    /// Converts the user's `variables` that fill a field of a manifest or a patch.
+    pub(crate) fn fill_typed_fields(&self, body: &Value) -> Value {
+        kperf_variables::fill_typed_fields(body, &self.variables, manifest_fields::find)
     }
 
     pub(crate) fn resolve(&self, text: &str, origin: Origin<'_>) -> Result<Vec<Piece>, String> {

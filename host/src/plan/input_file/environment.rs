@@ -1,0 +1,92 @@
+//! Passes environment variables, and the values of an experiment, to the templates of another tool with that tool's types.
+
+use std::path::Path;
+
+use serde_json::{Map, Value};
+use yaml::Rules;
+
+use crate::{
+    input::{
+        file_types::{Environment, FileType},
+        overrides::Override,
+    },
+    plan::{Warning, template_env_vars},
+};
+
+/// Returns an override with the environment variables that the workload's templates may use.
+pub(super) fn read(environment: &Environment, workload: &Path) -> Option<Override> {
+    let variables: Map<String, Value> = if let Some(prefix) = &environment.prefix {
+        std::env::vars()
+            .filter(|(name, _)| name.starts_with(prefix))
+            .map(|(name, text)| (name, infer_type(text)))
+            .collect()
+    } else if environment.names.is_empty() {
+        template_env_vars::referenced_variables(workload)
+            .into_iter()
+            .map(|(name, text)| (name, text.into()))
+            .collect()
+    } else {
+        let lookup = |name: String| std::env::var(&name).ok().map(|text| (name, text.into()));
+        environment
+            .names
+            .iter()
+            .cloned()
+            .filter_map(lookup)
+            .collect()
+    };
+    (!variables.is_empty()).then(|| Override::new(&environment.into, variables, "the environment"))
+}
+
+/// Gives an unquoted value of an experiment the type that it would have as an environment variable.
+pub(super) fn type_varied(
+    item: Override,
+    file_type: &FileType,
+    warn: &mut dyn FnMut(Warning),
+) -> Override {
+    let (Some(environment), Some(text), [key, name]) = (
+        &file_type.environment,
+        item.unquoted_text(),
+        item.path.as_slice(),
+    ) else {
+        return item;
+    };
+    if !item.is_varied || file_type.variables.as_ref() != Some(key) {
+        return item;
+    }
+    let value = match text.to_ascii_lowercase().as_str() {
+        _ if environment.prefix.is_none() => text.into(),
+        // A template would treat these words as true, whereas they are booleans in the tool's variable files.
+        word @ ("on" | "yes" | "off" | "no") if file_type.yaml_rules() == Rules::Kubernetes => {
+            matches!(word, "on" | "yes").into()
+        }
+        _ => infer_type(text.to_owned()),
+    };
+    // Unlike JSON, templates print the float 1.0 as 1.
+    let digits = value.as_number().map(ToString::to_string);
+    if digits.is_some_and(|digits| digits.trim_end_matches(".0") != text) {
+        warn(Warning::General(format!(
+            "{}: a value of {name} becomes a number with other digits, as in an environment variable; \
+             to keep its text, quote it in a JSON list: --vary '{name}=[\"1.29\", \"1.30\"]'",
+            item.origin
+        )));
+    }
+    let mut typed = Override::new(&item.path.join("."), value, item.origin.as_str());
+    typed.is_varied = true;
+    typed
+}
+
+/// Infers the type of a value: integer, float, Go boolean, or else string.
+fn infer_type(text: String) -> Value {
+    if let Ok(number) = text.parse::<i64>() {
+        return number.into();
+    }
+    let float = text.parse::<f64>().ok();
+    if let Some(float) = float.filter(|float| float.is_finite()) {
+        return float.into();
+    }
+    match &*text {
+        "t" | "T" | "true" | "True" | "TRUE" => true.into(),
+        "f" | "F" | "false" | "False" | "FALSE" => false.into(),
+        _ => text.into(),
+    }
+}
