@@ -208,7 +208,7 @@ fn compare_runs(
     let complete_runs = (runs.0 - old.len(), runs.1 - new.len());
     let skipped = Vec::from_iter(old.into_iter().chain(new.iter().map(|run| runs.0 + run)));
     findings.extend(run_selection::unfinished_finding(&all_runs, &skipped));
-    let mut metrics = collect_samples(before, after, &skipped);
+    let mut metrics = collect_samples(before, after, &skipped, tolerances);
     let mut primary = metrics.iter().filter(|metric| metric.is_primary).peekable();
     let has_primary = primary.peek().is_some();
     let is_shared = primary.any(|metric| !metric.before.is_empty() && !metric.after.is_empty());

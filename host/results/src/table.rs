@@ -154,7 +154,7 @@ impl TableBuilder {
         }
         let (mut gated, mut titles): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
         let first_runs = self.compared.values().filter_map(|runs| runs.first());
-        gated.extend(first_runs.flat_map(measures));
+        gated.extend(first_runs.flat_map(|run| measures(run, &self.tolerances)));
         titles.retain(|_| self.chosen > 0);
         unused_tolerance_findings(&self.tolerances, &gated, &titles)
     }

@@ -224,8 +224,9 @@ pub struct CompareArgs {
     ///
     /// Without a measure, the tolerance applies to every measure except `failed`. The measures are together (overall
     /// latency), p50, p99, mean, failed, rate, cpu, memory, throughput and requests. For `failed` the tolerance is
-    /// absolute: 'failed 1%' allows one more failure per 100 requests. The informational measures cores, etcd-cpu, size
-    /// and value affect the result only if a tolerance names them. Repeatable.
+    /// absolute: 'failed 1%' allows one more failure per 100 requests. Other percentiles such as p90, min, max, and the
+    /// informational measures cores, etcd-cpu, size and value affect the result only if a tolerance names them.
+    /// Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT")]
     pub tolerances: Vec<Tolerance>,
     /// Exit with code 3 if a regression cannot be ruled out.

@@ -90,7 +90,7 @@ fn rejects_invalid_reports_and_arguments() {
             "--markdown: all arguments after `--` are treated as files; put flags before `--`",
         ),
         (
-            &["compare", "a.json", "a.json", "--tolerance", "p98 1%"],
+            &["compare", "a.json", "a.json", "--tolerance", "p980 1%"],
             "expected one of together, p50, p99",
         ),
     ] {

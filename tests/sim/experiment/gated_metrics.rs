@@ -35,6 +35,37 @@ fn resource_usage_of_a_whole_search_is_no_regression() {
 }
 
 #[test]
+fn tolerance_can_name_any_percentile() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = load(20.0 * noise);
+        let p90_ns = [25e6, 30e6][index] * noise;
+        report["overall"]["response_time"]["percentiles_ns"]["p90"] = json!(p90_ns as u64);
+        with_phase(report)
+    });
+    for (tolerance, exit_code) in [("--tolerance=p90 10%", 3), ("--tolerance=p90 30%", 0)] {
+        tabulate(&kperf, &[BASELINE, tolerance], exit_code);
+        tabulate(
+            &kperf,
+            &[BASELINE, tolerance, "--column=response p90"],
+            exit_code,
+        );
+        let findings = kperf.json("runs/table.json")["findings"].to_string();
+        assert!(!findings.contains("has no effect"), "{findings}");
+    }
+    // Without a tolerance of its own, the column has that of the overall latency.
+    tabulate(
+        &kperf,
+        &[
+            BASELINE,
+            "--tolerance=together 30%",
+            "--column=response p90",
+        ],
+        0,
+    );
+    tabulate(&kperf, &[BASELINE, "--tolerance=10%"], 0);
+}
+
+#[test]
 fn peak_memory_of_merged_runs_is_not_summed() {
     let build = |index: usize| {
         let runners = 0..[2, 6][index / 5];

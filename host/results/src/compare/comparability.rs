@@ -78,7 +78,7 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                     record(&mut settings, format!("variable {name}"), side, value);
                 }
             }
-            for peak in observations(report)
+            for peak in observations(report, &[])
                 .iter()
                 .filter(|observation| observation.measure == Measure::Memory)
             {

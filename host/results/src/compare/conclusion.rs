@@ -36,7 +36,7 @@ impl Row {
     /// Names the row in the result line, which must be short and must not quote reports.
     fn quantity(&self) -> &'static str {
         match self.measure {
-            Measure::P50 | Measure::P99 if !self.is_primary => "a request latency",
+            measure if measure.quantile().is_some() && !self.is_primary => "a request latency",
             _ if is_capacity(&self.name) => "capacity",
             _ if self.name == RowKind::RECONCILE_ERRORS.in_scope("controller") => {
                 "reconcile error ratio"
@@ -53,6 +53,7 @@ impl Measure {
             Self::OverallLatency => "overall latency",
             Self::P50 => "p50 latency",
             Self::P99 => "p99 latency",
+            Self::Percentile(_) => "a latency percentile",
             Self::Mean => "an internal latency",
             Self::ErrorRatio => "error ratio",
             Self::Rate | Self::Throughput => "throughput",

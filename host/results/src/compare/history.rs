@@ -74,11 +74,11 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     let mut included = run_selection::valid(reports);
     included.extend(run_selection::without_success(reports));
     included.sort_by_key(|run| run.start_unix_us);
-    let mut series = collect_series(&included);
+    let mut series = collect_series(&included, tolerances);
     let (mut trends, is_masked) = trends(&series, included.len(), tolerances);
     if is_masked && !trends.iter().any(Trend::is_regression) {
         included.retain(|run| !run_selection::has_lag_bias(run));
-        series = collect_series(&included);
+        series = collect_series(&included, tolerances);
         trends = self::trends(&series, included.len(), tolerances).0;
     }
     trends.sort_by_key(|trend| {

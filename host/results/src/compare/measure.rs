@@ -11,6 +11,8 @@ pub enum Measure {
     OverallLatency,
     P50,
     P99,
+    /// Any other percentile of a latency, in millionths of the samples. The minimum and the maximum are the two ends.
+    Percentile(u32),
     /// Mean of a server-side latency, in seconds. The server's histograms are too coarse for percentiles.
     Mean,
     /// Fraction of the requests that failed.
@@ -39,6 +41,8 @@ pub enum Measure {
 /// errors matter as much as 5 % higher latency.
 const ERROR_RATIO_SCALE: f64 = 0.02;
 
+const MILLION: u32 = 1_000_000;
+
 impl Measure {
     const ALL: [Self; 14] = [
         Self::OverallLatency,
@@ -57,16 +61,43 @@ impl Measure {
         Self::Value,
     ];
 
-    /// The display name of the row that has this measure and `name`.
-    pub(super) fn title(self, name: &str) -> String {
-        run_result::comparison::row_title(name, self.name())
+    /// The measure of a latency's quantile, which is between 0 and 1.
+    pub(crate) fn from_quantile(quantile: f64) -> Self {
+        match (quantile * f64::from(MILLION)).round() as u32 {
+            500_000 => Self::P50,
+            990_000 => Self::P99,
+            millionths => Self::Percentile(millionths),
+        }
     }
 
+    pub(super) fn quantile(self) -> Option<f64> {
+        match self {
+            Self::P50 => Some(0.5),
+            Self::P99 => Some(0.99),
+            Self::Percentile(millionths) => Some(f64::from(millionths) / f64::from(MILLION)),
+            _ => None,
+        }
+    }
+
+    /// The measure whose tolerance applies if this measure has none.
+    pub(super) fn parent(self) -> Option<Self> {
+        matches!(self, Self::Percentile(_)).then_some(Self::OverallLatency)
+    }
+
+    /// The display name of the row that has this measure and `name`.
+    pub(super) fn title(self, name: &str) -> String {
+        run_result::comparison::row_title(name, &self.to_string())
+    }
+
+    /// Unlike `Display`, omits the number of a [`Self::Percentile`].
     pub fn name(self) -> &'static str {
         match self {
             Self::OverallLatency => "together",
             Self::P50 => "p50",
             Self::P99 => "p99",
+            Self::Percentile(0) => "min",
+            Self::Percentile(MILLION) => "max",
+            Self::Percentile(_) => "percentile",
             Self::Mean => "mean",
             Self::ErrorRatio => "failed",
             Self::Rate => "rate",
@@ -98,7 +129,7 @@ impl Measure {
     pub(super) fn is_latency(self) -> bool {
         matches!(
             self,
-            Self::OverallLatency | Self::P50 | Self::P99 | Self::Mean
+            Self::OverallLatency | Self::P50 | Self::P99 | Self::Percentile(_) | Self::Mean
         )
     }
 
@@ -163,7 +194,12 @@ impl Measure {
 
 impl fmt::Display for Measure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+        match *self {
+            Self::Percentile(millionths @ 1..MILLION) => {
+                write!(f, "p{}", f64::from(millionths) / f64::from(MILLION / 100))
+            }
+            _ => f.write_str(self.name()),
+        }
     }
 }
 
@@ -171,12 +207,25 @@ impl FromStr for Measure {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::ALL
-            .into_iter()
-            .find(|measure| measure.name() == text)
+        let percent = match text {
+            "avg" => return Ok(Self::Mean),
+            "errors" => return Ok(Self::ErrorRatio),
+            "min" => Some(0.0),
+            "med" | "median" => Some(50.0),
+            "max" => Some(100.0),
+            _ => text
+                .strip_prefix('p')
+                .and_then(|digits| digits.parse().ok()),
+        };
+        percent
+            .filter(|percent| (0.0..=100.0).contains(percent))
+            .map(|percent: f64| Self::from_quantile(percent / 100.0))
+            .or_else(|| Self::ALL.into_iter().find(|measure| measure.name() == text))
             .ok_or_else(|| {
                 let names = Self::ALL.map(Self::name).join(", ");
-                format!("unknown measure `{text}`: expected one of {names}")
+                format!(
+                    "unknown measure `{text}`: expected one of {names}, min, max, or a percentile such as p99.9"
+                )
             })
     }
 }

@@ -7,7 +7,7 @@ mod scraped_metrics;
 use std::{collections::BTreeMap, iter::zip};
 
 use kperf_formats::report_names::{FindingCode, MetricName};
-use kperf_report::{Distribution, Finding, Histogram, Metric, Phase, Report, Series};
+use kperf_report::{Distribution, Finding, Metric, Phase, Report, Series};
 use run_result::{
     comparison::RowKind,
     expected_statuses,
@@ -29,6 +29,7 @@ use super::{
 use crate::{
     component_metrics::{component_of, components},
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
+    histogram::quantile_seconds,
     names::{code, metric},
     series_aggregation::sum_by_name,
     terminal_summary::number_format::labels as format_labels,
@@ -40,7 +41,6 @@ use crate::{
 const CAPACITY_SCOPE: &str = "overall";
 /// The test's substitute for 0 whole seconds, which has no logarithm.
 const HALF_A_SECOND: f64 = 0.5;
-const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
 
 /// Decides whether a metric affects the result of a comparison.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -93,13 +93,24 @@ impl Observation {
     }
 }
 
+/// The compared percentiles of each latency, with their quantiles: p50, p99, and those that a tolerance names.
+fn percentiles(tolerances: &[Tolerance]) -> Vec<(Measure, f64)> {
+    let named = tolerances.iter().filter_map(|tolerance| tolerance.measure);
+    [Measure::P50, Measure::P99]
+        .into_iter()
+        .chain(named)
+        .filter_map(|measure| Some((measure, measure.quantile()?)))
+        .collect()
+}
+
 /// Returns all observations of a report. A name occurs at most once per measure.
-pub(super) fn observations(report: &Report) -> Vec<Observation> {
+pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Observation> {
+    let percentiles = &percentiles(tolerances);
     let mut collector = Collector(Vec::new());
     collector.add_capacity(report);
     for (name, phase) in loads(report) {
         let first = collector.0.len();
-        collector.add_phase(&name, phase, report);
+        collector.add_phase(&name, phase, percentiles, report);
         collector.mark_explanatory(first, |_| is_disruption(phase, report));
     }
     if !has_success(report) {
@@ -117,7 +128,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         let population = Population::from_distribution(distribution, report);
         let first = collector.0.len();
         let generator = generator_of(distribution, report);
-        collector.add_quantiles(&name, &population, generator, true);
+        collector.add_quantiles(&name, &population, percentiles, generator, true);
         collector.mark_explanatory(first, |_| is_partial_latency(distribution, report));
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
@@ -135,7 +146,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         collector.mark_explanatory(first, |_| is_threshold_copy(distribution));
     }
     let first = collector.0.len();
-    collector.add_bulks(report);
+    collector.add_bulks(percentiles, report);
     let first_scraped = collector.0.len();
     collector.add_server_metrics(report);
     // The bulks of an incident are disruptions, and the server's latencies and costs include those of the disruptions.
@@ -185,8 +196,8 @@ pub(super) fn required_metrics(
 }
 
 /// The measures of the rows that a comparison of this report has.
-pub(crate) fn measures(report: &Report) -> impl Iterator<Item = Measure> {
-    let observations = observations(report).into_iter();
+pub(crate) fn measures(report: &Report, tolerances: &[Tolerance]) -> impl Iterator<Item = Measure> {
+    let observations = observations(report, tolerances).into_iter();
     let measures = observations.map(|observation| observation.measure);
     measures.chain([Measure::OverallLatency])
 }
@@ -302,11 +313,12 @@ impl Collector {
         &mut self,
         name: &str,
         population: &Population<'_>,
+        percentiles: &[(Measure, f64)],
         generator: Option<GeneratorEffect>,
         is_primary: bool,
     ) {
         let latencies = population.latencies();
-        for (measure, q) in QUANTILES {
+        for &(measure, q) in percentiles {
             let Some(latency) = quantile_seconds(latencies.times, q) else {
                 continue;
             };
@@ -346,11 +358,18 @@ impl Collector {
         }
     }
 
-    fn add_phase(&mut self, name: &str, phase: &Phase, report: &Report) {
+    fn add_phase(
+        &mut self,
+        name: &str,
+        phase: &Phase,
+        percentiles: &[(Measure, f64)],
+        report: &Report,
+    ) {
         let generator =
             GeneratorEffect::in_phases(report, &[phase]).filter(|_| !has_only_jitter(report));
         let Series { failed, sent, .. } = phase.overall;
-        self.add_quantiles(name, &Population::from_load(phase, report), generator, true);
+        let population = Population::from_load(phase, report);
+        self.add_quantiles(name, &population, percentiles, generator, true);
         self.add_error_ratio(name, failed, sent, true);
         // An expected rejection is a fast success, so a server that rejects more requests would look like an improvement.
         let rejected = expected_statuses(&phase.overall)
@@ -377,14 +396,14 @@ impl Collector {
                 let labels = format_labels(&series.labels);
                 let name = format!("{name}: {}{labels}", series.name);
                 let population = Population::from_series(series, &series.response_time, report);
-                self.add_quantiles(&name, &population, generator, false);
+                self.add_quantiles(&name, &population, percentiles, generator, false);
                 self.add_response_size(&name, series);
             }
         }
     }
 
     /// Sums bulk operations by name, because a benchmark may have hundreds.
-    fn add_bulks(&mut self, report: &Report) {
+    fn add_bulks(&mut self, percentiles: &[(Measure, f64)], report: &Report) {
         let totals = |phases: Vec<&Phase>| {
             let bulks = phases.into_iter().filter(|phase| phase.is_bulk());
             let series = bulks.map(|bulk| Series {
@@ -399,7 +418,13 @@ impl Collector {
         let generator = GeneratorEffect::on_objects(report).filter(|_| !has_only_jitter(report));
         for bulk in totals(measured::phases(&report.phases).collect()) {
             let population = Population::from_series(&bulk, &bulk.service_time, report);
-            self.add_quantiles(&bulk.name, &population, generator, is_only_latency);
+            self.add_quantiles(
+                &bulk.name,
+                &population,
+                percentiles,
+                generator,
+                is_only_latency,
+            );
         }
         for bulk in totals(report.phases.iter().collect()) {
             self.add_error_ratio(&bulk.name, bulk.failed, bulk.sent, false);
@@ -414,8 +439,4 @@ impl Collector {
             size.bound = (error_ratio > MATERIAL_ERROR_INCREASE).then_some(Bound::AtMost);
         }
     }
-}
-
-fn quantile_seconds(histogram: &Histogram, q: f64) -> Option<f64> {
-    Some(histogram.quantile_ns(q)? as f64 / 1e9)
 }

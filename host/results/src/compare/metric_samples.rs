@@ -198,11 +198,12 @@ pub(super) fn collect_samples(
     before: &[&Report],
     after: &[&Report],
     skipped: &[usize],
+    tolerances: &[Tolerance],
 ) -> Vec<MetricSamples> {
     let mut metrics: Vec<MetricSamples> = Vec::new();
     for (run, report) in before.iter().chain(after).enumerate() {
         let side = usize::from(run >= before.len());
-        for observation in observations(report) {
+        for observation in observations(report, tolerances) {
             if observation.measure != Measure::ErrorRatio && skipped.contains(&run) {
                 continue;
             }

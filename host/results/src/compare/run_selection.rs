@@ -114,7 +114,7 @@ fn has_known_effect(report: &Report, error: &Finding) -> bool {
 
 /// True if send lag may have biased a metric of the run.
 pub(super) fn has_lag_bias(report: &Report) -> bool {
-    observations(report).iter().any(|observation| {
+    observations(report, &[]).iter().any(|observation| {
         !is_capacity(&observation.name) && observation.sample(report).is_blocking
     })
 }

@@ -99,7 +99,11 @@ fn change_within_tolerance_is_not_a_regression() {
     let mut rng = NormalRng(2);
     let mut five = |seconds| runs(5, 1, seconds, 0.002, &mut rng);
     let (before, slower) = (five(0.020), five(0.021));
-    let tolerance = |measure, fraction| Tolerance { measure, fraction };
+    let tolerance = |measure, fraction| Tolerance {
+        measure,
+        fraction,
+        ..Tolerance::default()
+    };
     let tolerances = [tolerance(Some(Measure::P50), 0.1), tolerance(None, 0.01)];
     let comparison = compare(&before, &slower, &tolerances);
     assert_eq!(verdict(&comparison, "a", Measure::P50), Verdict::Equivalent);
@@ -381,6 +385,7 @@ fn tolerance_without_metric_name_does_not_apply_to_error_ratio() {
     let tolerance_for = |measure| Tolerance {
         measure,
         fraction: 0.2,
+        ..Tolerance::default()
     };
     let regresses = |tolerance| compare(&before, &after, &[tolerance]).has_regression();
     assert!(regresses(tolerance_for(None)));
@@ -603,8 +608,8 @@ fn informational_rows_decide_only_with_their_own_tolerance() {
     }
     let (before, after) = reports.split_at(5);
     let general = [Tolerance {
-        measure: None,
         fraction: 0.1,
+        ..Tolerance::default()
     }];
     let comparison = compare(before, after, &general);
     assert_eq!(
@@ -630,6 +635,7 @@ fn informational_rows_decide_only_with_their_own_tolerance() {
     let named = [Tolerance {
         measure: Some(Measure::Size),
         fraction: 0.1,
+        ..Tolerance::default()
     }];
     assert_eq!(compare(before, after, &named).outcome(), Outcome::Failed);
     assert_eq!(history(&reports, &named).outcome(), Outcome::Failed);

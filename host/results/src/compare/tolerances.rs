@@ -8,12 +8,25 @@ use super::{Measure, abbreviate_list};
 use crate::names::code;
 
 /// The largest regression that is accepted.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Tolerance {
     /// `None` applies to all measures that have no tolerance of their own, except the error ratio.
     pub measure: Option<Measure>,
     /// The tolerated change: 0.1 is 10 % of the baseline. For the error ratio it is the absolute difference.
     pub fraction: f64,
+    /// Whether the percentage was written without `%`.
+    pub is_bare_number: bool,
+}
+
+impl Tolerance {
+    /// Returns a warning for a percentage that looks like a ratio, such as `0.05`.
+    pub fn ratio_warning(&self) -> Option<String> {
+        let percent = |fraction: f64| (fraction * 1e12).round() / 1e10;
+        let (written, meant) = (percent(self.fraction), percent(self.fraction * 100.0));
+        (self.is_bare_number && written > 0.0 && written < 1.0).then(|| {
+            format!("the tolerance {written} means {written}%, not {meant}%; write `{meant}%` or `{written}%`")
+        })
+    }
 }
 
 impl std::str::FromStr for Tolerance {
@@ -30,6 +43,7 @@ impl std::str::FromStr for Tolerance {
             Ok(number) if number.is_finite() && number >= 0.0 => Ok(Self {
                 measure,
                 fraction: number / 100.0,
+                is_bare_number: !percent.ends_with('%'),
             }),
             _ => Err(format!("`{percent}` is not a non-negative percentage")),
         }
@@ -47,7 +61,8 @@ pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f6
             .find(|tolerance| tolerance.measure == key)
     };
     let general = || last(None).filter(|_| measure != Measure::ErrorRatio);
-    let tolerance = last(Some(measure)).or_else(general)?;
+    let inherited = || last(Some(measure.parent()?));
+    let tolerance = last(Some(measure)).or_else(inherited).or_else(general)?;
     Some(tolerance.fraction)
 }
 
@@ -55,15 +70,17 @@ pub(crate) fn tolerates_failures(tolerances: &[Tolerance]) -> bool {
     tolerance(tolerances, Measure::ErrorRatio).is_some_and(|fraction| fraction > 0.0)
 }
 
-/// Returns a warning for each tolerance that applies to none of the `measures`. `titles` are the names of a table's
-/// columns, in the same order.
+/// Returns a warning for each tolerance that looks like a ratio, or applies to none of the `measures`. `titles` are the
+/// names of a table's columns, in the same order.
 pub(crate) fn unused_tolerance_findings(
     tolerances: &[Tolerance],
     measures: &[Measure],
     titles: &[&str],
 ) -> Vec<Finding> {
     let is_used = |tolerance: &Tolerance| match tolerance.measure {
-        Some(measure) => measures.contains(&measure),
+        Some(named) => measures
+            .iter()
+            .any(|measure| *measure == named || measure.parent() == Some(named)),
         None => measures
             .iter()
             .any(|measure| *measure != Measure::ErrorRatio),
@@ -90,8 +107,9 @@ pub(crate) fn unused_tolerance_findings(
                 || "without a measure".to_owned(),
                 |measure| format!("for `{measure}`"),
             );
-            let message = format!("the tolerance {name} has no effect; {hint}");
-            Finding::warning(code::COMPARE_UNUSED_TOLERANCE, message)
+            format!("the tolerance {name} has no effect; {hint}")
         })
+        .chain(tolerances.iter().filter_map(Tolerance::ratio_warning))
+        .map(|message| Finding::warning(code::COMPARE_UNUSED_TOLERANCE, message))
         .collect()
 }

@@ -35,9 +35,9 @@ pub(super) fn skipped_runs(runs: &[&Report]) -> Vec<usize> {
 }
 
 /// Collects the series of all metrics that occur in enough runs.
-pub(super) fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
+pub(super) fn collect_series(runs: &[&Report], tolerances: &[Tolerance]) -> Vec<MetricSeries> {
     let skipped = skipped_runs(runs);
-    let series = collect_samples(runs, &[], &skipped)
+    let series = collect_samples(runs, &[], &skipped, tolerances)
         .into_iter()
         .map(|metric| MetricSeries::new(metric, skipped.clone()));
     // A change point needs at least two runs on each side. The runs that lack a metric are one side.

@@ -7,7 +7,7 @@
 use kperf_report::{Metric, Report};
 use run_result::names::metric::INCIDENT_RECOVERY;
 
-use super::{Collector, HALF_A_SECOND, QUANTILES, Role, is_search};
+use super::{Collector, HALF_A_SECOND, Role, is_search, percentiles};
 use crate::{
     compare::Measure, names::metric, terminal_summary::number_format::labels as format_labels,
     threshold::ThresholdSpec,
@@ -55,7 +55,7 @@ impl Collector {
             "seconds" if is_recovery => (Measure::Value, MIN_RECOVERY_CHANGE),
             "seconds" => {
                 let quantile: f64 = result.label("quantile")?.parse().ok()?;
-                let (measure, _) = QUANTILES.into_iter().find(|(_, q)| *q == quantile)?;
+                let (measure, _) = percentiles(&[]).into_iter().find(|(_, q)| *q == quantile)?;
                 (measure, MIN_LATENCY_CHANGE)
             }
             _ => return None,
