@@ -172,6 +172,9 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     sources.skipped_steps.clone_from(&config.skip_steps);
     sources.client_qps = config.client_qps;
     let test = Test::load(&sources, name, &prefix)?;
+    if context.dry_run {
+        run::report_fact("renderedDigest", &sources.rendered_digest().to_string());
+    }
     // Informational only: environment variables may be meant for other tests.
     if let Some(message) =
         unused_variables_warning(config.overrides.keys(), &sources.used_variables())

@@ -35,6 +35,8 @@ pub struct LoadedConfig {
     pub missing_patches: Vec<String>,
     /// Add every measured object to the report.
     pub report_objects: bool,
+    /// Identifies the rendered configuration file, the only template that receives the variables.
+    pub rendered_digest: u64,
 }
 
 pub type ReadFile<'r> = &'r (dyn Fn(&str) -> Result<String, Failure> + Sync);
@@ -159,6 +161,9 @@ pub fn read(
         warnings,
         missing_patches,
         report_objects: config.report_objects,
+        rendered_digest: kperf_sdk::random::digest(
+            rendered.replace(&context.run_id, "").as_bytes(),
+        ),
     })
 }
 

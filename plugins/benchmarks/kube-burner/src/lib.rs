@@ -103,6 +103,7 @@ impl Benchmark for KubeBurner {
             watch_scope::restrict(namespace, &source, &context.run_id)?;
         }
         if context.dry_run {
+            run::report_fact("renderedDigest", &source.rendered_digest.to_string());
             dry_run::run(&context, &source)?;
             return Ok(Verdict::passed("nothing was created"));
         }

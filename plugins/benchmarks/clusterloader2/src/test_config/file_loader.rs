@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use go_template::functions::cluster_loader::{self, ReadFile};
 use go_template::{Functions, RenderOptions, Template};
-use kperf_sdk::Failure;
+use kperf_sdk::{Failure, random::digest};
 use serde_json::{Map, Value};
 use workload::{file_paths::join, manifest::documents};
 
@@ -22,6 +22,8 @@ pub struct Sources {
     pub client_qps: Option<f64>,
     /// Names of the variables that the templates parsed so far use.
     used_variables: Arc<Mutex<BTreeSet<String>>>,
+    /// The digests of the texts that the variables have affected so far.
+    digests: Arc<Mutex<Vec<u8>>>,
 }
 
 impl Sources {
@@ -44,6 +46,7 @@ impl Sources {
             skipped_steps: Vec::new(),
             client_qps: None,
             used_variables: Arc::default(),
+            digests: Arc::default(),
         }
     }
 
@@ -67,6 +70,18 @@ impl Sources {
     pub fn used_variables(&self) -> BTreeSet<String> {
         let used = self.used_variables.lock();
         used.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Adds a text that depends on the variables to [`Self::rendered_digest`].
+    pub fn record(&self, text: &str) {
+        let mut digests = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        digests.extend(digest(text.as_bytes()).to_le_bytes());
+    }
+
+    /// Is equal for two sets of variables that give the same test.
+    pub fn rendered_digest(&self) -> u64 {
+        let digests = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        digest(&[self.image_registry().as_bytes(), digests.as_slice()].concat())
     }
 
     pub fn text(&self, path: &str) -> Result<String, Failure> {
@@ -99,6 +114,7 @@ impl Sources {
         let mut variables = self.variables.clone();
         variables.extend(extra_variables.clone());
         let (documents, text) = render(&template, &Value::Object(variables), notes)?;
+        self.record(&text);
         notes.extend(duplicate_key_warning(&template, &text));
         if documents.len() > 1 {
             notes.push(format!(

@@ -34,6 +34,10 @@ impl ObjectTemplate {
         }
         let mut variables = sources.variables.clone();
         variables.extend(spec.fill_map.clone());
+        // The template is rendered later, for each object.
+        for name in template.variables(variables.keys()) {
+            sources.record(&format!("{:?}", variables.get(&name)));
+        }
         Ok(Self {
             basename: spec.basename.clone(),
             template,
