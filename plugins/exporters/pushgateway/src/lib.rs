@@ -1,9 +1,9 @@
 //! Exporter `pushgateway`: pushes results as Prometheus metrics to a Pushgateway.
 //!
 //! Input: the report and, with `perInterval`, the intervals during the run. Output: a push in text exposition format
-//! 0.0.4, or the same text in a file. The group is identified by `job`, `grouping` and, for network benchmarks, the
-//! benchmark name. The host sends the request with its own deadline and retries. Repeating a PUT or POST with the same
-//! body is idempotent on a Pushgateway, so both may be retried.
+//! 0.0.4, or the same text in a file. The group is identified by `job`, `grouping`, the variant and repetition of a
+//! run in an experiment and, for network benchmarks, the benchmark name. The host sends the request with its own deadline
+//! and retries. Repeating a PUT or POST with the same body is idempotent on a Pushgateway, so both may be retried.
 //!
 //! A failed push during the run is only a warning, because the next push supersedes it. A failed final push fails the
 //! exporter.
@@ -34,7 +34,7 @@ struct Pushgateway {
 impl Exporter for Pushgateway {
     type Config = Config;
 
-    fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
+    fn begin(context: BeginContext, mut config: Config) -> Result<Self, Failure> {
         config.validate()?;
         if context.sink_kind == "directory" {
             let message = "the pushgateway exporter cannot write to a directory: expected a URL, a file or standard output";
@@ -44,6 +44,13 @@ impl Exporter for Pushgateway {
         let is_url = context.sink_kind == "http";
         if is_url {
             label_collisions::check(&config, &context)?;
+        }
+        // Each run of an experiment has its own group, because a push replaces the group.
+        for fact in context.labels.iter().filter(|fact| !fact.value.is_empty()) {
+            if let Some(name) = fact.key.strip_prefix("experiment/") {
+                let label = format!("experiment_{name}");
+                config.grouping.insert(label, fact.value.clone());
+            }
         }
         Ok(Self {
             path: grouping_key::path(&config.job, &config.grouping),
