@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Report, Threshold};
 use parking_lot::Mutex;
 use run_result::{InvalidMeasurement, ThresholdStatus};
 
@@ -27,7 +27,13 @@ pub(super) struct PartResults(Mutex<BTreeMap<String, PartResult>>);
 
 impl PartResults {
     /// `report` has the results of the part's thresholds, and `explanations` has the finding of each result.
-    pub(super) fn record(&self, part: &str, report: &Report, explanations: &[Option<Finding>]) {
+    pub(super) fn record(
+        &self,
+        part: &str,
+        report: &Report,
+        explanations: &[Option<Finding>],
+        has_value: impl Fn(&Threshold) -> bool,
+    ) {
         let mut parts = self.0.lock();
         if parts.len() >= MAX_PARTS {
             return;
@@ -37,7 +43,7 @@ impl PartResults {
                 (ThresholdStatus::Failed, _) => {
                     parts.insert(part.to_owned(), PartResult::Failed);
                 }
-                (ThresholdStatus::NotEvaluated, Some(finding)) if threshold.measured.is_some() => {
+                (ThresholdStatus::NotEvaluated, Some(finding)) if has_value(threshold) => {
                     let result = PartResult::Inconclusive(Explanation {
                         message: finding.message.clone(),
                         is_generator_limited: InvalidMeasurement::of(threshold, report)

@@ -139,8 +139,14 @@ impl PluginThresholds {
             ));
         }
         let explanations = threshold::add_part_results(&mut report, &specs, &self.live.run_specs());
+        // The result of an inconclusive threshold on a scraped metric has no measured value.
+        let has_value = |result: &Threshold| {
+            let mut specs = specs.iter().filter(|spec| spec.options().is_empty());
+            let spec = specs.find(|spec| spec.expression() == result.expression);
+            result.measured.is_some() || spec.is_some_and(|spec| spec.has_value(&report))
+        };
         if !part.is_empty() {
-            self.parts.record(part, &report, &explanations);
+            self.parts.record(part, &report, &explanations, has_value);
         }
         for finding in explanations.iter().flatten() {
             if is_lenient && finding.code == code::THRESHOLD_INCONCLUSIVE {

@@ -189,21 +189,29 @@ fn slow_scrape_bounds_the_server_thresholds_of_a_search() {
         }
         Action::Forward(server.clone())
     }));
-    let passes = |step: &str, threshold: &str| {
-        let args = SEARCH.replace("--to=80 --step=1s", &format!("--to=21 --step={step}"));
-        let args = Vec::from_iter(args.split(' ').chain(["--threshold", threshold]));
+    let run = |flags: &str| {
+        let args = SEARCH.replace("--to=80 --step=1s", flags);
+        let thresholds = [
+            "--threshold=server_cpu < 1m",
+            "--threshold=response p50 < 1s",
+        ];
+        let args = Vec::from_iter(args.split(' ').chain(thresholds));
         let _ = cluster.kperf.run(&args);
         let report = cluster.kperf.json("r.json");
         assert!(!report.to_string().contains("not scraped"), "{report}");
-        let is_late = report.to_string().contains("the first scrape missed");
-        (metric(&report, "highest_rate", &[]) >= Some(20.0), is_late)
+        report
     };
-    assert_eq!(passes("5s", "server_cpu < 1m"), (true, false));
-    // The server receives 100 requests in the lowest step, of which the scrapes see at most 95.
-    let requests = r#"server_requests{verb="LIST"} < 99"#;
-    assert_eq!(passes("5s", requests), (false, true));
+    let report = run("--to=21 --step=5s --timeout=40s");
+    assert!(
+        metric(&report, "highest_rate", &[]) >= Some(20.0),
+        "{report}"
+    );
+
     // A missing third of the requests could also be the share of an unscraped server.
-    assert_eq!(passes("1s", "server_cpu < 1m"), (false, true));
+    let report = run("--to=21 --step=1s --timeout=4s");
+    assert_eq!(metric(&report, "highest_rate", &[]), None, "{report}");
+    let reason = finding(&report, "benchmark/threshold-inconclusive").unwrap();
+    assert!(reason.contains("the first scrape missed"), "{reason}");
 }
 
 #[test]

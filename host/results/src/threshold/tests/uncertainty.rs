@@ -131,6 +131,35 @@ fn wait_for_credentials_does_not_void_a_failed_workflow_latency() {
 }
 
 #[test]
+fn load_before_the_first_scrape_raises_the_upper_bound_of_server_totals() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let with_missed_load = |ratio| Report {
+        metrics: vec![
+            metric("server_cpu", 9.0, "seconds", &[]),
+            metric("server_cores_used", 0.5, "cores", &[]),
+            metric(crate::lower_bound::MISSED_LOAD, ratio, "ratio", &[]),
+        ],
+        ..Report::default()
+    };
+    assert_statuses(
+        &with_missed_load(0.1),
+        &[
+            ("server_cpu < 8s", Failed),
+            ("server_cpu < 9.9s", NotEvaluated),
+            ("server_cpu < 10.1s", Passed),
+            ("server_cores_used < 0.51", Passed),
+        ],
+    );
+    assert_statuses(
+        &with_missed_load(0.3),
+        &[
+            ("server_cpu < 8s", Failed),
+            ("server_cores_used < 1", NotEvaluated),
+        ],
+    );
+}
+
+#[test]
 fn saturation_in_one_phase_voids_no_threshold_of_another() {
     use run_result::ThresholdStatus::{NotEvaluated, Passed};
     let mut report = lagging_report(100, 0);
