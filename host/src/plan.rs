@@ -274,7 +274,7 @@ impl<'a> Resolver<'a> {
         }
         Ok(Job {
             labels: request.labels.clone(),
-            variable_facts: common.variable_facts.clone(),
+            variable_facts: common.variable_facts(files),
             setup,
             cleanup: request.cleanup,
             deletes_load_objects: request.deletes_load_objects,

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin, PluginManifest, unknown_key_message};
 use kperf_text::file::{self, Kind};
-use kperf_variables::{Variables, used_in};
+use kperf_variables::{Variables, fill_typed_fields, manifest_fields, used_in};
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -201,12 +201,6 @@ fn split_all_keys(
         _ => (!is_plugin_key(plugin.manifest(), key)).then_some(key),
     })?;
     if let Value::Object(config) = &mut file.config {
-        // A title may consist of a numeric variable.
-        for (key, value) in config.iter_mut() {
-            if written[key].is_string() && schema["properties"][key]["type"] == "string" {
-                *value = kperf_variables::to_text(value.take()).into();
-            }
-        }
         complete_templates(config, &file.common, opt_in, files)?;
     }
     Ok(file)
@@ -284,6 +278,7 @@ fn complete_templates(
             "{location}: set either `{key}` or `{file_key}`"
         );
         let manifest = read_manifest(path, files, &common.variables).context(location)?;
+        let manifest = fill_typed_fields(&manifest, &common.variables, manifest_fields::find);
         let manifest = if opt_in.templates.contains(key) {
             variables.substitute_in_template(&manifest)
         } else {

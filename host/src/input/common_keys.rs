@@ -21,8 +21,9 @@ pub use self::{
 use super::{
     document::{Document, FieldReader, Problem, get_non_null},
     keys::{Key, keys},
-    variables::ResolvedVariables,
+    variables::{ResolvedVariables, manifest_secrets, report_facts},
 };
+use crate::plugins::file_access::FileAccess;
 
 /// The top-level keys that all input files have.
 pub const COMMON_KEYS: &[Key] = keys! {
@@ -44,8 +45,8 @@ pub const COMMON_KEYS: &[Key] = keys! {
 pub struct CommonKeys {
     /// The values of the variables, including overrides.
     pub variables: Map<String, Value>,
-    /// The variables as entries of the report's `environment`, without secrets.
-    pub variable_facts: Vec<(String, String)>,
+    /// The file before substitution, which shows where the variables are used.
+    pub unsubstituted: Arc<Value>,
     /// The objects to create before the measurement. Their manifests still refer to the variables.
     pub setup: Vec<SetupEntry>,
     /// As written. [`Components`] reads the entries from `document`, once the access to files is known.
@@ -73,7 +74,7 @@ impl CommonKeys {
         };
         Self {
             variables: variables.values,
-            variable_facts: variables.facts,
+            unsubstituted: Arc::new(variables.file),
             setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
             observe: written_name("observe").and_then(|key| get_non_null(top, key).cloned()),
             thresholds: reader.thresholds("", top),
@@ -82,6 +83,12 @@ impl CommonKeys {
             grants: reader.grants(top),
             document: Some(Arc::new(document.clone())),
         }
+    }
+
+    /// The variables as entries of the report's `environment`, without secrets.
+    pub fn variable_facts(&self, files: &FileAccess) -> Vec<(String, String)> {
+        let file = manifest_secrets::inline_into(&self.unsubstituted, &self.variables, files);
+        report_facts::describe(&file, &self.variables)
     }
 
     /// The thresholds as text that parses to the same thresholds.

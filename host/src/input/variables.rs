@@ -1,5 +1,6 @@
 //! The common key `variables`: applies `--set` to a file, and substitutes the variables before any other key is read.
 
+pub mod manifest_secrets;
 pub mod nested;
 pub mod report_facts;
 mod substitution;
@@ -33,7 +34,8 @@ pub(super) struct ResolvedVariables {
     pub(super) values: Map<String, Value>,
     /// The values before the variables inside them are substituted.
     pub(super) written: Map<String, Value>,
-    pub(super) facts: Vec<(String, String)>,
+    /// The file with its overrides, before substitution.
+    pub(super) file: Value,
     /// The names that only an override defines, each with the error for a misspelling.
     undeclared: Vec<(String, Problem)>,
 }
@@ -123,7 +125,7 @@ impl<'a> Format<'a> {
         });
         document.update(&substitution::substitute_file(&typed, &values, self));
         Ok(ResolvedVariables {
-            facts: report_facts::describe(&file, &values),
+            file,
             values,
             written,
             undeclared,

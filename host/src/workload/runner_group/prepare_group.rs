@@ -210,8 +210,7 @@ pub fn prepare(
         let runners = count.div_ceil(multiple);
         check_split(&phases, runners)?;
     }
-    plan.environment
-        .clone_from(&file.profile.common.variable_facts);
+    plan.environment = file.profile.common.variable_facts(&files);
     plan.total_load = options.total_load;
     plan.engine = options.engine.as_ref().map(EngineSettings::from_config);
     plan.access = access;
