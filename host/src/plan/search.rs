@@ -182,10 +182,16 @@ impl Resolver<'_> {
         let content = file
             .and_then(|path| generator_config::read_file(path).ok())
             .unwrap_or_default();
+        let is_manifest = content["apiVersion"].is_string() && content["version"].is_null();
         let workload = match (file, request.load.flag) {
             (Some(path), _) if content.get("operator").is_some() => {
                 return self.operator_steps(path, options);
             }
+            (Some(path), _) if content["kind"] != "Pod" && is_manifest => bail_usage!(
+                "{} is a Kubernetes manifest, but not that of a pod; to find the highest number of such objects, use `kperf-host search {}`",
+                path.display(),
+                kperf_text::flag("--grow", path.display())
+            ),
             (Some(path), _) if content["kind"] != "Pod" => {
                 let profile = self.read_profile(path)?;
                 return self.request_steps(profile, options);

@@ -65,6 +65,8 @@ fn manifest_suggests_a_search_and_a_load() {
         let _ = run(&kperf, &format!("{search} --sim --dry-run")).assert_exit_code(0);
         run_load(&kperf, &commands[1]);
     }
+    let commands = suggestions(&kperf, "search 'my objects/map.yaml' --sim");
+    assert_eq!(commands, ["kperf-host search --grow 'my objects/map.yaml'"]);
 }
 
 #[test]
