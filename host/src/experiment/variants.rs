@@ -417,6 +417,14 @@ impl Experiment<'_> {
         let sets = &mut request.parameters.sets.0;
         sets.retain(|item| !names.contains(&item.path.join(".")));
         sets.extend(variant.overrides.iter().cloned());
+        // As for a load, the variant's value replaces that of a load flag.
+        let is_varied =
+            |flag: &Override| variant.overrides.iter().any(|item| item.path == flag.path);
+        request
+            .load
+            .benchmark_keys
+            .0
+            .retain(|flag| !is_varied(flag));
         request.labels.extend(zip(names, variant.levels.clone()));
         // A third-party plugin must not get the programs that the user allowed for the commands.
         if !self.outline.runs_user_hooks {
