@@ -77,9 +77,11 @@ fn validate_file(
     };
     let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
     result.set_kind(&kind);
-    let Some(experiment) =
-        Experiment::detect(&command_line, &request, ExperimentRequest::default())?
-    else {
+    let options = ExperimentRequest {
+        file: args.experiment.clone(),
+        ..ExperimentRequest::default()
+    };
+    let Some(experiment) = Experiment::detect(&command_line, &request, options)? else {
         return validate(file, kind, &request, args.show, result, live);
     };
     if args.show {
@@ -102,6 +104,9 @@ pub struct ValidateArgs {
     pub files: Vec<PathBuf>,
     #[command(flatten)]
     pub parameters: ParameterArgs,
+    /// File with only the key `experiment`, as for `run`.
+    #[arg(long, value_name = "FILE")]
+    pub experiment: Option<PathBuf>,
     /// Warn about unknown keys in profiles instead of failing.
     #[arg(long)]
     pub lenient: bool,
