@@ -7,10 +7,12 @@
 //! A *factor* is a varied name, a *level* one of its values, and a *variant* one combination of levels.
 
 mod commands;
+mod differences;
 mod empty_columns;
 mod execution;
 mod inputs;
 pub mod journal;
+mod likely_mistakes;
 mod provenance;
 mod readiness;
 mod results_directory;
@@ -28,6 +30,8 @@ use std::{
 
 use kperf_report::Outcome;
 use kperf_results::threshold::ThresholdSpec;
+use kperf_variables::used_in;
+use serde_json::{Map, Value};
 
 use self::{
     execution::Execution,
@@ -37,7 +41,7 @@ use self::{
 };
 use crate::{
     input::{
-        common_keys::experiment::{self, ExperimentFile, ExperimentSpec},
+        common_keys::experiment::{self, ExperimentFile, ExperimentSpec, FactorSpec},
         format_detection,
         overrides::Overrides,
     },
@@ -82,8 +86,13 @@ pub struct Experiment<'a> {
     base: &'a RunRequest,
     options: ExperimentRequest,
     outline: Outline,
-    /// The names of the declared variables.
-    variables: BTreeSet<String>,
+    /// The declared variables.
+    variables: Map<String, Value>,
+    /// The names that the arguments of the commands refer to.
+    command_variables: BTreeSet<String>,
+    file_warnings: Vec<String>,
+    /// As written, in the order of `factors`.
+    factor_specs: Vec<FactorSpec>,
     factors: Vec<Factor>,
     variants: Vec<Variant>,
     /// The programs of all commands.
@@ -146,6 +155,7 @@ impl<'a> Experiment<'a> {
             tolerances: spec.tolerances,
             fail_on_inconclusive: false,
         });
+        let commands = spec.before.iter().chain(&spec.after);
         Ok(Some(Self {
             columns: tabulation::validate(&table, &factors)?,
             programs: variants
@@ -153,7 +163,14 @@ impl<'a> Experiment<'a> {
                 .flat_map(Variant::commands)
                 .map(|command| command.program().to_owned())
                 .collect(),
-            variables: file.variables.keys().cloned().collect(),
+            command_variables: commands
+                .flat_map(|command| &command.words)
+                .flat_map(|word| used_in(word, &file.variables))
+                .map(str::to_owned)
+                .collect(),
+            variables: file.variables,
+            file_warnings: file.warnings.iter().map(ToString::to_string).collect(),
+            factor_specs: spec.factors,
             repeat: spec.repeat.unwrap_or(1),
             command_timeout: spec.command_timeout.unwrap_or(DEFAULT_COMMAND_TIMEOUT),
             invocation,
@@ -183,8 +200,12 @@ impl<'a> Experiment<'a> {
     /// Validates every variant, and then previews or executes the runs.
     pub fn run(&self, live: &LiveView) -> Result<Exit, ExitError> {
         let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
+        let (run_outputs, outputs): (Vec<_>, Vec<_>) = outputs
+            .into_iter()
+            .partition(ExportTarget::receives_each_run);
         check_table_support(&outputs)?;
         check_outputs(&outputs)?;
+        check_outputs(&run_outputs)?;
         if self.base.mode == Mode::Execute {
             earlier_reports::track(&outputs);
         }
@@ -192,7 +213,7 @@ impl<'a> Experiment<'a> {
         if self.base.mode == Mode::Preview {
             return self.preview(&validated, live);
         }
-        let mut execution = Execution::open(self, validated, live)?;
+        let mut execution = Execution::open(self, validated, run_outputs, live)?;
         earlier_reports::replace();
         let stopped = execution.run_all().err();
         execution.directory().check_exists().or_exit(Exit::Output)?;
@@ -204,7 +225,8 @@ impl<'a> Experiment<'a> {
         if execution.is_unfinished() {
             live.print_message("to finish the experiment, repeat the command with --resume");
         }
-        self.export_table(directory, stopped, outputs)
+        let exit = self.export_table(directory, stopped, outputs)?;
+        Ok(exit.with_outputs(execution.has_exported_all_runs()))
     }
 
     fn export_table(
@@ -259,6 +281,7 @@ fn read_files(
             kperf_text::flag("--experiment", path.display())
         );
         file.spec = separate.spec;
+        file.warnings = separate.warnings;
         let mut keys = file.written.as_mapping().cloned().unwrap_or_default();
         keys.extend(separate_keys);
         file.written = keys.into();

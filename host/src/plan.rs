@@ -8,6 +8,7 @@
 //! can be resolved again for another run.
 
 mod benchmark;
+mod digest;
 pub mod generator_config;
 mod input_file;
 mod load;
@@ -27,7 +28,6 @@ use kperf_cluster::access::authorization_gate::Access;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{Plugin, World};
 
-use self::input_file::{PluginInput, Source};
 pub use self::{
     benchmark::declared_grants,
     load::Load,
@@ -35,6 +35,11 @@ pub use self::{
     request::{Input, LoadOptions, RunRequest, TargetRequest},
     runner_groups::GroupRequest,
     search::SearchOptions,
+    template_env_vars::variable_names as template_variable_names,
+};
+use self::{
+    digest::Digest,
+    input_file::{PluginInput, Source},
 };
 pub use crate::run::job::Mode;
 use crate::{
@@ -82,26 +87,42 @@ pub enum Workload {
     Benchmark(Box<Benchmark>),
 }
 
+pub struct CheckedPlan {
+    /// The planned duration, as far as it does not depend on the target.
+    pub seconds: f64,
+    /// Is equal for plans that run the same test on a target.
+    pub digest: String,
+}
+
 impl RunPlan {
-    /// Makes the remaining checks that need no cluster, and rejects columns that the run cannot measure. Returns the
-    /// planned duration in seconds, as far as it does not depend on the target.
+    /// Makes the remaining checks that need no cluster, and rejects columns that the run cannot measure.
     pub fn check(
         self,
         columns: &[ThresholdSpec],
         warn: &mut dyn FnMut(Warning),
-    ) -> Result<f64, ExitError> {
-        match self.workload {
-            Workload::Load(load) => load.check(self.job, columns),
+    ) -> Result<CheckedPlan, ExitError> {
+        let mut digest = Digest::new(&self.job);
+        let seconds = match self.workload {
+            Workload::Load(load) => {
+                digest.add_load(&load.phases);
+                load.check(self.job, columns)?
+            }
             Workload::Benchmark(benchmark) => {
                 crate::workload::benchmark::check_thresholds(&self.job, &benchmark, columns)
                     .or_exit(Exit::Usage)?;
-                crate::workload::benchmark::validate_silently(
+                let (seconds, rendered) = crate::workload::benchmark::validate_silently(
                     self.job,
                     &benchmark,
                     &mut |message| warn(Warning::General(message)),
-                )
+                )?;
+                digest.add_benchmark(&benchmark, rendered);
+                seconds
             }
-        }
+        };
+        Ok(CheckedPlan {
+            seconds,
+            digest: digest.finish(),
+        })
     }
 
     /// Goes as far as the [`Mode`] of the request.
@@ -256,6 +277,9 @@ impl<'a> Resolver<'a> {
         let prometheus = request.prometheus.clone().map(|config| {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
         });
+        if let Some(document) = &common.document {
+            self.warn_all(&document.empty_variable_warnings());
+        }
         for file in &request.parameters.variable_files {
             self.warn_all(second_document::warning(file).as_slice());
         }

@@ -14,3 +14,4 @@ mod run_variation;
 mod table_gate_scope;
 mod table_messages;
 mod table_uncertainty;
+mod variant_differences;

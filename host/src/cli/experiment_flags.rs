@@ -52,7 +52,7 @@ pub struct ExperimentArgs {
     pub command_timeout: Option<Duration>,
     /// Directory for the reports of the runs [default: kperf-results/NAME-N].
     ///
-    /// In an experiment, --output exports the table.
+    /// In an experiment, --output exports the table. An exporter of single runs sends each run to its URL.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub results_dir: Option<PathBuf>,
     /// Continue the experiment in --results-dir, or the latest one of this file.

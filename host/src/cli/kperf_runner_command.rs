@@ -57,6 +57,7 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         config,
         destination: args.result.map_or(Destination::Stdout, Destination::File),
         is_builtin: true,
+        facts: Vec::new(),
     }];
     Ok(plan.run(live)?.exit)
 }

@@ -3,7 +3,7 @@
 use std::{
     ffi::OsString,
     fs::File,
-    io::Write as _,
+    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf, absolute},
     time::Duration,
@@ -14,13 +14,20 @@ use kperf_cluster::{Environment, TargetSource, kube_config, to_kubeconfig};
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use super::{journal::PlannedRun, readiness::context_of, variants::Variant};
+use super::{journal::PlannedRun, provenance::Redactor, readiness::context_of, variants::Variant};
 use crate::{
     input::common_keys::experiment::CommandSpec,
+    output::live_progress::LiveView,
     plan::RunRequest,
     process::{blocking_runtime::BlockingRuntime, programs, watchdog::Watchdog},
     run::{signals, target::TargetChoice},
 };
+
+/// The prefix keeps a file from setting variables such as `PATH` and `LD_PRELOAD`.
+pub(super) const VARIABLE_PREFIX: &str = "KPERF_VAR_";
+/// The limits of the output that is printed for a failed command.
+const MAX_TAIL_LINES: usize = 10;
+const MAX_TAIL_BYTES: u64 = 8192;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -59,6 +66,11 @@ pub(super) fn exists(command: &CommandSpec) -> bool {
     )
 }
 
+/// Returns the environment variable in which commands receive a variable or a varied name.
+pub(super) fn environment_name(name: &str) -> String {
+    VARIABLE_PREFIX.to_owned() + &name.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+}
+
 pub(super) struct Commands {
     environment: Vec<(String, OsString)>,
     /// Receives the output, which may contain secrets. Unlike a pipe, a file lets a server outlive its command.
@@ -85,11 +97,9 @@ impl Commands {
         set("KPERF_REPETITION", run.repetition.to_string().into());
         set("KPERF_RESULTS_DIR", absolute(directory)?.into());
         set("KPERF_REPORT", absolute(&report)?.into());
-        // The prefix keeps a file from setting variables such as `PATH` and `LD_PRELOAD`.
         for (name, value) in &variant.values {
-            let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
             let text = kperf_variables::to_text(value.clone());
-            set(&format!("KPERF_VAR_{name}"), text.into());
+            set(&environment_name(name), text.into());
         }
         Ok(Self {
             environment,
@@ -100,11 +110,28 @@ impl Commands {
     }
 
     /// A failure skips the remaining commands of `before`, but not those of `after`.
-    pub(super) fn run(&self, stage: Stage, variant: &Variant) -> anyhow::Result<()> {
+    /// The output of a failed command is printed, but is no part of the error, which the journal and the table store.
+    pub(super) fn run(
+        &self,
+        stage: Stage,
+        variant: &Variant,
+        redactor: &Redactor,
+        live: &LiveView,
+    ) -> anyhow::Result<()> {
         let runtime = BlockingRuntime::new()?;
         let mut results = stage.commands(variant).iter().map(|command| {
             let (key, program, log) = (stage.key(), command.program(), self.log.display());
+            let start = self.log.metadata().map_or(0, |log| log.len());
             let result = runtime.block_on(self.execute(stage, command));
+            if result.is_err()
+                && let Ok(tail) = self.output_tail(start)
+                && !tail.is_empty()
+            {
+                let tail = redactor.output(&tail, &command.words, &variant.values);
+                live.print_message(&format!(
+                    "the output of the `{key}` command {program} ends with:\n{tail}"
+                ));
+            }
             result.map_err(|error| {
                 anyhow!("the `{key}` command {program} {error:#}; its output is in {log}")
             })
@@ -114,6 +141,22 @@ impl Commands {
             results.for_each(drop);
         }
         result
+    }
+
+    /// Returns the last lines of the log after the offset `start`.
+    fn output_tail(&self, start: u64) -> io::Result<String> {
+        let mut log = File::open(&self.log)?;
+        let offset = start.max(log.metadata()?.len().saturating_sub(MAX_TAIL_BYTES));
+        log.seek(SeekFrom::Start(offset))?;
+        let mut bytes = Vec::new();
+        log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes)?;
+        let text = String::from_utf8_lossy(&bytes);
+        // A partial line may have lost the name by which a secret is recognised.
+        let lines = text.split(['\n', '\r']).skip(usize::from(offset > start));
+        let mut lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
+        Ok(lines
+            .split_off(lines.len().saturating_sub(MAX_TAIL_LINES))
+            .join("\n"))
     }
 
     async fn execute(&self, stage: Stage, command: &CommandSpec) -> anyhow::Result<()> {

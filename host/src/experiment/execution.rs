@@ -1,6 +1,8 @@
 //! Executes the runs of an experiment. The journal records each obligation before it arises, so that `--resume` can meet it.
 
 use std::{
+    cell::Cell,
+    fs,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -23,7 +25,8 @@ use super::{
     variants::{REPETITION_LABEL, Variant},
 };
 use crate::{
-    output::{live_progress::LiveView, selection::OutputSelection},
+    input::report_files::{compressed_path, stored_path},
+    output::{live_progress::LiveView, run_exporters::ExportTarget, selection::OutputSelection},
     plan::{self, RunRequest},
     plugins::shorthands,
     process::{
@@ -49,6 +52,9 @@ pub(super) struct Execution<'a> {
     targets: Targets,
     /// The description of the targets after the latest command.
     expected_targets: Option<String>,
+    /// The outputs that receive each run.
+    run_outputs: Vec<ExportTarget>,
+    has_exported_all_runs: Cell<bool>,
     live: &'a LiveView,
 }
 
@@ -56,6 +62,7 @@ impl<'a> Execution<'a> {
     pub(super) fn open(
         experiment: &'a Experiment<'a>,
         validated: Validated,
+        run_outputs: Vec<ExportTarget>,
         live: &'a LiveView,
     ) -> Result<Self, ExitError> {
         let directory =
@@ -71,6 +78,8 @@ impl<'a> Execution<'a> {
             directory: Arc::new(directory),
             targets,
             expected_targets,
+            run_outputs,
+            has_exported_all_runs: Cell::new(true),
             live,
         };
         execution.check_kubeconfig()?;
@@ -79,6 +88,10 @@ impl<'a> Execution<'a> {
 
     pub(super) fn directory(&self) -> &ResultsDirectory {
         &self.directory
+    }
+
+    pub(super) fn has_exported_all_runs(&self) -> bool {
+        self.has_exported_all_runs.get()
     }
 
     pub(super) fn is_unfinished(&self) -> bool {
@@ -143,7 +156,7 @@ impl<'a> Execution<'a> {
         let mut states = self.directory.states.lock();
         let runs = self.directory.runs.iter().zip(states.iter_mut());
         for (run, state) in runs.filter(|(_, state)| state.has_report()) {
-            let path = self.directory.path.join(&run.report);
+            let path = stored_path(self.directory.path.join(&run.report));
             match read_run(&path) {
                 Ok(Some(report)) if RunResult::of(&report) == RunResult::Error => {
                     self.live.warn(format!("the run of {} ended in an error; to repeat the run, remove the file and use --resume", path.display()));
@@ -236,7 +249,7 @@ impl<'a> Execution<'a> {
         // A full disk must not prevent `after`.
         let recorded = self.directory.update(index, |state| state.targets = None);
         let mut result = Commands::new(&request, variant, run, &self.directory.path, timeout)
-            .and_then(|commands| commands.run(stage, variant))
+            .and_then(|commands| commands.run(stage, variant, &self.experiment.redactor, self.live))
             .or_exit(Exit::Failure);
         if stage == Stage::Before {
             // A server that the command started may still be writing its kubeconfig.
@@ -270,8 +283,10 @@ impl<'a> Execution<'a> {
 
     /// Executes the ordinary run, and makes sure that its objects are deleted.
     fn measure(&self, index: usize, mut request: RunRequest) -> Result<(), ExitError> {
-        let run = self.planned(index).1;
+        let (variant, run) = self.planned(index);
         let path = self.directory.path.join(&run.report);
+        // The new report replaces a partial report, even if that was compressed.
+        fs::remove_file(compressed_path(&path)).ok();
         request
             .labels
             .push((REPETITION_LABEL.to_owned(), run.repetition.to_string()));
@@ -293,6 +308,8 @@ impl<'a> Execution<'a> {
         let exit =
             plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(|mut plan| {
                 plan.job.supervisor = Some(Arc::clone(&recorder) as Arc<dyn Supervisor>);
+                plan.job.outputs.extend(self.outputs_of(variant, run));
+                plan.job.input_warnings.extend(&self.validated.warnings);
                 plan.job.measure(&self.experiment.columns);
                 Ok(plan.run(self.live.detached())?.exit)
             });
@@ -303,6 +320,9 @@ impl<'a> Execution<'a> {
             self.record_failure(index, &error)?;
             return self.delete_leftovers(index, &request);
         };
+        if !result.is_exported {
+            self.has_exported_all_runs.set(false);
+        }
         self.directory.update(index, |state| {
             state.end =
                 (result.is_saved && !result.is_interrupted).then_some(RunEnd { error: None });
@@ -327,6 +347,21 @@ impl<'a> Execution<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// The facts let an exporter keep the runs apart at its destination.
+    fn outputs_of(&self, variant: &Variant, run: &PlannedRun) -> Vec<ExportTarget> {
+        let mut outputs = self.run_outputs.clone();
+        for output in &mut outputs {
+            output.facts = vec![
+                ("experiment/variant".to_owned(), variant.name.clone()),
+                (
+                    "experiment/repetition".to_owned(),
+                    run.repetition.to_string(),
+                ),
+            ];
+        }
+        outputs
     }
 
     fn record_failure(&self, index: usize, error: &ExitError) -> Result<(), ExitError> {

@@ -12,11 +12,7 @@ use super::{
     Experiment, commands,
     variants::{Variant, selects_target},
 };
-use crate::{
-    input::{format_detection, variables::fingerprint},
-    plugins::opened_files,
-    run::target::TargetChoice,
-};
+use crate::{input::variables::fingerprint, plugins::opened_files, run::target::TargetChoice};
 
 /// A larger file, such as an audit log, is identified by its size and modification time.
 const MAX_HASHED_BYTES: u64 = 64 << 20;
@@ -27,7 +23,7 @@ const IGNORED_FLAGS: &str = "resume repeat results-dir output output-set column 
 pub(super) struct Inputs {
     /// The digests are short, because the journal must not allow guessing a secret.
     pub(super) digests: BTreeMap<String, String>,
-    opened: BTreeSet<PathBuf>,
+    pub(super) files: BTreeSet<PathBuf>,
     /// The files that must not change between runs.
     watched: BTreeSet<PathBuf>,
 }
@@ -44,9 +40,9 @@ impl Inputs {
         watched.extend(base.search.iter().filter_map(|search| search.grow.clone()));
         watched.retain(|path| path.is_file());
         let directory = std::env::current_dir().unwrap_or_default();
-        let (mut files, opened) = (watched.clone(), opened_files::take());
+        let mut files = watched.clone();
         files.extend(
-            opened
+            opened_files::take()
                 .iter()
                 .map(|path| path.strip_prefix(&directory).unwrap_or(path).to_owned()),
         );
@@ -79,7 +75,7 @@ impl Inputs {
         );
         Self {
             digests,
-            opened,
+            files,
             watched,
         }
     }
@@ -101,23 +97,6 @@ impl Inputs {
         current
             .find(|(name, digest)| self.digests.get(name) != Some(digest))
             .map(|(name, _)| name)
-    }
-
-    /// Returns whether a watched file refers to the variable.
-    pub(super) fn mention_variable(&self, name: &str) -> bool {
-        let references = [format!("${name}"), format!("${{{name}")];
-        self.watched.iter().any(|path| {
-            references
-                .iter()
-                .any(|text| format_detection::mentions(path, text))
-        })
-    }
-
-    /// Returns whether a file of the workload contains the word.
-    pub(super) fn mention(&self, word: &str) -> bool {
-        self.opened
-            .iter()
-            .any(|path| format_detection::mentions(path, word))
     }
 }
 

@@ -4,13 +4,16 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{File, TryLockError},
+    fs::{self, File, TryLockError},
     io::Write as _,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail, ensure};
+use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
+
+use crate::{input::report_files::stored_path, process::atomic_file};
 
 pub const SCHEMA: &str = "kperf-host/experiment/v1";
 /// Commands that read all reports of a directory ignore this extension.
@@ -124,11 +127,11 @@ pub struct Progress {
 impl Progress {
     /// Returns `None` if the directory has no journal.
     pub fn read(directory: &Path) -> anyhow::Result<Option<Self>> {
-        let path = directory.join(FILE_NAME);
+        let path = stored_path(directory.join(FILE_NAME));
         if !path.is_file() {
             return Ok(None);
         }
-        let read = || Self::parse(&std::fs::read(&path)?);
+        let read = || Self::parse(&read_decompressed(&path)?);
         read().with_context(|| format!("cannot read {}; without this file, `kperf-host report DIR --by NAME` still tabulates the reports", path.display()))
     }
 
@@ -174,6 +177,10 @@ impl Progress {
     }
 }
 
+fn read_decompressed(path: &Path) -> anyhow::Result<Vec<u8>> {
+    Ok(file::bytes(File::open(path)?, Kind::REPORT)?)
+}
+
 /// A journal that is open for writing, and locked against other processes.
 pub struct Journal {
     file: File,
@@ -181,10 +188,17 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Creates the journal if it does not exist.
+    /// Creates the journal if it does not exist, and decompresses it if it is compressed.
     pub fn open(directory: &Path) -> anyhow::Result<(Self, Option<Progress>)> {
         let path = directory.join(FILE_NAME);
-        let file = std::fs::create_dir_all(directory)
+        let stored = stored_path(path.clone());
+        if stored != path {
+            read_decompressed(&stored)
+                .and_then(|bytes| Ok(atomic_file::replace(&path, &bytes)?))
+                .and_then(|()| Ok(fs::remove_file(&stored)?))
+                .with_context(|| format!("cannot decompress {}", stored.display()))?;
+        }
+        let file = fs::create_dir_all(directory)
             .and_then(|()| File::options().create(true).append(true).open(&path))
             .with_context(|| {
                 format!(

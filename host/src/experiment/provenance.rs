@@ -1,9 +1,11 @@
 //! The file and the command line of an experiment, for publication: values that may be secrets are removed.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, iter::zip};
 
+use kperf_cluster::target::known_credentials;
 use kperf_engine::request::redaction::{names_credential, redact_output};
 use kperf_text::shell_quote;
+use secrecy::ExposeSecret as _;
 use serde_json::{Map, Value};
 use serde_yaml::Value as Yaml;
 
@@ -75,17 +77,48 @@ impl Redactor {
 
     /// Formats a command in which `values` have been substituted.
     pub(super) fn command(&self, words: &[String], values: &Map<String, Value>) -> String {
-        let mut words = redact_words(words);
-        let secrets = values
-            .iter()
-            .filter(|(name, _)| self.is_secret(name))
-            .filter_map(|(_, value)| value.as_str());
-        for secret in secrets.filter(|secret| !secret.is_empty()) {
-            words
-                .iter_mut()
-                .for_each(|word| *word = word.replace(secret, PLACEHOLDER));
+        let secrets = self.secret_values(values);
+        let words = redact_words(words).into_iter();
+        let words = words.map(|word| shell_quote(hide(word, &secrets)));
+        words.collect::<Vec<_>>().join(" ")
+    }
+
+    /// Formats and indents the output of the command `words`, which may repeat its arguments, its environment or the
+    /// run's credentials.
+    pub(super) fn output(
+        &self,
+        text: &str,
+        words: &[String],
+        values: &Map<String, Value>,
+    ) -> String {
+        let mut secrets = self.secret_values(values);
+        for (word, shown) in zip(words, redact_words(words)) {
+            let hidden = shown
+                .strip_suffix(PLACEHOLDER)
+                .and_then(|visible| word.strip_prefix(visible));
+            secrets.extend(hidden.map(str::to_owned));
         }
-        words.iter().map(shell_quote).collect::<Vec<_>>().join(" ")
+        let credentials = known_credentials::registered();
+        secrets.extend(
+            credentials
+                .iter()
+                .map(|secret| secret.text.expose_secret().to_owned()),
+        );
+        let text = redact_output(&hide(text.to_owned(), &secrets));
+        let lines = text
+            .lines()
+            .map(|line| format!("  {}", kperf_text::line(&redact_text(line))));
+        lines.collect::<Vec<_>>().join("\n")
+    }
+
+    fn secret_values(&self, values: &Map<String, Value>) -> Vec<String> {
+        values
+            .iter()
+            .filter(|(name, value)| {
+                self.is_secret(name) && (value.is_string() || value.is_number())
+            })
+            .map(|(_, value)| kperf_variables::to_text(value.clone()))
+            .collect()
     }
 
     pub(super) fn command_line(&self) -> String {
@@ -188,6 +221,13 @@ impl Redactor {
             _ => *value = PLACEHOLDER.into(),
         }
     }
+}
+
+fn hide(text: String, secrets: &[String]) -> String {
+    secrets
+        .iter()
+        .filter(|secret| !secret.is_empty())
+        .fold(text, |text, secret| text.replace(secret, PLACEHOLDER))
 }
 
 fn is_reference(text: &str) -> bool {

@@ -17,6 +17,7 @@ use super::{
     variants::Variant,
 };
 use crate::{
+    input::report_files::stored_path,
     plan::Input,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::run_id,
@@ -46,7 +47,7 @@ impl ResultsDirectory {
         let path = options.directory.clone().unwrap_or_else(default);
         let name = path.display();
         ensure!(
-            options.resumes || !path.join(journal::FILE_NAME).exists(),
+            options.resumes || !stored_path(path.join(journal::FILE_NAME)).exists(),
             "{name} already has an experiment; continue it with --resume, or choose another --results-dir"
         );
         let mut entries = fs::read_dir(&path).into_iter().flatten().flatten();

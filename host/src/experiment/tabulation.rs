@@ -31,7 +31,7 @@ use super::{
     journal::{Factor, Header, Progress, RunEnd, TableOptions},
 };
 use crate::{
-    input::report_files::{SavedResults, expand_paths, read_saved_results},
+    input::report_files::{SavedResults, expand_paths, read_saved_results, stored_path},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::run_id,
 };
@@ -181,7 +181,7 @@ impl Reader {
                 Some(RunEnd {
                     error: Some(error), ..
                 }) => Err((RunStatus::Error, error.clone())),
-                Some(_) => read_run(&directory.join(&planned.report))
+                Some(_) => read_run(&stored_path(directory.join(&planned.report)))
                     .map(|report| report.filter(|report| is_new(report)))
                     .and_then(|report| report.ok_or_else(|| anyhow!("not the report of this run")))
                     .map_err(|error| (RunStatus::Error, format!("{}: {error:#}", planned.report))),

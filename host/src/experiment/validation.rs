@@ -1,6 +1,7 @@
 //! Validates and previews every variant before the first run.
 
 use anyhow::anyhow;
+use kperf_results::compare::Tolerance;
 use kperf_text::flag;
 
 use super::{
@@ -9,9 +10,10 @@ use super::{
     inputs::Inputs,
     readiness,
     time_estimate::TimeEstimate,
-    variants::Variant,
+    variants::{Variant, closest_flag},
 };
 use crate::{
+    input::overrides::Override,
     output::live_progress::LiveView,
     plan::{self, Mode, Warning},
     plugins::opened_files,
@@ -22,6 +24,8 @@ use crate::{
 pub struct Validated {
     pub(super) estimate: TimeEstimate,
     pub(super) inputs: Inputs,
+    /// The warnings about the experiment as a whole, for the report of each run.
+    pub(super) warnings: Vec<String>,
 }
 
 impl Experiment<'_> {
@@ -33,7 +37,7 @@ impl Experiment<'_> {
         ));
         // The exporters of the table are no inputs of the runs.
         opened_files::take();
-        let mut durations = Vec::with_capacity(self.variants.len());
+        let (mut durations, mut plans) = (Vec::new(), Vec::new());
         for variant in &self.variants {
             self.check_commands(variant, warn)?;
             let mut check = || {
@@ -41,44 +45,51 @@ impl Experiment<'_> {
                 if request.mode == Mode::Execute {
                     request.mode = Mode::Preview;
                 }
-                let duration = plan::resolve(&request, warn)?.check(&self.columns, warn)?;
+                // Random values in templates must not make the plans differ.
+                request.seed.get_or_insert(0);
+                let checked = plan::resolve(&request, warn)?.check(&self.columns, warn)?;
                 if self.base.mode == Mode::Execute {
                     readiness::check_target(&request, variant)?;
                 }
-                Ok(duration)
+                Ok(checked)
             };
-            durations.push(check().map_err(|error| in_variant(error, variant))?);
+            let checked =
+                check().map_err(|error| in_variant(self.suggest_flag(error, variant), variant))?;
+            durations.push(checked.seconds);
+            plans.push(checked.digest);
         }
         let inputs = Inputs::new(self);
-        // With an unused variable, all variants would be the same. Commands can read it from the environment.
-        let overrides = self
-            .variants
-            .iter()
-            .take(1)
-            .flat_map(|variant| &variant.overrides);
-        for item in overrides.filter(|_| self.programs.is_empty()) {
-            let name = item.key().to_owned();
-            let is_unused = if self.outline.is_template {
-                !inputs.mention(&name)
-            } else {
-                self.variables.contains(&name) && !inputs.mention_variable(&name)
-            };
-            if is_unused && !self.outline.plugin_keys.contains(&name) {
-                warn(Warning::General(format!(
-                    "{}: no file of the workload uses `{name}`; check its spelling",
-                    item.origin
-                )));
-            }
-        }
-        if self.repeat == 1 && !self.table.tolerances.is_empty() {
-            let message =
-                "a tolerance cannot be tested with one run of each variant; add --repeat 5";
-            warn(Warning::General(message.to_owned()));
+        let mut warnings = self.file_warnings.clone();
+        warnings.extend(self.likely_mistakes());
+        warnings.extend(self.difference_warnings(&plans, &inputs));
+        // The table has its own findings about tolerances.
+        let tolerances = self.table.tolerances.iter().flat_map(|text| text.parse());
+        let ratio_warnings =
+            tolerances.filter_map(|tolerance: Tolerance| tolerance.ratio_warning());
+        for warning in warnings.iter().cloned().chain(ratio_warnings) {
+            warn(Warning::General(warning));
         }
         Ok(Validated {
             estimate: TimeEstimate::new(durations),
             inputs,
+            warnings,
         })
+    }
+
+    /// The readers of files and configurations reject an unknown name without knowing that flags can vary too.
+    fn suggest_flag(&self, error: ExitError, variant: &Variant) -> ExitError {
+        let names = variant.overrides.iter().map(Override::name);
+        let flag = names
+            .filter(|name| {
+                !self.variables.contains_key(name) && !self.outline.plugin_keys.contains(name)
+            })
+            .find_map(|name| closest_flag(&name, &self.outline));
+        match flag.filter(|_| error.exit == Exit::Usage) {
+            Some(flag) => {
+                Exit::Usage.with_error(anyhow!("{error}; did you mean the flag `{flag}`?"))
+            }
+            None => error,
+        }
     }
 
     fn check_commands(

@@ -150,6 +150,23 @@ impl Document {
         (scalar.is_plain && is_unchanged).then_some(&scalar.text)
     }
 
+    /// Returns a warning if the value at `path` is missing in the file, and nothing has replaced it.
+    pub(super) fn empty_value_warning(&self, path: &str) -> Option<Problem> {
+        let message =
+            r#"an empty value is `null`; write "" for an empty string, or `null` to confirm"#;
+        // The parser gives a missing value this text.
+        (self.plain_text(path) == Some("~")).then(|| self.problem(path, message))
+    }
+
+    /// Within a text, an empty variable becomes the word `null`.
+    pub fn empty_variable_warnings(&self) -> Vec<Problem> {
+        let variables = self.value["variables"].as_mapping().into_iter().flatten();
+        variables
+            .filter_map(|(name, _)| Some(source_map::key_path("variables", name.as_str()?)))
+            .filter_map(|path| self.empty_value_warning(&path))
+            .collect()
+    }
+
     /// Adds the source text of the scalar at `path`, if there is one, to its `parsed` value.
     pub(super) fn keep_text(&self, path: &str, parsed: Value) -> Value {
         match self.find_node(path).map(|(_, node)| &node.content) {

@@ -89,11 +89,6 @@ pub fn has_top_level_key(path: &Path, key: &str) -> bool {
     FileHead::read(path).is_ok_and(|head| head.has_key(key))
 }
 
-/// Returns whether the part of a file that detection reads contains a word.
-pub fn mentions(path: &Path, word: &str) -> bool {
-    FileHead::read(path).is_ok_and(|head| head.text().contains(word))
-}
-
 /// Detects the format of a file among the types of one plugin, which need not be installed.
 pub fn detect_plugin_file_kind(
     path: &Path,

@@ -32,6 +32,22 @@ pub fn expand_paths(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, ExitError> {
     Ok(paths)
 }
 
+/// The name that `gzip` gives a file.
+pub fn compressed_path(path: &Path) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".gz");
+    name.into()
+}
+
+/// Returns the compressed file, if `gzip` has replaced the file at `path`.
+pub fn stored_path(path: PathBuf) -> PathBuf {
+    let compressed = compressed_path(&path);
+    match !path.exists() && compressed.is_file() {
+        true => compressed,
+        false => path,
+    }
+}
+
 fn list_reports(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for entry in std::fs::read_dir(directory)? {

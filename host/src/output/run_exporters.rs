@@ -40,11 +40,22 @@ pub struct ExportTarget {
     pub config: serde_json::Value,
     pub destination: Destination,
     pub is_builtin: bool,
+    /// Further labels for the exporter's `begin`.
+    pub facts: Vec<(String, String)>,
 }
 
 impl ExportTarget {
     pub fn writes_whole_report(&self) -> bool {
         self.plugin.manifest().declarations.role == Some(Role::ReportExporter)
+    }
+
+    fn writes_tables(&self) -> bool {
+        self.plugin.manifest().declarations.exports_experiments || self.writes_whole_report()
+    }
+
+    /// Returns whether an experiment passes each run to this output, instead of the table.
+    pub fn receives_each_run(&self) -> bool {
+        matches!(self.destination, Destination::Http(_)) && !self.writes_tables()
     }
 
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
@@ -98,8 +109,7 @@ impl ExportTarget {
 /// Rejects the exporters that would present the table of an experiment as a run without requests.
 pub fn check_table_support(outputs: &[ExportTarget]) -> Result<(), ExitError> {
     for output in outputs {
-        let declarations = &output.plugin.manifest().declarations;
-        if !declarations.exports_experiments && !output.writes_whole_report() {
+        if !output.writes_tables() {
             return Err(Exit::Usage.with_error(anyhow!(
                 "{}: this exporter cannot write the table of an experiment; use a file that ends in .md, .csv, .json, \
                  .xml or .html, or export a single run with `kperf-host report FILE --output …`",
@@ -116,6 +126,8 @@ pub fn check_table_support(outputs: &[ExportTarget]) -> Result<(), ExitError> {
 pub struct ExportResult {
     /// The name and the error of each output that was not written completely.
     failures: Vec<(String, String)>,
+    /// The number of `failures` whose destination is a URL.
+    failed_deliveries: usize,
     /// A warning for each output that was written, but does not show all failures.
     warnings: Vec<String>,
     /// A message that names the fallback file of an undelivered report, and the command that exports it again.
@@ -267,6 +279,11 @@ impl ExportResult {
             failures: vec![("all".to_owned(), reason)],
             ..Self::default()
         }
+    }
+
+    /// Returns whether all outputs were written, except perhaps those to URLs.
+    pub fn is_stored(&self) -> bool {
+        self.failures.len() == self.failed_deliveries
     }
 
     /// Prints the failed outputs and the location of the fallback report. Returns true if no output failed.

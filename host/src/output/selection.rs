@@ -163,6 +163,7 @@ fn load_exporter(
         plugin,
         config,
         destination,
+        facts: Vec::new(),
     })
 }
 

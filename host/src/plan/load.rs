@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     input::{
+        common_keys::experiment,
         overrides::Override,
         profile::{self, CountOrAuto, Profile},
     },
@@ -34,7 +35,7 @@ use crate::{
 };
 
 pub struct Load {
-    phases: Vec<PreparedPhase>,
+    pub(super) phases: Vec<PreparedPhase>,
     mode: Mode,
     senders: Senders,
 }
@@ -179,11 +180,15 @@ impl Resolver<'_> {
         schedule: Schedule,
     ) -> Result<RunPlan, ExitError> {
         let request = self.request;
+        // The flags of an experiment remain valid when `--set experiment=null` runs its file once.
+        let mut sets = request.parameters.sets.0.iter();
+        let is_experiment =
+            request.is_in_experiment || sets.any(|item| item.path == [experiment::KEY]);
         for (values, flag) in [
             (&request.allowed_programs, "--allow"),
             (&request.allowed_urls, "--allow-url"),
         ] {
-            if !values.is_empty() && !request.is_in_experiment {
+            if !values.is_empty() && !is_experiment {
                 bail_usage!("{flag} applies only to benchmarks, not to load tests");
             }
         }

@@ -36,7 +36,7 @@ pub(super) fn referenced_variables(workload: &Path) -> BTreeMap<String, String> 
 }
 
 /// Extracts variable names from template actions such as `{{.COUNT}}`, `{{env "MODE"}}` and `{{expandenv "$HOME/a"}}`.
-fn variable_names(text: &str) -> impl Iterator<Item = &str> {
+pub fn variable_names(text: &str) -> impl Iterator<Item = &str> {
     let actions = text
         .split("{{")
         .skip(1)

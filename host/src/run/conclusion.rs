@@ -160,13 +160,18 @@ impl Run {
                     live.print_message(&finding.message);
                 }
             }
+            let message = report.answer.message.clone();
+            let is_interrupted =
+                shutdown::is_requested() && (exit == Exit::Interrupted || !report.is_completed());
+            let export_result = self.exporters.finish(report);
+            let is_exported = export_result.print_failures();
             supervisor.on_finish(RunOutcome {
                 run_id: self.id,
-                message: report.answer.message.clone(),
-                is_interrupted: shutdown::is_requested()
-                    && (exit == Exit::Interrupted || !report.is_completed()),
+                message,
+                is_interrupted,
                 has_leftovers: inputs.has_leftovers,
-                is_saved: self.exporters.finish(report).print_failures(),
+                is_saved: export_result.is_stored(),
+                is_exported,
             });
             (exit, None)
         } else if measured.is_dry_run {

@@ -95,8 +95,10 @@ pub struct RunOutcome {
     /// Whether a signal ended the run.
     pub is_interrupted: bool,
     pub has_leftovers: bool,
-    /// Whether all outputs were written.
+    /// Whether all outputs were written, except perhaps those to URLs.
     pub is_saved: bool,
+    /// Whether all outputs were written.
+    pub is_exported: bool,
 }
 
 impl Job {

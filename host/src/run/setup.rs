@@ -19,7 +19,7 @@ use kperf_cluster::{
     run_preview::{Inspector, Intents},
 };
 use kperf_runtime::{Plugin, SetupOptions};
-use kperf_variables::Variables;
+use kperf_variables::{Variables, used_in};
 use serde_json::{Map, Value};
 
 pub use self::apply::SetupListener;
@@ -138,6 +138,21 @@ impl Setup {
         self.build_steps()?;
         self.warn_about_owners();
         Ok(self)
+    }
+
+    /// Is equal for two set-ups that differ only in variables that their manifests do not use.
+    pub fn canonical_form(&self) -> String {
+        let mut parts = Vec::new();
+        for (entry, documents) in &self.entries {
+            parts.push(format!("{entry:?}"));
+            for document in documents {
+                let manifest = document.manifest.to_string();
+                let names = used_in(&manifest, &self.variables).into_iter();
+                let values = Vec::from_iter(names.map(|name| self.variables.get(name)));
+                parts.push(format!("{manifest} {values:?}"));
+            }
+        }
+        parts.join("\n")
     }
 
     fn warn_about_owners(&self) {

@@ -1,8 +1,13 @@
 //! Experiments: variants, commands, failures and `--resume`.
 
-use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt as _};
+use std::{collections::BTreeMap, fs, io::Write as _, os::unix::fs::PermissionsExt as _};
 
-use kperf_tests::{Kperf, ProcessOutput, eventually, kperf, repo_root};
+use flate2::{Compression, write::GzEncoder};
+use kperf_tests::{
+    Kperf, ProcessOutput, eventually, kperf,
+    metrics_endpoint::{MetricsEndpoint, Response},
+    repo_root,
+};
 use serde_json::{Value, json};
 
 const LOAD: &str = "specs: [{total: 2, requests: [{request: {path: /api/v1/nodes/node-1}}]}]";
@@ -412,6 +417,101 @@ fn changed_inputs_are_detected() {
     run(&kperf, &[SIM, "--repeat=2", "--after=./hook"])
         .assert_exit_code(1)
         .assert_stderr_contains(&["load.yaml has changed during the experiment"]);
+}
+
+#[test]
+fn failed_command_prints_the_end_of_its_output() {
+    let kperf = kperf!();
+    write_hook(
+        &kperf,
+        "seq 101 120; echo \"no chart: $2 $KPERF_VAR_password\" >&2; exit 1",
+    );
+    write_profile(
+        &kperf,
+        "variables: {password: hidden1}\nexperiment: {before: [[echo, earlier], [./hook, --token, hidden2]]}",
+    );
+    let text = run(&kperf, &[SIM, "--allow=echo"])
+        .assert_exit_code(3)
+        .text();
+    for expected in ["ends with: 112 113", "120 no chart: [redacted] [redacted]"] {
+        assert!(text.contains(expected), "{text}");
+    }
+    assert!(
+        !text.contains("hidden") && !text.contains("earlier"),
+        "{text}"
+    );
+    let stored = read(&kperf, "table.json") + &read(&kperf, "out/experiment.jsonl");
+    assert!(!stored.contains("no chart"), "{stored}");
+}
+
+#[test]
+fn disabled_experiment_accepts_the_programs_of_its_commands() {
+    let kperf = kperf!();
+    write_hook(&kperf, "touch ran");
+    write_profile(&kperf, "experiment: {repeat: 2, before: [./hook]}");
+    let command = [
+        "run",
+        "load.yaml",
+        SIM,
+        "--allow=./hook",
+        "--set=experiment=null",
+        "-o",
+        "run.json",
+    ];
+    let _ = kperf.run(&command).assert_exit_code(0);
+    assert_eq!(kperf.json("run.json")["overall"]["sent"], 2);
+    assert!(!kperf.path("ran").exists());
+}
+
+#[test]
+fn each_run_is_pushed_to_its_own_group() {
+    let kperf = kperf!();
+    write_profile(&kperf, "experiment: {vary: {total: [1, 2]}, repeat: 2}");
+    let gateway = MetricsEndpoint::start(|request| {
+        let is_failing = request.path.ends_with("/2/experiment_variant/total%3D2");
+        Response::new(if is_failing { 400 } else { 200 }, "")
+    });
+    let output = format!("--output=pushgateway=http://127.0.0.1:{}", gateway.port());
+    let _ = run(&kperf, &[SIM, &output]).assert_exit_code(6);
+    let mut paths = Vec::from_iter(gateway.requests().into_iter().map(|request| request.path));
+    paths.sort();
+    let expected = [(1, 1), (1, 2), (2, 1), (2, 2)].map(|(repetition, total)| {
+        format!("/metrics/job/kperf/experiment_repetition/{repetition}/experiment_variant/total%3D{total}")
+    });
+    assert_eq!(paths, expected);
+    // The failed push loses no run.
+    assert_eq!(kperf.json("table.json")["answer"]["outcome"], "measured");
+}
+
+#[test]
+fn compressed_results_can_be_tabulated_and_resumed() {
+    let kperf = kperf!();
+    write_profile(&kperf, "experiment: {vary: {total: [1, 2]}}");
+    let _ = run(&kperf, &[SIM]).assert_exit_code(0);
+    let rows = table(&kperf)["rows"].clone();
+    for entry in Vec::from_iter(fs::read_dir(kperf.path("out")).unwrap()) {
+        let path = entry.unwrap().path();
+        let file = fs::File::create(format!("{}.gz", path.display())).unwrap();
+        let mut encoder = GzEncoder::new(file, Compression::fast());
+        encoder.write_all(&fs::read(&path).unwrap()).unwrap();
+        encoder.finish().unwrap();
+        fs::remove_file(path).unwrap();
+    }
+    let _ = kperf
+        .run(&["report", "out", "-o", "table.json"])
+        .assert_exit_code(0);
+    assert_eq!(table(&kperf)["rows"], rows);
+    run(&kperf, &[SIM])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["already has an experiment"]);
+    run(&kperf, &[SIM, "--resume", "--repeat=2"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["run 4 of 4"]);
+    assert_eq!(
+        reports(&kperf, "out").len(),
+        2,
+        "only the new runs are uncompressed"
+    );
 }
 
 #[test]

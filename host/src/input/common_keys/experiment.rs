@@ -13,7 +13,7 @@ use serde_yaml::{Mapping, Value as Yaml};
 use crate::{
     input::{
         document::{
-            Document, FieldReader, ProfileError, get_non_null,
+            Document, FieldReader, Problem, ProfileError, get_non_null,
             source_map::{item_path, key_path},
         },
         keys::{Key, Type, keys},
@@ -107,6 +107,7 @@ pub struct ExperimentFile {
     /// The declared variables, including overrides. They may still refer to each other.
     pub variables: Map<String, Value>,
     pub written: Yaml,
+    pub warnings: Vec<Problem>,
 }
 
 impl ExperimentFile {
@@ -123,6 +124,8 @@ impl ExperimentFile {
             .resolve(&mut document, &overrides)?
             .written;
         let mut reader = FieldReader::new(&document, lenient);
+        // Each variant reports the warnings about the whole file.
+        reader.warnings.clear();
         let spec = reader
             .mapping(KEY, &document.value[KEY])
             .map(|map| reader.experiment(map, &written[KEY]));
@@ -133,6 +136,7 @@ impl ExperimentFile {
             spec,
             variables,
             written,
+            warnings: reader.warnings,
         })
     }
 }
@@ -225,6 +229,8 @@ impl FieldReader<'_> {
 
     /// An unquoted value has the type that `--vary` would give it, unless only YAML can parse it, like `False`.
     fn setting(&mut self, path: &str, name: &str, value: &Yaml) -> Override {
+        self.warnings
+            .extend(self.document.empty_value_warning(path));
         let is_quoted = value.is_string() && self.document.plain_text(path).is_none();
         let value = self.value_with_text(path, value);
         let text = to_text(value.clone());

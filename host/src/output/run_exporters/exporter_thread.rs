@@ -72,12 +72,13 @@ impl OpenExporter {
     ) -> anyhow::Result<Self> {
         let facts = labels
             .iter()
-            .map(|(name, value)| (format!("label/{name}"), value.clone()).into());
+            .map(|(name, value)| (format!("label/{name}"), value.clone()))
+            .chain(output.facts.iter().cloned());
         let context = BeginContext {
             run_id: run_id.to_owned(),
             sink: ExporterSink::NAME.to_owned(),
             sink_kind: output.destination.kind().to_owned(),
-            labels: facts.collect(),
+            labels: facts.map(Into::into).collect(),
         };
         let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination.clone());
@@ -269,6 +270,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     let remote_count = exporters.iter().filter(|output| output.is_remote).count();
     let grace = SHUTDOWN_GRACE / u32::try_from(remote_count.max(1)).unwrap_or(u32::MAX);
     let (mut written, mut failures) = (Vec::new(), Vec::new());
+    let mut failed_deliveries = 0;
     for output in exporters {
         let target = output.target.clone();
         let own = if target.is_builtin {
@@ -294,6 +296,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
                 *reports = Arc::new(edited);
             }
         }
+        failed_deliveries += usize::from(matches!(target.destination, Destination::Http(_)));
         failures.push((target.name, message));
     }
     // A report from which the server's messages were withheld does not replace the fallback file.
@@ -316,6 +319,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     ExportResult {
         fallback_message: lost.map(|report| save_fallback_report(&report)),
         failures,
+        failed_deliveries,
         warnings,
         has_other_failure: false,
     }

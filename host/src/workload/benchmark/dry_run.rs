@@ -28,6 +28,7 @@ use kperf_runtime::{
     Failure,
     benchmark::{BenchmarkHost, Kind},
 };
+use serde_json::Value;
 use tracing::subscriber::NoSubscriber;
 
 use super::{
@@ -69,6 +70,8 @@ use crate::{
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
+/// The fact with which a plugin identifies its rendered templates.
+const RENDERED_DIGEST_FACT: &str = "renderedDigest";
 const MAX_LOADS: usize = 32;
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
@@ -91,6 +94,7 @@ pub(super) struct Declarations {
     has_ended_at_write: bool,
     /// The error of a plugin that rejected its configuration in a silent dry run.
     config_error: Option<String>,
+    rendered_digest: Option<Value>,
 }
 
 impl Host {
@@ -147,6 +151,7 @@ impl Host {
 
     pub(super) fn take_declared(&self) -> Declarations {
         let mut declared = std::mem::take(&mut *self.declared.lock());
+        declared.rendered_digest = self.recorder.fact(RENDERED_DIGEST_FACT);
         declared.can_abort = self.thresholds.can_abort.load(Relaxed);
         declared
     }
@@ -171,12 +176,13 @@ pub(super) fn writes(
     Ok(intents)
 }
 
-/// Makes the checks of a dry run on the simulator. Returns the planned seconds of the longest load.
+/// Makes the checks of a dry run on the simulator. Returns the planned seconds of the longest load, and the digest
+/// of the rendered templates if the plugin reports one.
 pub fn validate_silently(
     mut job: Job,
     benchmark: &Benchmark,
     warn: &mut dyn FnMut(String),
-) -> Result<f64, ExitError> {
+) -> Result<(f64, Option<Value>), ExitError> {
     let live = &LiveView::silent();
     super::check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
     grant_preflight::check(&job, benchmark, live)?;
@@ -192,11 +198,12 @@ pub fn validate_silently(
             warn(format!("on the simulator, {caveat}"));
         }
     }
-    Ok(declared
+    let seconds = declared
         .loads
         .iter()
         .map(|(_, phases)| planned_seconds(phases))
-        .fold(0.0, f64::max))
+        .fold(0.0, f64::max);
+    Ok((seconds, declared.rendered_digest))
 }
 
 /// Runs the plugin with all its writes denied, and returns what it has declared.

@@ -305,6 +305,7 @@ fn build_job(
         plugin: exporter,
         destination: Destination::File(report_file(&runner.work_dir)),
         is_builtin: true,
+        facts: Vec::new(),
     }];
     // The launcher evaluates the thresholds. The runner only reports the distributions that they need.
     job.measured = std::mem::take(&mut job.thresholds);

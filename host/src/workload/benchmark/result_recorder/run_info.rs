@@ -101,6 +101,12 @@ impl Recorder {
         }
     }
 
+    pub(crate) fn fact(&self, name: &str) -> Option<Value> {
+        let state = self.state.lock();
+        let mut facts = state.run_info.facts.iter();
+        Some(facts.find(|(other, _)| other == name)?.1.clone())
+    }
+
     pub(crate) fn add_load(&self, load: LoadInfo) {
         let mut state = self.state.lock();
         if state.admit_entry(|state| state.run_info.loads.len()) {
