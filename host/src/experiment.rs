@@ -50,6 +50,7 @@ use crate::{
         run_exporters::{ExportTarget, Exporters, check_outputs, check_table_support},
     },
     plan::{Mode, Outline, RunRequest},
+    plugins::file_access::FileAccess,
     process::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
@@ -140,7 +141,8 @@ impl<'a> Experiment<'a> {
         }
         let given = invocation.given_flags();
         variants::apply_flags(&mut spec, &options.spec, sets, &given).or_exit(Exit::Usage)?;
-        let redactor = Redactor::new(&file);
+        let files = FileAccess::new(base.files.as_deref(), path, true);
+        let redactor = Redactor::new(&file, &files);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
         let varied_flags = variants.iter().flat_map(|variant| &variant.flags);

@@ -7,7 +7,7 @@ use clap::{
     Arg, ArgAction, ArgMatches, Args, Command, CommandFactory as _, Id, builder::Resettable,
     parser::ValueSource, value_parser,
 };
-use serde_json::Value;
+use serde_json::{Value, value::RawValue};
 
 use super::{Cli, TargetArgs, rewrite_args::normalise_args, table_flags::TableArgs};
 use crate::{
@@ -87,12 +87,13 @@ impl ExperimentArgs {
 fn parse_factor(text: &str) -> Result<FactorSpec, String> {
     let (name, values) = text.split_once('=').unwrap_or_default();
     let typed = |text: &str| Level::from(Override::typed(name, text.trim().to_owned(), ""));
-    let levels: Vec<Level> = match serde_json::from_str::<Vec<Value>>(values) {
+    let levels: Vec<Level> = match serde_json::from_str::<Vec<&RawValue>>(values) {
         Ok(values) => values
             .into_iter()
-            .map(|value| match value {
-                Value::String(text) => Override::new(name, text, "").into(),
-                value => typed(&value.to_string()),
+            .map(|raw| match serde_json::from_str(raw.get()) {
+                Ok(Value::String(text)) => Override::new(name, text, "").into(),
+                Ok(value @ (Value::Array(_) | Value::Object(_))) => typed(&value.to_string()),
+                _ => typed(raw.get()),
             })
             .collect(),
         Err(_) if values.starts_with('[') => {

@@ -14,11 +14,12 @@ use crate::{
         common_keys::experiment::ExperimentFile,
         overrides::unqualified,
         variables::{
-            fingerprint,
+            fingerprint, manifest_secrets,
             report_facts::{Sensitivity, is_plain, variable_uses},
         },
     },
     output::url_redaction::redact_urls,
+    plugins::file_access::FileAccess,
 };
 
 const PLACEHOLDER: &str = "[redacted]";
@@ -41,8 +42,9 @@ pub(super) struct Redactor {
 }
 
 impl Redactor {
-    pub(super) fn new(file: &ExperimentFile) -> Self {
+    pub(super) fn new(file: &ExperimentFile, files: &FileAccess) -> Self {
         let json = serde_json::to_value(&file.written).unwrap_or_default();
+        let json = manifest_secrets::inline_into(&json, &file.variables, files);
         let uses = variable_uses(&json, &file.variables).into_iter();
         Self {
             uses: uses
@@ -115,7 +117,8 @@ impl Redactor {
         values
             .iter()
             .filter(|(name, value)| {
-                self.is_secret(name) && (value.is_string() || value.is_number())
+                let parsed = kperf_variables::into_parsed((*value).clone());
+                self.is_secret(name) && (parsed.is_string() || parsed.is_number())
             })
             .map(|(_, value)| kperf_variables::to_text(value.clone()))
             .collect()

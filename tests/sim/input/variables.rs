@@ -290,3 +290,136 @@ operator:
         output.text()
     );
 }
+
+/// Returns the resolved profile, or the error.
+fn show(keys: &str, flags: &str) -> ProcessOutput {
+    let kperf = kperf!();
+    kperf.write("test.yaml", &format!("version: 1\n{keys}"));
+    run(
+        &kperf,
+        format!("validate --show test.yaml {flags}").trim_end(),
+    )
+}
+
+#[test]
+fn keys_of_a_profile_determine_the_type_of_a_value() {
+    let keys = "
+variables: {n: '5', tag: 1.10}
+specs:
+  - total: $n
+    name: $tag
+    requests:
+      - {shares: 1, quorumList: {version: v1, resource: pods, selector: $tag, limit: $n}}
+      - request: {path: /version, query: {a: $tag, b: 1.20, c: $n}, variables: {n: 1.40}}
+";
+    let output = show(keys, "--set n=7 --set description=1.50").assert_exit_code(0);
+    for line in [
+        "total: 7",
+        "limit: 7",
+        "name: '1.10'",
+        "selector: '1.10'",
+        "a: '1.10'",
+        "b: '1.20'",
+        "c: $n",
+        "asWritten: '1.40'",
+        "description: '1.50'",
+    ] {
+        assert!(output.stdout.contains(line), "{line}: {output:?}");
+    }
+    // Only a manifest has octal numbers.
+    show(keys, "--set n=010")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["specs[0].total"]);
+}
+
+#[test]
+fn field_of_unknown_type_keeps_the_parsed_value() {
+    let keys = "
+variables: {ratio: 0.25, port: http}
+specs:
+  - requests:
+      - request:
+          verb: create
+          manifest:
+            apiVersion: example.com/v1
+            kind: Widget
+            metadata: {name: a, labels: {label: $ratio}}
+            spec: {ratio: $ratio, port: $port}
+";
+    let output = show(keys, "--set ratio=0.50 --set port=8080").assert_exit_code(0);
+    for line in ["label: '0.50'", "ratio: 0.5\n", "port: '8080'"] {
+        assert!(output.stdout.contains(line), "{line}: {output:?}");
+    }
+}
+
+#[test]
+fn variables_can_contain_other_variables() {
+    let keys = "
+variables: {a: 'app:$b $$b $other', b: $c, c: 1}
+description: $a
+specs: [{requests: [request: {path: /version}]}]
+";
+    let output = show(keys, "--set c=1.30").assert_exit_code(0);
+    assert!(output.stdout.contains("app:1.30 $b $other"), "{output:?}");
+    show(keys, "--set c=$a")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["`a` depends on a cycle"]);
+}
+
+#[test]
+fn each_variant_has_its_own_nested_values() {
+    let kperf = kperf!();
+    kperf.write(
+        "test.yaml",
+        "
+version: 1
+variables: {tag: 1.29, next: 1.40, image: 'app:$tag'}
+experiment:
+  vary: {tag: [1.30, $next]}
+  before: [touch, $image, $next]
+specs: [{total: 1, requests: [request: {path: /version, query: {image: $image}}]}]
+",
+    );
+    let _ = run(&kperf, "run test.yaml --sim --allow touch").assert_exit_code(0);
+    for (file, exists) in [
+        ("app:1.30", true),
+        ("app:1.40", true),
+        ("1.40", true),
+        ("app:1.29", false),
+    ] {
+        assert_eq!(kperf.path(file).exists(), exists, "{file}");
+    }
+    let _ = run(
+        &kperf,
+        "run test.yaml --sim --allow touch --vary tag=[1.50]",
+    )
+    .assert_exit_code(0);
+    assert!(kperf.path("app:1.50").exists());
+}
+
+#[test]
+fn digits_in_the_secret_of_a_manifest_file_are_not_reported() {
+    let kperf = kperf!();
+    kperf.write(
+        "secret.yaml",
+        "{apiVersion: v1, kind: Secret, metadata: {name: a-$unique, labels: {size: $size}}, stringData: {key: $login}}",
+    );
+    let variables = "variables: {pin: 1, login: 'user:$pin', size: 4711}";
+    for keys in [
+        "version: 1\nsetup: [file: secret.yaml]\nspecs: [{total: 1, requests: [request: {path: /version}]}]",
+        "version: 1\nspecs: [{total: 1, requests: [request: {verb: create, file: secret.yaml}]}]",
+    ] {
+        kperf.write("test.yaml", &format!("{variables}\n{keys}"));
+        for flag in ["--set", "--runners=1 --local --set", "--vary"] {
+            let command =
+                format!("run test.yaml --sim --output json=r.json {flag} pin=48151623097");
+            let output = run(&kperf, &command).assert_exit_code(0);
+            let report = kperf.json("r.json");
+            assert!(
+                !format!("{report}{}", output.text()).contains("48151623097"),
+                "{command}"
+            );
+            assert!(flag == "--vary" || report["environment"]["variable/size"] == "4711");
+        }
+    }
+}
