@@ -30,6 +30,7 @@ pub mod completions_and_man;
 pub mod data_command;
 mod experiment_flags;
 mod flag_hints;
+mod given_flags;
 pub mod grant_flags;
 pub mod help;
 pub mod kperf_runner_command;

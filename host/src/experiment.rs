@@ -145,12 +145,6 @@ impl<'a> Experiment<'a> {
         let redactor = Redactor::new(&file, &files);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
-        let varied_flags = variants.iter().flat_map(|variant| &variant.flags);
-        let mut flags: BTreeSet<&str> = varied_flags.map(|(flag, _)| *flag).collect();
-        flags.extend(given.keys().map(String::as_str));
-        for factor in spec.factors.iter().filter(|factor| factor.levels.len() > 1) {
-            variants::check_not_overridden(factor, &file, &flags).or_exit(Exit::Usage)?;
-        }
         let table = options.table.clone().or(TableOptions {
             columns: spec.columns,
             baseline: spec.baseline,

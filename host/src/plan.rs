@@ -19,6 +19,8 @@ mod runner_groups;
 mod search;
 mod second_document;
 mod template_env_vars;
+mod unused_flags;
+mod unused_overrides;
 pub mod validation;
 
 use std::sync::Arc;
@@ -40,6 +42,7 @@ pub use self::{
 use self::{
     digest::Digest,
     input_file::{PluginInput, Source},
+    unused_flags::{Feature, UsedFeatures},
 };
 pub use crate::run::job::Mode;
 use crate::{
@@ -143,6 +146,33 @@ pub enum Warning {
     AtKey(Problem),
     #[error("{0}")]
     General(String),
+    /// `winner` replaces the value that the setting `name` of `origin` gives to `key`.
+    #[error(
+        "{winner} overrides `{key}`, so `{name}` of {origin} does not apply to that key; remove one of them"
+    )]
+    Hidden {
+        name: String,
+        origin: String,
+        key: String,
+        winner: String,
+    },
+}
+
+/// The error of the plugin's schema would name only the key `variables`, and not the flag.
+fn check_variables(plugin: &Plugin, input: &PluginInput) -> Result<(), ExitError> {
+    let manifest = plugin.manifest();
+    let has_variables = manifest.declarations.common_keys.is_some()
+        || manifest.config_schema["additionalProperties"] != false
+        || !manifest.config_schema["properties"]["variables"].is_null();
+    let mut overrides = input.overrides.0.iter();
+    match overrides.find(|item| item.key() == "variables") {
+        Some(item) if !has_variables => bail_usage!(
+            "{}: plugin {} has no variables; set its keys with --config or --set KEY=VALUE",
+            item.source(),
+            manifest.name
+        ),
+        _ => Ok(()),
+    }
 }
 
 /// Resolves one request.
@@ -172,7 +202,21 @@ impl<'a> Resolver<'a> {
             messages.push(warning.to_string());
             (self.warn)(warning);
         };
-        let mut plan = Resolver::new(self.request, self.plugins, record).workload(kind)?;
+        let request = self.request;
+        let mut plan = Resolver::new(request, self.plugins, record).workload(kind)?;
+        let used = UsedFeatures::from_plan(&plan, request);
+        let mut warnings = request.warnings.clone();
+        warnings.extend(used.check_flags(&request.given_flags)?);
+        warnings.extend(unused_overrides::unused_variables(
+            request,
+            request.input.file(),
+        ));
+        if let Workload::Benchmark(benchmark) = &mut plan.workload {
+            benchmark.warnings_without_load = used
+                .without(Feature::Load)
+                .check_flags(&request.given_flags)?;
+        }
+        warnings.into_iter().map(Warning::General).for_each(record);
         plan.job.input_warnings.extend(messages);
         Ok(plan)
     }
@@ -191,7 +235,10 @@ impl<'a> Resolver<'a> {
         let plugin = self.load_plugin(&input, |world| {
             world.is_generator() || world == World::Benchmark
         })?;
+        check_variables(&plugin, &input)?;
+        let (request, config_file) = (self.request, input.config_file.as_deref());
         if plugin.world() == World::Benchmark {
+            self.warn_about_key_flags(config_file, &request.load.benchmark_keys.0);
             // A third-party plugin that reads the file itself may use all documents.
             if input.config_file.is_some() || self.plugins.is_builtin(&plugin) {
                 let file = self.request.input.file();
@@ -199,6 +246,7 @@ impl<'a> Resolver<'a> {
             }
             self.benchmark(plugin, &input)
         } else {
+            self.warn_about_key_flags(config_file, &[]);
             self.generator(&plugin, &input)
         }
     }
@@ -267,6 +315,9 @@ impl<'a> Resolver<'a> {
         }
         let mut access = Access::for_user_profile([&common.grants[..], &request.grants].concat());
         access.policy.enforces_baseline = request.enforces_baseline;
+        for warning in setup.warnings() {
+            (self.warn)(Warning::General(warning));
+        }
         setup.set_seed(request.seed)?;
         setup.set_pod_security(&access.policy)?;
         let outputs = request.outputs.prepare(&mut self.plugins)?;

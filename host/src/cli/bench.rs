@@ -21,6 +21,7 @@ use crate::{
     cli::{
         EngineArgs, LoadArgs,
         experiment_flags::{CommandLine, ExperimentArgs},
+        given_flags::GivenFlags,
         node_affinity_flags,
         run_flags::{AllowArgs, CommonArgs},
     },
@@ -57,17 +58,17 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
             return Ok(super::usage_errors::print(&error));
         }
     };
-    for flag in schema_flags::ignored_flags(&matches) {
-        live.warn(format_args!("--{flag} has no effect on {name}"));
-    }
+    let warnings: Vec<String> = schema_flags::ignored_flags(&matches)
+        .map(|flag| format!("--{flag} has no effect on {name}"))
+        .collect();
     let mut flags = BenchFlags::from_arg_matches(&matches).or_exit(Exit::Usage)?;
     flags.common.target.treat_empty_kubeconfig_as_in_cluster();
     let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
-    let request = to_request(name, &flags, &overrides)?;
+    let request = to_request(name, &flags, &overrides, &warnings)?;
     let command_line = CommandLine {
         args: &flags,
         target: |flags| &flags.common.target,
-        to_request: &|flags| to_request(name, flags, &overrides),
+        to_request: &|flags| to_request(name, flags, &overrides, &warnings),
         matches: Some((&command, &matches)),
     };
     match Experiment::detect(&command_line, &request, flags.experiment.to_request())? {
@@ -83,6 +84,7 @@ fn to_request(
     name: &str,
     flags: &BenchFlags,
     overrides: &[Override],
+    warnings: &[String],
 ) -> Result<RunRequest, ExitError> {
     let input = Input::Plugin {
         name: name.to_owned(),
@@ -94,6 +96,8 @@ fn to_request(
         &EngineArgs::defaults(flags.seed)?,
     )?;
     flags.allow.add_to(&mut request);
+    request.given_flags.clone_from(&flags.given.0);
+    request.warnings = warnings.to_vec();
     request.parameters.sets.0.extend_from_slice(overrides);
     request.pools = PoolPlacement {
         affinity: node_affinity_flags::to_map(&flags.vc_affinity),
@@ -129,6 +133,8 @@ fn run_scenario(
 /// Flags common to all scenarios. They may appear before or after the scenario name.
 #[derive(Clone, Debug, Args)]
 pub struct BenchFlags {
+    #[command(flatten)]
+    given: GivenFlags,
     /// Scenario configuration file (YAML or JSON).
     ///
     /// Scenario flags override the file. The host reads the common keys, such as `thresholds`.

@@ -1,12 +1,13 @@
 //! Combines the flag groups of `run`, `search` and `bench` into a [`RunRequest`].
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use clap::{Args, Command, Id, builder::Resettable};
 
 use super::{
     EngineArgs, LoadArgs, TargetArgs,
     common_flags::{CleanupArgs, LabelArgs, ParameterArgs, ThresholdArgs},
+    given_flags::GivenFlags,
     grant_flags::GrantArgs,
     namespace_flag::parse_namespace,
     output_flags::OutputArgs,
@@ -78,6 +79,8 @@ impl CommonArgs {
             },
             search: None,
             is_in_experiment: false,
+            given_flags: BTreeSet::new(),
+            warnings: Vec::new(),
             namespace: None,
             load: LoadOptions {
                 spec: load.to_spec(),
@@ -117,6 +120,8 @@ impl CommonArgs {
 // `bench` lacks these flags, because the keys of its scenarios have such names.
 #[derive(Clone, Debug, Args)]
 pub struct LoadRunArgs {
+    #[command(flatten)]
+    given: GivenFlags,
     /// Warn about unknown keys in the profile instead of failing.
     #[arg(
         long,
@@ -158,6 +163,7 @@ impl LoadRunArgs {
             .as_ref()
             .map(|_| self.runners.unwrap_or(1));
         request.namespace.clone_from(&self.namespace);
+        request.given_flags.clone_from(&self.given.0);
         request.load.lenient = self.lenient;
         request.plugin_memory_mib = Some(self.plugin_memory);
         Ok(request)

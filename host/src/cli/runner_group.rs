@@ -10,6 +10,7 @@ use crate::{
     cli::{
         TargetArgs,
         common_flags::{CleanupArgs, LabelArgs, ParameterArgs, ThresholdArgs},
+        given_flags::GivenFlags,
         grant_flags::GrantArgs,
         output_flags::OutputArgs,
         server_metrics_flags::ServerArgs,
@@ -105,6 +106,8 @@ Examples:
   kperf-host rg run --runner-image registry.example/kperf-host:1 --wait \\
     --runnergroup examples/runner-groups/lists.yaml")]
 pub struct RunArgs {
+    #[command(flatten)]
+    given: GivenFlags,
     /// Runner group file.
     ///
     /// A path, file:///ABSOLUTE/PATH, or configmap://NAME?namespace=default&specName=spec. Repeatable: all groups run

@@ -1,8 +1,9 @@
 //! Warns about values of an experiment that are valid, but probably not what the user meant.
 
-use std::iter::zip;
+use std::{collections::BTreeSet, iter::zip};
 
 use super::{Experiment, journal::Factor, variants::origin};
+use crate::input::overrides::unqualified;
 
 impl Experiment<'_> {
     pub(super) fn likely_mistakes(&self) -> Vec<String> {
@@ -19,10 +20,42 @@ impl Experiment<'_> {
                 r#"--vary {name}: the empty value after the last comma is ignored; to run it, use a JSON list such as ["a", ""]"#
             ));
         }
+        warnings.extend(self.replaced_flags());
         if self.repeat == 1 && !self.table.tolerances.is_empty() {
             let message =
                 "a tolerance cannot be tested with one run of each variant; add --repeat 5";
             warnings.push(message.to_owned());
+        }
+        warnings
+    }
+
+    /// A flag pins a factor of the file to one value, but `--vary` replaces the value of the flag.
+    fn replaced_flags(&self) -> BTreeSet<String> {
+        let given = self.invocation.given_flags();
+        let mut warnings = BTreeSet::new();
+        for (flag, value) in self.variants.iter().flat_map(|variant| &variant.flags) {
+            let text = given.get(*flag).and_then(|values| values.last());
+            if text.is_some_and(|text| !text.is_empty() && text != value) {
+                warnings.insert(format!(
+                    "--{flag} has no effect: the experiment varies its value"
+                ));
+            }
+        }
+        let load_flags = self
+            .base
+            .load
+            .benchmark_keys
+            .0
+            .iter()
+            .filter(|_| !self.outline.is_load);
+        for item in self.base.parameters.sets.0.iter().chain(load_flags) {
+            let (name, mut factors) = (item.name(), self.options.spec.factors.iter());
+            if factors.any(|factor| unqualified(&factor.name) == name) {
+                let flag = item.source();
+                warnings.insert(format!(
+                    "{flag} has no effect on `{name}`: --vary replaces its value"
+                ));
+            }
         }
         warnings
     }

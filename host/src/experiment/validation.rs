@@ -13,9 +13,9 @@ use super::{
     variants::{Variant, closest_flag},
 };
 use crate::{
-    input::overrides::Override,
+    input::overrides::{Override, unqualified},
     output::live_progress::LiveView,
-    plan::{self, Mode, Warning},
+    plan::{self, Mode, RunPlan, RunRequest, Warning},
     plugins::opened_files,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal::{line_filter::LineFilter, slow_step::SlowStep},
@@ -47,7 +47,7 @@ impl Experiment<'_> {
                 }
                 // Random values in templates must not make the plans differ.
                 request.seed.get_or_insert(0);
-                let checked = plan::resolve(&request, warn)?.check(&self.columns, warn)?;
+                let checked = self.resolve(&request, warn)?.check(&self.columns, warn)?;
                 if self.base.mode == Mode::Execute {
                     readiness::check_target(&request, variant)?;
                 }
@@ -74,6 +74,29 @@ impl Experiment<'_> {
             inputs,
             warnings,
         })
+    }
+
+    /// Fails if a load flag hides all values of a factor. If it hides a named value, the factor may have other effects.
+    fn resolve(
+        &self,
+        request: &RunRequest,
+        warn: &mut dyn FnMut(Warning),
+    ) -> Result<RunPlan, ExitError> {
+        let is_factor = |name: &str| {
+            let mut factors = self.factors.iter();
+            factors.any(|factor| unqualified(&factor.name) == name && factor.levels.len() > 1)
+        };
+        let mut conflict = None;
+        let plan = plan::resolve(request, &mut |warning: Warning| match &warning {
+            Warning::Hidden { name, .. } if self.outline.is_load && is_factor(name) => {
+                conflict = Some(warning)
+            }
+            _ => warn(warning),
+        });
+        match conflict {
+            Some(warning) => bail_usage!("{warning}"),
+            None => plan,
+        }
     }
 
     /// The readers of files and configurations reject an unknown name without knowing that flags can vary too.

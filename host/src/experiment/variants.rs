@@ -12,9 +12,7 @@ use serde_json::{Map, Value};
 use super::{Experiment, journal::Factor, provenance::Redactor};
 use crate::{
     input::{
-        common_keys::experiment::{
-            CommandSpec, ExperimentFile, ExperimentSpec, FactorSpec, Level, MAX_RUNS,
-        },
+        common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
         overrides::{Override, Overrides, unqualified},
         variables::nested,
     },
@@ -258,33 +256,6 @@ fn render(
         values.insert(
             name,
             setting.keep_text(setting.value(&defaults, &Value::Null)),
-        );
-    }
-    Ok(())
-}
-
-/// Rejects a factor that sets a key of the spec, if a load flag overrides that key.
-pub(super) fn check_not_overridden(
-    factor: &FactorSpec,
-    file: &ExperimentFile,
-    flags: &BTreeSet<&str>,
-) -> anyhow::Result<()> {
-    let written = serde_json::to_value(&file.written).unwrap_or_default();
-    let mut keys = Vec::new();
-    for path in ["spec", "specs.0", "loads.0"] {
-        keys.extend(factor.name.strip_prefix(&format!("{path}.")));
-        let spec = written.pointer(&format!("/{}", path.replace('.', "/")));
-        for (key, value) in spec.and_then(Value::as_object).into_iter().flatten() {
-            if used_in(&value.to_string(), &file.variables).contains(unqualified(&factor.name)) {
-                keys.push(key.as_str());
-            }
-        }
-    }
-    for flag in keys.iter().filter_map(|key| find_flag(LOAD_FLAGS, key)) {
-        ensure!(
-            !flags.contains(flag),
-            "{}: --{flag} overrides the varied values; remove one of them",
-            origin(factor)
         );
     }
     Ok(())

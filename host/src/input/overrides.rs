@@ -135,6 +135,13 @@ impl Override {
         Ok(())
     }
 
+    /// Names the origin without the value, which may be secret.
+    pub fn source(&self) -> &str {
+        let flag = self.origin.split([' ', '=']).next();
+        flag.filter(|flag| flag.starts_with("--"))
+            .unwrap_or("the experiment")
+    }
+
     /// The top-level key.
     pub fn key(&self) -> &str {
         self.path.first().map_or("", String::as_str)

@@ -35,7 +35,7 @@ use kperf_formats::status_pattern::StatusPattern;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
-pub use request_entry::{PLUGIN_KEYS, WORKFLOW_KEYS, request_keys};
+pub use request_entry::{PLUGIN_KEYS, UNUSED_PAYLOAD, WORKFLOW_KEYS, request_keys, uses_payload};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
 pub use runner_group_spec::{GROUP_KEYS, GroupFile, MAX_RUNNERS, parse_group, read_group};
@@ -177,6 +177,11 @@ impl LoadSpec {
             1 => "load".to_owned(),
             _ => format!("load-{}", index + 1),
         })
+    }
+
+    /// Returns the name by which `--set` addresses a key of the spec, such as `specs.0.rate`.
+    pub fn setting_name(&self, key: &str) -> String {
+        format!("{}.{key}", self.path.replace('[', ".").replace(']', ""))
     }
 
     /// Returns whether the spec has `stages` or `arrivals`.

@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow, bail};
 use kperf_runtime::{Plugin, World};
 use kperf_text::flag;
 
-use super::{Input, Resolver};
+use super::{Input, Resolver, Warning};
 use crate::{
     input::{
         file_types::{Environment, FileType},
@@ -17,7 +17,6 @@ use crate::{
     },
     plugins::file_access::{FileAccess, parent_dir},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    terminal,
 };
 
 /// The definition of a run's workload.
@@ -122,7 +121,7 @@ impl Resolver<'_> {
         let mut file_type = workload.file_type;
         let plugin = self.plugins.load(&workload.plugin)?;
         if !workload.is_builtin {
-            restrict_to_named_file(&mut file_type, &workload.plugin);
+            restrict_to_named_file(&mut file_type, &workload.plugin, self.warn);
         }
         let origin = file.display().to_string();
         let mut root = self.request.files.clone();
@@ -242,12 +241,12 @@ pub(super) fn relative_path(file: &Path, directory: &Path) -> anyhow::Result<Str
 }
 
 /// Removes the declarations that would give a third-party plugin access to more than the file that the user named.
-fn restrict_to_named_file(file_type: &mut FileType, plugin: &str) {
+fn restrict_to_named_file(file_type: &mut FileType, plugin: &str, warn: &mut dyn FnMut(Warning)) {
     file_type.working_directory = None;
     if let Some(Environment { into, .. }) = file_type.environment.take() {
-        terminal::warn(format_args!(
+        warn(Warning::General(format!(
             "plugin {plugin} requests environment variables, which third-party plugins do not receive; pass values with --set {into}.NAME=VALUE"
-        ));
+        )));
     }
 }
 

@@ -13,7 +13,6 @@ use super::{
 };
 use crate::{
     input::{
-        common_keys::experiment,
         overrides::Override,
         profile::{self, CountOrAuto, Profile},
     },
@@ -180,20 +179,9 @@ impl Resolver<'_> {
         schedule: Schedule,
     ) -> Result<RunPlan, ExitError> {
         let request = self.request;
-        // The flags of an experiment remain valid when `--set experiment=null` runs its file once.
-        let mut sets = request.parameters.sets.0.iter();
-        let is_experiment =
-            request.is_in_experiment || sets.any(|item| item.path == [experiment::KEY]);
-        for (values, flag) in [
-            (&request.allowed_programs, "--allow"),
-            (&request.allowed_urls, "--allow-url"),
-        ] {
-            if !values.is_empty() && !is_experiment {
-                bail_usage!("{flag} applies only to benchmarks, not to load tests");
-            }
-        }
         self.assign_scope(&mut profile);
         profile.flags = request.load.spec.clone();
+        self.warn_about_load_flags(&profile);
         if request.is_in_experiment && profile.specs.len() > 1 {
             profile.move_connection_flags_to_specs();
         }

@@ -1,6 +1,7 @@
 //! A run as the user wrote it. No file has been read yet.
 
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -32,6 +33,10 @@ pub struct RunRequest {
     pub mode: Mode,
     pub search: Option<SearchOptions>,
     pub is_in_experiment: bool,
+    /// The long names of the flags on the command line, without dashes in front.
+    pub given_flags: BTreeSet<String>,
+    /// The command's own warnings about its flags.
+    pub warnings: Vec<String>,
     pub target: TargetRequest,
     pub namespace: Option<String>,
     pub load: LoadOptions,

@@ -1,11 +1,16 @@
 //! The plans of runner group files: one job for each group.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, path::Path};
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::grant::Grant;
 
-use super::{Mode, Resolver, RunRequest, Warning, load::check_thresholds};
+use super::{
+    Mode, Resolver, RunRequest, Warning,
+    load::check_thresholds,
+    unused_flags::{Feature, UsedFeatures},
+    unused_overrides,
+};
 use crate::{
     input::{common_keys::CommonKeys, profile::GroupFile},
     output::{live_progress::LiveView, selection::OutputSelection, url_redaction::redact_urls},
@@ -87,6 +92,8 @@ impl GroupRequest {
                 file.profile.set_files_directory(self.run.files.as_deref());
             }
             resolver.warn_all(&file.warnings);
+            resolver
+                .warn_about_hidden_keys(local_path(uri), &keys_replaced_by_flags(&file, options));
             resolver.warn_all(&file.profile.resolve().or_exit(Exit::Usage)?.warnings);
             let files = file.profile.files();
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
@@ -114,6 +121,11 @@ impl GroupRequest {
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
             let mut warnings = PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds);
             warnings.extend(object_hints::repetition_warnings(group.phases(), false));
+            warnings.extend(group.setup.warnings());
+            warnings.extend(used_features(&launcher).check_flags(&self.run.given_flags)?);
+            // Another group may use the variable.
+            let only_file = local_path(uri).filter(|_| uris.len() == 1);
+            warnings.extend(unused_overrides::unused_variables(&self.run, only_file));
             live.warn_all(&warnings);
             job.input_warnings.extend(warnings);
             live.warn_all(&group.warnings);
@@ -189,6 +201,52 @@ impl GroupRequest {
             _ => Ok(()),
         }
     }
+}
+
+fn local_path(uri: &SpecUri) -> Option<&Path> {
+    match uri {
+        SpecUri::File(path) => Some(path),
+        SpecUri::ConfigMap { .. } => None,
+    }
+}
+
+fn keys_replaced_by_flags(file: &GroupFile, options: &GroupOptions) -> Vec<(String, &'static str)> {
+    [
+        (
+            "count",
+            "--runners",
+            options.count.is_some_and(|count| count != file.count),
+        ),
+        (
+            "image",
+            "--runner-image",
+            options.image.is_some() && options.image != file.image,
+        ),
+        ("nodeAffinity", "--affinity", !options.affinity.is_empty()),
+        (
+            "readyTimeout",
+            "--ready-timeout",
+            options.ready_timeout.is_some() && options.ready_timeout != file.ready_timeout,
+        ),
+    ]
+    .into_iter()
+    .filter(|(_, _, is_replaced)| *is_replaced)
+    .map(|(key, flag, _)| (key.to_owned(), flag))
+    .collect()
+}
+
+fn used_features(launcher: &Launcher) -> UsedFeatures {
+    let has_pods = matches!(launcher.site, Site::Cluster { .. });
+    let mut used = UsedFeatures::default();
+    used.record(Feature::Profile, true);
+    used.record(Feature::Load, true);
+    used.record(Feature::RunnerPods, has_pods);
+    used.record(Feature::Namespace, has_pods);
+    used.record(
+        Feature::Result,
+        launcher.supervision != Supervision::Detached,
+    );
+    used
 }
 
 /// Rejects the settings that need a launcher until the end of the load.

@@ -77,6 +77,11 @@ impl Resolver<'_> {
             let message = "--timeout is shorter than --step; the first step still runs to its end";
             (self.warn)(Warning::General(message.to_owned()));
         }
+        let step_seconds = options.step.as_secs().max(1);
+        if options.step != Duration::from_secs(step_seconds) {
+            let message = format!("--step takes whole seconds, so it is {step_seconds} s");
+            (self.warn)(Warning::General(message));
+        }
         let file = request.input.file();
         let (mut job, workload) = self.step_workload(file, options)?;
         // The thresholds apply to each step, not to the whole run. A step has only one load.
@@ -88,7 +93,7 @@ impl Resolver<'_> {
         let expressions: Vec<&str> = thresholds.iter().map(ThresholdSpec::expression).collect();
         let mut config = json!({
             "limits": expressions, "from": options.from, "to": options.to, "precision": options.precision_percent / 100.0,
-            "stepSeconds": options.step.as_secs().max(1), "runners": request.runners.unwrap_or(1),
+            "stepSeconds": step_seconds, "runners": request.runners.unwrap_or(1),
             "clients": request.load.spec.client.and_then(CountOrAuto::fixed),
             "connections": request.load.spec.conns.and_then(CountOrAuto::fixed),
             "timeoutSeconds": request.timeout.map(|timeout| timeout.as_secs()),
@@ -161,6 +166,9 @@ impl Resolver<'_> {
             &input.files,
             self.request.namespace.clone(),
         )?;
+        for warning in job.setup.warnings() {
+            (self.warn)(Warning::General(warning));
+        }
         job.setup.set_seed(job.seed)?;
         job.observe = self.components(&file.common, &input.files)?.specs;
         *content = file.config;
@@ -240,10 +248,20 @@ impl Resolver<'_> {
                 "{flag} does not apply to an operator file: the search varies the rate at which this process creates the objects"
             );
         }
+        self.warn_about_searched_keys(&["rate", "count"].map(str::to_owned));
         let input = self.named_plugin(shorthands::SEARCH_OPERATOR, Some(path))?;
         let plugin = self.plugins.load(&input.name).or_exit(Exit::Plugin)?;
         let (job, file) = self.read_benchmark_file(&plugin, &input)?;
         Ok((job, StepWorkload::Operator(Box::new(file))))
+    }
+
+    /// An experiment has its own warning about variants that do not differ.
+    fn warn_about_searched_keys(&mut self, keys: &[String]) {
+        let request = self.request;
+        if !request.is_in_experiment {
+            let keys: Vec<_> = keys.iter().map(|key| (key.clone(), "the search")).collect();
+            self.warn_about_hidden_keys(request.input.file(), &keys);
+        }
     }
 
     fn request_steps(
@@ -297,6 +315,12 @@ impl Resolver<'_> {
             kind_discovery::check(&phases, &job.target, job.setup.defined_kinds())?;
         }
         profile.flags = request.load.spec.clone();
+        self.warn_about_load_flags(&profile);
+        let rate = options.grow.is_none().then_some("rate");
+        let searched: Vec<String> = (["total", "duration"].into_iter().chain(rate))
+            .flat_map(|key| profile.specs.iter().map(move |spec| spec.setting_name(key)))
+            .collect();
+        self.warn_about_searched_keys(&searched);
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         profile.common.setup.clear();
         profile.common.observe = None;

@@ -2,13 +2,13 @@
 
 mod file_result;
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use anyhow::anyhow;
 use kperf_results::threshold::ThresholdSpec;
 
 pub use self::file_result::FileResult;
-use super::{Resolver, RunRequest, Warning, load::Schedule};
+use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, unused_overrides};
 use crate::{
     input::{
         format_detection::{FileKind, with_article},
@@ -44,7 +44,8 @@ pub fn validate(
         exit => Err(anyhow!("invalid {name}: the dry run failed")).or_exit(exit),
     };
     let dry_run_view = LiveView::new(live.is_plain());
-    match &kind {
+    let is_load = matches!(kind, FileKind::Profile | FileKind::RunnerGroup);
+    let description = match &kind {
         FileKind::Profile => resolver.validate_profile(file, show),
         FileKind::RunnerGroup => resolver.validate_runner_group(file),
         FileKind::Rules => resolver.validate_queries(file),
@@ -57,10 +58,22 @@ pub fn validate(
         }
         FileKind::Workload(workload) => {
             let name = workload.file_type.name.clone();
-            check(&name, resolver.resolve(Some(kind))?.run(dry_run_view)?.exit)?;
+            let plan = resolver.resolve(Some(kind))?;
+            let profile_warnings = match &plan.workload {
+                Workload::Benchmark(benchmark) => Arc::clone(&benchmark.profile_warnings),
+                Workload::Load(_) => Arc::default(),
+            };
+            check(&name, plan.run(dry_run_view)?.exit)?;
+            for warning in profile_warnings.lock().iter() {
+                result.warn(Warning::General(warning.clone()), live);
+            }
             Ok(with_article(&name))
         }
+    }?;
+    for warning in unused_overrides::unused_variables(request, is_load.then_some(file)) {
+        result.warn(Warning::General(warning), live);
     }
+    Ok(description)
 }
 
 impl Resolver<'_> {

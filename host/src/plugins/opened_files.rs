@@ -13,6 +13,11 @@ pub(super) fn record(path: &Path) {
     PATHS.lock().insert(path.to_owned());
 }
 
+/// Returns the files that were opened since the last call of [`take`].
+pub fn paths() -> BTreeSet<PathBuf> {
+    PATHS.lock().clone()
+}
+
 /// Returns the files that were opened since the last call.
 pub fn take() -> BTreeSet<PathBuf> {
     std::mem::take(&mut PATHS.lock())

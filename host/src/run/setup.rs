@@ -9,6 +9,7 @@ mod documents;
 mod object_template;
 mod readiness;
 mod stage;
+mod warnings;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
@@ -36,7 +37,7 @@ use crate::{
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::run_id,
-    terminal::{print_message, warn},
+    terminal::print_message,
 };
 
 /// Half of etcd's default storage quota.
@@ -136,7 +137,6 @@ impl Setup {
                 .push((entry.clone(), documents.into_iter().map(Arc::new).collect()));
         }
         self.build_steps()?;
-        self.warn_about_owners();
         Ok(self)
     }
 
@@ -153,20 +153,6 @@ impl Setup {
             }
         }
         parts.join("\n")
-    }
-
-    fn warn_about_owners(&self) {
-        let mut owned = self.templates().filter(|template| {
-            template.first().value["metadata"]["ownerReferences"][0].is_object()
-        });
-        if let Some(first) = owned.next() {
-            warn(format_args!(
-                "{}: the garbage collector deletes an object whose owners do not exist; \
-                 remove `metadata.ownerReferences` from exported objects (found in {})",
-                first.location(),
-                kperf_text::count(owned.count() + 1, "manifest")
-            ));
-        }
     }
 
     fn build_steps(&mut self) -> anyhow::Result<()> {

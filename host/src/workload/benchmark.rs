@@ -36,10 +36,11 @@ mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use self::measurement::BenchmarkWorkload;
@@ -88,6 +89,10 @@ pub struct Benchmark {
     pub split_between: Option<u32>,
     /// Writes a result in kperf's format in addition to the other outputs.
     pub kperf: Option<KperfResult>,
+    /// The warnings about flags that apply if the plugin ends without having started a load.
+    pub warnings_without_load: Vec<String>,
+    /// Receives the warnings about the profiles of the plugin's loads, for a validation, which has no report.
+    pub profile_warnings: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Benchmark {
@@ -110,6 +115,8 @@ impl Benchmark {
             split_between: None,
             has_user_profile: false,
             kperf: None,
+            warnings_without_load: Vec::new(),
+            profile_warnings: Arc::default(),
         }
     }
 

@@ -13,6 +13,8 @@ fn profile(spec_keys: &str) -> String {
 #[track_caller]
 fn warnings(kperf: &Kperf, command: &str, exit_code: i32) -> Vec<String> {
     let command = format!("{command} --sim=pods=0 --server-metrics=off --output json=report.json");
+    // A dry run does not replace a report.
+    std::fs::remove_file(kperf.path("report.json")).ok();
     let arguments: Vec<&str> = command.split_whitespace().collect();
     let output = kperf.run(&arguments).assert_exit_code(exit_code);
     let report = kperf.json("report.json");
@@ -72,7 +74,6 @@ fn request_without_shares_is_reported_in_every_kind_of_run() {
         ("rg run --local --runnergroup group.yaml", 0),
         ("search load.yaml --dry-run", 0),
     ] {
-        std::fs::remove_file(kperf.path("report.json")).ok();
         assert_warnings(
             &warnings(&kperf, command, exit_code),
             &["requests[1]: this request is never sent, because it has no `shares`"],
@@ -80,6 +81,13 @@ fn request_without_shares_is_reported_in_every_kind_of_run() {
     }
     for file in ["load.yaml", "group.yaml"] {
         assert_eq!(warned_keys(&kperf, file), json!(["specs[0].requests[1]"]));
+    }
+    let incident = format!(
+        "incident: test\nloads: [{{name: a, rate: 5, {requests}}}]\ndisruptions: [{{name: b, rate: 5, requests: [{GET}]}}]\n"
+    );
+    for experiment in ["", "experiment: {repeat: 2}"] {
+        kperf.write("incident.yaml", &format!("{incident}{experiment}"));
+        assert_eq!(warned_keys(&kperf, "incident.yaml"), json!([null]));
     }
 }
 
@@ -138,5 +146,132 @@ fn second_document_of_a_variables_file_is_reported() {
         let command = "run load.yaml --variables values.yaml";
         assert_warnings(&warnings(&kperf, command, 0), expected);
         assert_eq!(kperf.json("report.json")["overall"]["sent"], 2);
+    }
+}
+
+#[test]
+fn flag_that_hides_a_setting_is_reported() {
+    let kperf = kperf!();
+    let variables = "version: 1, variables: {speed: 100, spare: 1}";
+    let load = profile("total: 2, rate: $speed").replace("version: 1", variables);
+    kperf.write("load.yaml", &load);
+    kperf.write(
+        "group.yaml",
+        &format!("{{count: 1, loadProfile: {}}}", profile("total: 2")),
+    );
+    let hidden = "--rate overrides `specs.0.rate`, so";
+    for (command, expected) in [
+        (
+            "run load.yaml --set specs.0.rate=50 --rate 200",
+            &[hidden][..],
+        ),
+        ("run load.yaml --set speed=50 --rate 200", &[hidden]),
+        ("run load.yaml --set speed=200 --rate 200 --total 3", &[]),
+        (
+            "run load.yaml --set spare=2",
+            &["--set spare has no effect"],
+        ),
+        (
+            "search load.yaml --set speed=50 --dry-run",
+            &["the search overrides `specs.0.rate`"],
+        ),
+        (
+            "rg run --runnergroup group.yaml --set count=2 --local 1",
+            &["--runners overrides `count`"],
+        ),
+    ] {
+        assert_warnings(&warnings(&kperf, command, 0), expected);
+    }
+}
+
+#[test]
+fn flag_without_its_feature_is_reported() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 2"));
+    kperf.write(
+        "group.yaml",
+        &format!("{{count: 1, loadProfile: {}}}", profile("total: 2")),
+    );
+    for (command, expected) in [
+        (
+            "run load.yaml --rate 100 --tick 1ms --deadline 5s --lenient",
+            &[][..],
+        ),
+        (
+            "run load.yaml --tick 1ms --rg-affinity a=b",
+            &["--rg-affinity has no effect", "--tick has no effect"],
+        ),
+        (
+            "rg run --runnergroup group.yaml --local --affinity a=b",
+            &["--affinity has no effect"],
+        ),
+        (
+            "run --plugin pod_startup_latency --deadline 5s --dry-run",
+            &["--deadline has no effect"],
+        ),
+        (
+            "bench list_configmaps --eks --cpu 2 --total 1 --set total=2 --dry-run --result result.json",
+            &[
+                "--total overrides `total`",
+                "--cpu has no effect",
+                "--eks has no effect",
+            ],
+        ),
+        (
+            "bench node10_job1_pod100 --eks --dry-run --result result.json",
+            &[],
+        ),
+    ] {
+        assert_warnings(&warnings(&kperf, command, 0), expected);
+    }
+}
+
+#[test]
+fn payload_without_a_reference_is_reported() {
+    let kperf = kperf!();
+    for (value, count) in [("text", 2), ("$payload", 0)] {
+        let entry = |name: &str| {
+            format!(
+                "payload: 10, manifest: {{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}, namespace: $namespace}}, data: {{a: {value}}}}}"
+            )
+        };
+        let (setup, request) = (entry("a"), entry("b"));
+        kperf.write(
+            "load.yaml",
+            &format!(
+                "{{version: 1, setup: [{{{setup}}}], specs: [{{total: 1, requests: [{{request: {{verb: create, {request}}}}}]}}]}}"
+            ),
+        );
+        let expected = vec!["`payload` has no effect"; count];
+        assert_warnings(&warnings(&kperf, "run load.yaml", 0), &expected);
+    }
+}
+
+#[test]
+fn experiment_reports_hidden_and_replaced_values() {
+    let kperf = kperf!();
+    let experiment =
+        "version: 1, experiment: {vary: {level: {a: {specs.0.total: 1}, b: {specs.0.total: 2}}}}";
+    kperf.write(
+        "named.yaml",
+        &profile("total: 1").replace("version: 1", experiment),
+    );
+    kperf.write("load.yaml", &profile("total: 1"));
+    for (command, expected, count) in [
+        (
+            "run named.yaml --total 3",
+            "--total overrides `specs.0.total`",
+            1,
+        ),
+        ("run named.yaml --rate 100", "overrides", 0),
+        (
+            "run load.yaml --vary total=1,2 --total 3",
+            "--total has no effect",
+            1,
+        ),
+    ] {
+        let mut messages = warnings(&kperf, command, 0);
+        messages.retain(|message| message.contains(expected));
+        assert_eq!(messages.len(), count, "{command}: {messages:?}");
     }
 }

@@ -5,7 +5,7 @@
 //! spec. A spec with `auto`, `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients
 //! on demand. Each entry of `loads` is resolved like a first spec.
 
-use std::{ops::RangeInclusive, time::Duration};
+use std::{fmt::Debug, iter::zip, ops::RangeInclusive, time::Duration};
 
 use kperf_engine::config::{
     ArrivalProcess, DEFAULT_MAX_STREAMS, EngineConfig, Growth, Pacing, PhaseConfig, Protocol,
@@ -89,7 +89,41 @@ impl Connections {
     }
 }
 
+impl LoadSpec {
+    /// Returns each flag that can override a key, with the key and its value in this spec.
+    fn flag_values(&self) -> [(&'static str, &'static str, Option<String>); 8] {
+        fn text(value: Option<impl Debug>) -> Option<String> {
+            value.map(|value| format!("{value:?}"))
+        }
+        [
+            ("--rate", "rate", text(self.rate)),
+            ("--total", "total", text(self.total)),
+            ("--duration", "duration", text(self.duration)),
+            ("--conns", "conns", text(self.conns)),
+            ("--client", "client", text(self.client)),
+            ("--content-type", "contentType", text(self.content_type)),
+            ("--disable-http2", "disableHTTP2", text(self.disable_http2)),
+            ("--max-retries", "maxRetries", text(self.max_retries)),
+        ]
+    }
+}
+
 impl Profile {
+    /// Returns the keys to which the flags give another value, each with its flag.
+    pub fn keys_replaced_by_flags(&self) -> Vec<(String, &'static str)> {
+        let mut keys = Vec::new();
+        for spec in &self.specs {
+            for ((flag, key, given), (_, _, written)) in
+                zip(self.flags.flag_values(), spec.flag_values())
+            {
+                if given.is_some() && written.is_some() && given != written {
+                    keys.push((spec.setting_name(key), flag));
+                }
+            }
+        }
+        keys
+    }
+
     /// Applies the flags that do not shape the load to every spec, so that they can vary with several specs.
     pub fn move_connection_flags_to_specs(&mut self) {
         let (conns, content_type) = (self.flags.conns.take(), self.flags.content_type.take());
@@ -106,8 +140,12 @@ impl Profile {
     pub fn resolve(&self) -> Result<ResolvedProfile, ProfileError> {
         if self.specs.len() > 1 && self.flags != LoadSpec::default() {
             let key = self.order.key();
+            let flags: Vec<&str> = (self.flags.flag_values().into_iter())
+                .filter_map(|(flag, _, value)| value.map(|_| flag))
+                .collect();
+            let flags = flags.join(", ");
             let message = format!(
-                "CLI flag overrides are not allowed when config has multiple {key}; remove the load flags and set the values in each spec"
+                "CLI flag overrides are not allowed when config has multiple {key}; remove {flags}, and set the values in each spec"
             );
             return Err(self.problem(key, message).into());
         }

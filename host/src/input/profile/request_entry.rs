@@ -59,6 +59,14 @@ pub fn request_keys() -> Vec<Key> {
     keys
 }
 
+pub const UNUSED_PAYLOAD: &str = "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key";
+
+/// Returns whether a template refers to the built-in variable `payload`.
+pub fn uses_payload(template: &Value) -> bool {
+    let text = template.to_string();
+    text.contains("$payload") || text.contains("${payload")
+}
+
 fn entry_forms() -> impl Iterator<Item = EntryForm> {
     [EntryForm::Request, EntryForm::Steps]
         .into_iter()
@@ -160,6 +168,9 @@ impl FieldReader<'_> {
                 );
             }
         }
+        if let Some(config) = entry.config.as_ref().filter(|_| entry.form.is_iteration()) {
+            self.check_payload(&entry.config_path, config);
+        }
         Some(RequestSpec {
             shares,
             // The name of a workflow is part of its configuration.
@@ -167,6 +178,24 @@ impl FieldReader<'_> {
             expect,
             ..entry
         })
+    }
+
+    /// Only the plugin reads the files of requests.
+    fn check_payload(&mut self, path: &str, config: &Value) {
+        let steps = config["steps"].as_array().into_iter().flatten();
+        let has_file = steps
+            .chain([config])
+            .any(|request| request["file"].is_string());
+        let variables =
+            serde_json::to_value(self.document.value.get("variables")).unwrap_or_default();
+        if config["payload"].as_u64() > Some(0)
+            && !has_file
+            && !uses_payload(config)
+            && !uses_payload(&variables)
+        {
+            self.warnings
+                .push(self.document.problem(path, UNUSED_PAYLOAD));
+        }
     }
 
     fn entry_name(&mut self, path: &str, map: &Mapping) -> Option<String> {

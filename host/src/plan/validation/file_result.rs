@@ -26,7 +26,7 @@ pub struct FileResult {
     warnings: Vec<Diagnostic>,
 }
 
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, PartialEq, Serialize)]
 struct Diagnostic {
     message: String,
     line: Option<usize>,
@@ -80,10 +80,14 @@ impl FileResult {
     /// Prints and records a warning.
     pub fn warn(&mut self, warning: Warning, live: &LiveView) {
         live.warn(&warning);
-        self.warnings.push(match warning {
+        let diagnostic = match warning {
             Warning::AtKey(problem) => Diagnostic::from(&problem),
-            Warning::General(message) => Diagnostic::without_location(message),
-        });
+            other => Diagnostic::without_location(other.to_string()),
+        };
+        // Each variant of an experiment repeats the warnings about its file.
+        if !self.warnings.contains(&diagnostic) {
+            self.warnings.push(diagnostic);
+        }
     }
 
     #[must_use]

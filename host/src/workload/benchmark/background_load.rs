@@ -156,6 +156,10 @@ impl BackgroundLoads {
         }
     }
 
+    pub(super) fn has_started_any(&self) -> bool {
+        self.started.load(Ordering::Relaxed) > 0
+    }
+
     /// Returns the index and seed of the run's next load.
     fn next_seed(&self) -> (u32, u64) {
         let index = self.started.fetch_add(1, Ordering::Relaxed);

@@ -192,6 +192,9 @@ pub fn validate_silently(
     if let Some(error) = declared.config_error {
         bail_usage!("{error}");
     }
+    for warning in benchmark.profile_warnings.lock().iter() {
+        warn(warning.clone());
+    }
     // The benchmark may need objects that only the real target has. It need not support dry runs.
     if !declared.has_passed && !declared.has_ended_at_write {
         for caveat in declared.intents.caveats() {
@@ -445,6 +448,7 @@ fn silent_dry_run(
         allowed_tokens: benchmark.allowed_tokens.clone(),
         runners: benchmark.runners.clone(),
         has_user_profile: benchmark.has_user_profile,
+        profile_warnings: Arc::clone(&benchmark.profile_warnings),
         ..Benchmark::new(
             plugin,
             config,

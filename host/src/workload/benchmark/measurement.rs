@@ -135,6 +135,12 @@ impl Measurement for BenchmarkMeasurement {
         };
         let (host, benchmark) = (&self.host, &self.host.benchmark);
         host.report_unmeasured_work();
+        if !benchmark.is_dry_run() && outcome.is_pass() && !host.loads.has_started_any() {
+            live.warn_all(&benchmark.warnings_without_load);
+            run.job
+                .input_warnings
+                .extend(&benchmark.warnings_without_load);
+        }
         let (phases, mut results, run_info) = host.recorder.take(elapsed, outcome.report(host));
         retry_report::report(&host.session.retries().by_class(), &mut results);
         let missing_grants = host.session.gate().missing_grants();

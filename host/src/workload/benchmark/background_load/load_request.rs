@@ -88,6 +88,10 @@ impl Host {
     pub(super) fn warn_about_profile(&self, message: String) {
         if !self.benchmark.has_user_profile {
             self.warn_before_start(&message);
+            self.benchmark
+                .profile_warnings
+                .lock()
+                .insert(message.clone());
             self.recorder
                 .add_distinct_finding(Severity::Warning, code::INPUT_WARNING, message);
         }
