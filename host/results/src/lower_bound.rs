@@ -16,9 +16,11 @@ pub const AT_MOST: &str = "at-most";
 /// Marks a value of an incomplete or shifted period. The true value may be higher or lower.
 pub const PARTIAL: &str = "partial";
 
-/// The name of a metric that exists only while a part of a benchmark is evaluated: the fraction of the part's load that
-/// was served before the first scrape of the API servers.
-pub const MISSED_LOAD: &str = "kperf-host.io/missed-load";
+/// A metric that exists only while a step is evaluated: the fraction of its load that preceded the end of the first
+/// scrape of the API servers.
+pub const LOAD_BEFORE_SCRAPE: &str = "kperf-host.io/load-before-scrape";
+/// Likewise, the part of that fraction which the servers' request counters lack.
+pub const UNCOUNTED_LOAD: &str = "kperf-host.io/uncounted-load";
 
 pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
     // Reports of earlier releases do not label this peak.

@@ -6,12 +6,12 @@ use kperf_report::{Metric, Report};
 use super::ThresholdSpec;
 use crate::{
     estimate::{Estimate, MissingCause, Uncertainty},
-    lower_bound::{BOUND_LABEL, MISSED_LOAD, has_unscraped_server},
+    lower_bound::{BOUND_LABEL, LOAD_BEFORE_SCRAPE, UNCOUNTED_LOAD, has_unscraped_server},
     names::metric,
 };
 
 /// A larger fraction of uncounted requests may also be the share of an API server that was never scraped.
-const MAX_MISSED_LOAD: f64 = 0.2;
+const MAX_UNCOUNTED_LOAD: f64 = 0.2;
 /// The metrics that are sums over the time between two scrapes.
 const TOTALS: [&MetricName; 13] = [
     metric::SERVER_ANSWERED,
@@ -45,15 +45,14 @@ impl ThresholdSpec {
         {
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::UnscrapedServer);
         }
-        if let Some(missed) = run_result::named(report, MISSED_LOAD).next() {
-            let upper = if missed.value > MAX_MISSED_LOAD {
-                f64::INFINITY
-            } else if TOTALS.iter().any(|total| self.is_on(total)) {
-                value / (1.0 - missed.value)
-            } else {
-                value
-            };
-            estimate = estimate.widen(value, upper, Uncertainty::LateScrape);
+        let ratio = |name| run_result::named(report, name).fold(0.0, |_, ratio| ratio.value);
+        let may_have_unscraped = ratio(UNCOUNTED_LOAD) > MAX_UNCOUNTED_LOAD;
+        if may_have_unscraped && !precedes_run && self.label("instance").is_none() {
+            estimate = estimate.widen(value, f64::INFINITY, Uncertainty::LateScrape);
+        } else if TOTALS.iter().any(|total| self.is_on(total)) {
+            // This extrapolation assumes a steady load.
+            let covered = (1.0 - ratio(LOAD_BEFORE_SCRAPE)).max(f64::EPSILON);
+            estimate = estimate.widen(value, value / covered, Uncertainty::LateScrape);
         }
         // An instance has no first or last scrape, or one of the merged runs has no scrapes.
         if !precedes_run && has_bound(metric::SERVER_ANSWERED) {

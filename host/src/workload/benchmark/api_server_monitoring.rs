@@ -14,7 +14,11 @@ use std::{
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_report::{Metric, Phase, Severity};
-use kperf_results::{lower_bound::MISSED_LOAD, names::code, threshold::ThresholdSpec};
+use kperf_results::{
+    lower_bound::{LOAD_BEFORE_SCRAPE, UNCOUNTED_LOAD},
+    names::code,
+    threshold::ThresholdSpec,
+};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{
@@ -53,7 +57,6 @@ impl ServersHost for Host {
             true => ServerMetrics::ForThresholds,
             false => ServerMetrics::BeforeAndAfter { explicit: true },
         };
-        let requested_at = SystemTime::now();
         let observations = Observations {
             before: self.servers.scrape().await?,
             in_process: self.targets_simulator,
@@ -61,7 +64,6 @@ impl ServersHost for Host {
             ..Observations::default()
         };
         Ok(Box::new(Reading {
-            requested_at,
             servers: Arc::clone(&self.servers),
             classes: Arc::clone(&self.loads.classes),
             sampler: Sampler::start(self.servers.scraper().await.clone(), observations),
@@ -197,7 +199,6 @@ impl Servers {
 
 /// Measures the servers' activity since the first scrape.
 struct Reading {
-    requested_at: SystemTime,
     servers: Arc<Servers>,
     classes: Arc<SeriesClasses>,
     sampler: Sampler,
@@ -224,20 +225,16 @@ impl ReadingHandle for Reading {
         let observations = self.observations().await?;
         let mut metrics = to_report_metrics(&observations);
         let (phases, _) = self.servers.thresholds.recorder.part(part_name(&part));
-        let phases = Vec::from_iter(phases.iter().map(|phase| &phase.report));
-        let before_scrape = load_ratio_before(last_scraped_at(&observations.before), &phases);
-        let load = Load::new(phases.iter().copied(), |series| self.classes.key(series));
+        let phases = phases.iter().map(|phase| &phase.report);
+        let before_scrape = load_ratio_before(&observations.before, phases.clone());
+        let load = Load::new(phases, |series| self.classes.key(series));
         let shares = LoadShares::after_late_scrape(&load, &observations.changes, before_scrape);
         metrics.extend(shares.iter().flat_map(LoadShares::metrics));
-        // A server reads its counters at some time during a scrape, and its request counters show when.
-        let uncounted = shares.map_or(1.0, |shares| shares.uncounted_ratio);
-        let excluded = match covers_whole_part(&part) {
-            true => 0.0,
-            false => load_ratio_before(self.requested_at, &phases),
-        };
-        let missed = before_scrape.min(uncounted) - excluded;
-        if missed > 0.0 {
-            metrics.push(Metric::new(MISSED_LOAD, missed / (1.0 - excluded), "ratio"));
+        if covers_whole_part(&part) {
+            // A server reads its counters at some time during a scrape, so they may lack less than `before_scrape`.
+            let uncounted = shares.map_or(0.0, |shares| shares.uncounted_ratio.min(before_scrape));
+            metrics.push(Metric::new(LOAD_BEFORE_SCRAPE, before_scrape, "ratio"));
+            metrics.push(Metric::new(UNCOUNTED_LOAD, uncounted, "ratio"));
         }
         self.servers
             .thresholds
@@ -265,16 +262,12 @@ impl ReadingHandle for Reading {
     }
 }
 
-fn last_scraped_at(scrape: &Scrape) -> SystemTime {
+/// A benchmark may start a reading while its load is already running.
+fn load_ratio_before<'a>(scrape: &Scrape, phases: impl Iterator<Item = &'a Phase>) -> f64 {
     let samples = scrape.samples.iter();
     let age = samples.map(|sample| sample.scraped_at.elapsed()).min();
-    SystemTime::now() - age.unwrap_or_default()
-}
-
-/// A benchmark may start a reading while its load is already running.
-fn load_ratio_before(time: SystemTime, phases: &[&Phase]) -> f64 {
-    let spans = phases.iter().map(|phase| sending_span(phase));
-    let ratios = spans.map(|span| overlap(span, (UNIX_EPOCH, time)));
+    let before_scrape = (UNIX_EPOCH, SystemTime::now() - age.unwrap_or_default());
+    let ratios = phases.map(|phase| overlap(sending_span(phase), before_scrape));
     ratios.fold(0.0, f64::max)
 }
 

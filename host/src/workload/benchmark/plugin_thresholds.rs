@@ -174,18 +174,12 @@ impl PluginThresholds {
                         .cmp(&status(a))
                         .then(limit_ratio(a).total_cmp(&limit_ratio(b)))
                 })
-                .map(|result| (spec, result))
         });
-        let is_inconclusive = |spec: &ThresholdSpec, result: &Threshold| {
-            status(result) == ThresholdStatus::NotEvaluated
-                && (result.measured.is_some()
-                    || spec.options().is_empty() && spec.has_value(&report))
-        };
-        let judged = worst_results.map(|(spec, result)| Judged {
+        let judged = worst_results.map(|result| Judged {
             measured: result.measured,
             unit: match status(result) {
                 _ if !wants_status => result.unit.clone(),
-                _ if is_inconclusive(spec, result) => "inconclusive".to_owned(),
+                ThresholdStatus::NotEvaluated if has_value(result) => "inconclusive".to_owned(),
                 ThresholdStatus::Failed if result.measured.is_none() => "failed".to_owned(),
                 _ => result.unit.clone(),
             },

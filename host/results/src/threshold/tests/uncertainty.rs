@@ -1,7 +1,10 @@
 //! Thresholds on values that have bounds.
 
 use super::*;
-use crate::estimate::Decision;
+use crate::{
+    estimate::Decision,
+    lower_bound::{LOAD_BEFORE_SCRAPE, UNCOUNTED_LOAD},
+};
 
 /// Ten seconds of an open loop whose requests take `service_ms`. The last 2 % were sent `lag_ms` late.
 fn lagging_report(service_ms: u64, lag_ms: u64) -> Report {
@@ -87,17 +90,15 @@ fn few_waits_for_credentials_void_only_a_failure_that_they_explain() {
         "requests-per-second",
         &[],
     )];
-    let waited = "2 of 1000 requests waited".to_owned();
-    report.findings = vec![kperf_report::Finding::info(
-        "self-check/credential-wait",
-        waited,
-    )];
+    let wait = metric("credential_wait_max", 0.9, "seconds", &[]);
+    report.phases[0].metrics.push(wait);
     assert_statuses(
         &report,
         &[
             ("response p99 < 2s", Passed),
             ("response p99 < 500ms", NotEvaluated),
             ("response p99 < 50ms", Failed),
+            ("request_throughput > 105", NotEvaluated),
             ("request_throughput > 200", Failed),
         ],
     );
@@ -107,8 +108,7 @@ fn few_waits_for_credentials_void_only_a_failure_that_they_explain() {
 fn wait_for_credentials_does_not_void_a_failed_workflow_latency() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated};
     let mut report = lagging_report(100, 0);
-    let waited = kperf_report::Finding::info("self-check/credential-wait", "waited".to_owned());
-    (report.verdict, report.findings) = ("certified".to_owned(), vec![waited]);
+    (report.verdict, report.findings) = ("certified".to_owned(), Vec::new());
     report.phases[0].overall.counters = counts([("credential_waits", 1)]);
     let wait = metric("credential_wait_max", 5.0, "seconds", &[]);
     report.phases[0].metrics.push(wait);
@@ -137,7 +137,8 @@ fn load_before_the_first_scrape_raises_the_upper_bound_of_server_totals() {
         metrics: vec![
             metric("server_cpu", 9.0, "seconds", &[]),
             metric("server_cores_used", 0.5, "cores", &[]),
-            metric(crate::lower_bound::MISSED_LOAD, ratio, "ratio", &[]),
+            metric(LOAD_BEFORE_SCRAPE, ratio, "ratio", &[]),
+            metric(UNCOUNTED_LOAD, ratio, "ratio", &[]),
         ],
         ..Report::default()
     };
