@@ -71,8 +71,14 @@
     - {name: stream_wait_p99, unit: seconds, meaning: "p99 of the stream wait."}
     - {name: stream_wait_max, unit: seconds, meaning: "Maximum stream wait."}
     - {name: stream_wait_mean, unit: seconds, meaning: "Mean stream wait."}
-    - {name: credential_wait_max, unit: seconds, meaning: "Longest wait of a request for renewed credentials. Omitted if no request waited, so thresholds cannot use it."}
     - {name: longest_gap, unit: seconds, meaning: "Longest time without a successful response. With several threads, the lowest of their values."}
+
+- title: Renewed credentials
+  by: [host]
+  in: [phase]
+  notes: "The metric is omitted if no request waited. Thresholds cannot use it."
+  metrics:
+    - {name: credential_wait_max, unit: seconds, meaning: "Longest wait of a request for [renewed credentials](../guides/real-clusters.md#authentication)."}
 
 - title: Objects of a load
   reported_in: runs whose loads create objects outside the run's namespaces

@@ -3,6 +3,7 @@
 //! Thresholds, aborts and the steps of a search use [`Estimate::decide`]. Tables and comparisons widen their confidence
 //! intervals by the same bounds.
 
+mod credential_waits;
 mod generator;
 mod histogram_bucket;
 mod idle_time;

@@ -25,7 +25,7 @@ use crate::{
     object_tracking::request_timing::{RequestTiming, Write},
     session::Session,
     session::pending_operations::PendingOperation,
-    target::credentials::snapshot::time_waits,
+    target::credentials::snapshot::WaitTimer,
 };
 
 /// Maximum number of retries after a conflict with another client's write. The API server uses the same number.
@@ -245,18 +245,24 @@ impl Session {
             self.record_creation(&prepared.resource, &prepared.namespace, &prepared.name);
         }
         let sent_at = Instant::now();
+        let credential_wait = WaitTimer::default();
         let pending = self.pending.insert(PendingOperation {
             resource: Arc::clone(&prepared.resource),
             op_type: prepared.op_type,
             may_create: prepared.may_create,
-            sent_at,
+            started_at: sent_at,
+            credential_wait: credential_wait.clone(),
         });
-        let (outcome, credential_wait) = tokio::select! {
+        let RetryOutcome {
+            result,
+            may_have_executed,
+            ..
+        } = tokio::select! {
             biased;
-            () = stop.aborted() => (RetryOutcome::interrupted(), Duration::ZERO),
-            timed = time_waits(self.send(prepared, stop, on_retry)) => timed,
+            () = stop.aborted() => RetryOutcome::interrupted(),
+            outcome = credential_wait.time(self.send(prepared, stop, on_retry)) => outcome,
         };
-        let (result, may_have_executed) = (outcome.result, outcome.may_have_executed);
+        let credential_wait = credential_wait.elapsed();
         let completed_at = Instant::now();
         drop(pending);
         let is_outcome_known = match &result {

@@ -5,14 +5,22 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 use parking_lot::Mutex;
 
 use super::{Session, object_operation::OperationType};
-use crate::api::Resource;
+use crate::{api::Resource, target::credentials::snapshot::WaitTimer};
 
 #[derive(Clone, Debug)]
 pub struct PendingOperation {
     pub resource: Arc<Resource>,
     pub op_type: OperationType,
     pub may_create: bool,
-    pub sent_at: Instant,
+    pub(super) started_at: Instant,
+    pub(super) credential_wait: WaitTimer,
+}
+
+impl PendingOperation {
+    /// Moves forward while the operation waits for credentials.
+    pub fn sent_at(&self) -> Instant {
+        self.started_at + self.credential_wait.elapsed()
+    }
 }
 
 #[derive(Debug, Default)]

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use kperf_engine::{names::code::SELF_CHECK_CREDENTIAL_WAIT, phase_result::counter};
+use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Histogram, LoadGeneratorStatus, Metric, Phase, Report, Severity};
 use run_result::{GeneratorState, rates::measured};
 
-use super::{Estimate, Uncertainty};
+use super::{Estimate, Uncertainty, credential_waits::CredentialWaits};
 use crate::{
     histogram::quantile_seconds,
     names::{code, metric},
@@ -67,57 +67,6 @@ impl SendLag {
     }
 }
 
-/// The requests that waited for renewed credentials.
-#[derive(Clone, Copy, Debug)]
-struct CredentialWaits {
-    count: f64,
-    /// Also counts the late requests, which may have waited for a client that was waiting for credentials.
-    delayed: f64,
-    /// In seconds. Infinite if the report lacks it.
-    max: f64,
-    /// Whether so few requests waited that the waits may affect latencies, but no rate.
-    are_few: bool,
-}
-
-impl CredentialWaits {
-    /// Returns `None` if all waits were short.
-    fn of(report: &Report, phases: &[&Phase]) -> Option<Self> {
-        let waits = |phase: &&Phase| phase.overall.counter(counter::CREDENTIAL_WAITS) as f64;
-        let count: f64 = phases.iter().map(waits).sum();
-        let late = phases
-            .iter()
-            .map(|phase| phase.counter(counter::LATE) as f64);
-        let maxima = (phases.iter()).filter_map(|phase| phase.metric(metric::CREDENTIAL_WAIT_MAX));
-        let mut findings = report.findings.iter();
-        let is_reported = findings.any(|finding| finding.code == SELF_CHECK_CREDENTIAL_WAIT);
-        (is_reported && count > 0.0).then(|| Self {
-            count,
-            delayed: count + late.sum::<f64>(),
-            max: maxima.reduce(f64::max).unwrap_or(f64::INFINITY),
-            are_few: !has_warning(report, SELF_CHECK_CREDENTIAL_WAIT),
-        })
-    }
-
-    /// Returns a lower bound of a statistic without these waits. `value` is the measured statistic.
-    fn subtract_from(
-        &self,
-        value: f64,
-        latencies: Latencies<'_>,
-        statistic: LatencyStatistic,
-    ) -> f64 {
-        let times = latencies.times;
-        let undelayed = match statistic {
-            LatencyStatistic::Quantile(q) => {
-                let level = q - self.delayed / times.count as f64;
-                quantile_seconds(times, level).filter(|_| level >= 0.0)
-            }
-            LatencyStatistic::Mean => Some(value - self.max * self.delayed / times.count as f64),
-        };
-        let max_delay = self.max * self.count.min(latencies.requests);
-        (value - max_delay).max(undelayed.unwrap_or(0.0))
-    }
-}
-
 /// How a load generator has affected the measurements.
 #[derive(Clone, Copy, Debug)]
 pub struct GeneratorEffect {
@@ -127,7 +76,7 @@ pub struct GeneratorEffect {
     length: f64,
     /// The shortest service time in seconds. No delay explains a latency below it.
     fastest: f64,
-    /// Present if they are the reason.
+    /// Present if `reason` is the wait for credentials.
     credential_waits: Option<CredentialWaits>,
 }
 
@@ -168,7 +117,7 @@ impl GeneratorEffect {
         let lag = SendLag::of(phases);
         let is_saturated = report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
             && !report.is_server_behind();
-        let credential_waits = CredentialWaits::of(report, phases);
+        let credential_waits = CredentialWaits::of(phases);
         let reason = if GeneratorState::of(report) == Some(GeneratorState::Failed) {
             Uncertainty::GeneratorFailed
         } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
@@ -266,10 +215,10 @@ impl GeneratorEffect {
 
     /// Raises the upper bound of a rate, or of a count in a fixed time, by the time that the load generator has lost.
     pub fn bound_rate(&self, estimate: Estimate) -> Estimate {
-        let remaining = 1.0 - DELAYS_PER_REQUEST * self.lag.max / self.length;
-        let value = estimate.value;
-        let has_few_waits = self.credential_waits.is_some_and(|waits| waits.are_few);
-        let upper = if (self.is_only_late() || has_few_waits) && remaining > 0.0 {
+        let waited = self.credential_waits.map(|waits| waits.lost_time());
+        let lost = DELAYS_PER_REQUEST * self.lag.max + waited.unwrap_or(0.0);
+        let (value, remaining) = (estimate.value, 1.0 - lost / self.length);
+        let upper = if (self.is_only_late() || waited.is_some()) && remaining > 0.0 {
             value / remaining
         } else {
             f64::INFINITY

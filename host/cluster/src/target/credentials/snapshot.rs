@@ -1,24 +1,33 @@
 //! The credentials of one request outside the engine, and their renewal after a 401.
 
 use std::{
-    cell::Cell,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use http::HeaderMap;
 use kperf_engine::config::HeaderProvider;
+use parking_lot::Mutex;
 
 const RENEWAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 tokio::task_local! {
-    /// The kube client between [`time_waits`] and the wait cannot pass a value.
-    static WAITED: Cell<Duration>;
+    /// The kube client between [`WaitTimer::time`] and the wait cannot pass a value.
+    static TIMER: WaitTimer;
 }
 
-/// Returns the output of `requests`, and how long they waited for renewed credentials.
-pub(crate) async fn time_waits<T>(requests: impl Future<Output = T>) -> (T, Duration) {
-    let timed = async { (requests.await, WAITED.with(Cell::get)) };
-    WAITED.scope(Cell::default(), timed).await
+/// Adds up how long the requests of one operation have waited for renewed credentials.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WaitTimer(Arc<Mutex<Duration>>);
+
+impl WaitTimer {
+    pub(crate) fn time<F: Future>(&self, requests: F) -> impl Future<Output = F::Output> {
+        TIMER.scope(self.clone(), requests)
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        *self.0.lock()
+    }
 }
 
 #[derive(PartialEq, Eq)]
@@ -33,8 +42,9 @@ impl CredentialSnapshot {
         while provider.is_renewing() {
             let start = Instant::now();
             tokio::time::sleep(RENEWAL_POLL_INTERVAL).await;
-            let add_wait = |waited: &Cell<Duration>| waited.set(waited.get() + start.elapsed());
-            WAITED.try_with(add_wait).ok();
+            TIMER
+                .try_with(|timer| *timer.0.lock() += start.elapsed())
+                .ok();
         }
         Self {
             headers: provider.headers(),

@@ -80,6 +80,7 @@ impl BulkIntervals {
             ]
             .into(),
             in_flight: 0,
+            // As in a load, the wait for credentials is a delay of the load generator.
             max_send_lag: max_credential_wait,
         });
     }

@@ -91,7 +91,7 @@ impl Transition {
         // An object has no timing until the response to its request arrives.
         for pending in self.session.pending_operations() {
             if self.starts_with(&pending) {
-                values.push(now_ns.saturating_sub(self.session.ns_since_start(pending.sent_at)));
+                values.push(now_ns.saturating_sub(self.session.ns_since_start(pending.sent_at())));
             }
         }
         values
