@@ -649,7 +649,7 @@ fn parses_global_and_per_metric_tolerances() {
     };
     assert_eq!(parse("5%"), Ok((None, 0.05)));
     assert_eq!(parse("p99 10%"), Ok((Some(Measure::P99), 0.1)));
-    for invalid in ["", "p98 1%", "-1%", "p99 x", "a b c"] {
+    for invalid in ["", "p980 1%", "-1%", "p99 x", "a b c"] {
         assert!(parse(invalid).is_err(), "{invalid}");
     }
 }
