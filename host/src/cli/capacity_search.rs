@@ -35,6 +35,10 @@ fn to_request(args: &SearchArgs) -> Result<RunRequest, ExitError> {
     )?;
     let mut request = args.run.to_request(input)?;
     args.allow.add_to(&mut request);
+    // Clap ignores `requires = "plugin"` if FILE is present, because FILE conflicts with --plugin.
+    if args.config.is_some() {
+        request.given_flags.insert("config".to_owned());
+    }
     request.search = Some(SearchOptions {
         from: args.from,
         to: args.to,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use kperf_cluster::access::grant::Grant;
 
-use super::{RunPlan, RunRequest, Workload};
+use super::{Input, RunPlan, RunRequest, Workload};
 use crate::{
     input::common_keys::experiment,
     plugins::shorthands,
@@ -19,6 +19,8 @@ pub(super) enum Feature {
     /// A benchmark or an experiment may run programs and get URLs.
     ExternalAccess,
     Profile,
+    /// The command line names the plugin, instead of a file.
+    NamedPlugin,
     Load,
     OpenLoop,
     /// The plugins run in this process.
@@ -42,6 +44,11 @@ const FLAGS: &[(Feature, &str, &str)] = &[
         Feature::Profile,
         "lenient",
         "it applies only to load profiles and runner group files",
+    ),
+    (
+        Feature::NamedPlugin,
+        "config",
+        "it configures --plugin, and FILE has its own settings",
     ),
     (
         Feature::Load,
@@ -94,6 +101,8 @@ impl UsedFeatures {
     pub(super) fn from_plan(plan: &RunPlan, request: &RunRequest) -> Self {
         let mut used = Self(BTreeSet::from([Feature::Namespace, Feature::Result]));
         used.record(Feature::Queries, request.queries_file.is_some());
+        let names_plugin = matches!(request.input, Input::Plugin { .. });
+        used.record(Feature::NamedPlugin, names_plugin);
         let has_pods = matches!(request.placement, Some(Placement::Cluster { .. }));
         used.record(Feature::RunnerPods, has_pods);
         // An experiment runs commands, and reads its own key. Its flags remain valid with `--set experiment=null`.
