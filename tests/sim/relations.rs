@@ -2,7 +2,7 @@
 //! binary: the simulator's audit log and final objects, the JSON report and the exit code.
 //!
 //! A relation runs a sample of its rows. `KPERF_TEST_ROWS=all` selects every row, and any other value selects the rows
-//! whose names contain it.
+//! whose names contain it. `|` separates alternatives.
 
 pub(crate) mod access_reviews;
 mod any_ending;
@@ -16,6 +16,7 @@ mod execution;
 mod input_files;
 mod live_and_stored;
 mod live_and_stored_gates;
+mod no_dead_input;
 mod only_the_measurement_counts;
 mod output_readers;
 mod preview_and_run;
@@ -80,19 +81,32 @@ fn check_rows<Row: Debug + PartialEq + Sync>(
     sample: &[Row],
     check: impl Fn(&Row, &mut Violations) + Sync,
 ) {
+    check_rows_with_concurrency(CONCURRENCY, all, sample, check);
+}
+
+fn check_rows_with_concurrency<Row: Debug + PartialEq + Sync>(
+    concurrency: usize,
+    all: &[Row],
+    sample: &[Row],
+    check: impl Fn(&Row, &mut Violations) + Sync,
+) {
     for row in sample {
         assert!(all.contains(row), "{row:?} is not a row of the relation");
     }
     let selection = env::var("KPERF_TEST_ROWS").ok();
-    let rows = Mutex::new(all.iter().filter(|row| match selection.as_deref() {
-        None => sample.contains(row),
-        Some("all") => true,
-        Some(text) => format!("{row:?}").contains(text),
+    let rows = Mutex::new(all.iter().filter(|row| {
+        match selection.as_deref() {
+            None => sample.contains(row),
+            Some("all") => true,
+            Some(text) => text
+                .split('|')
+                .any(|part| format!("{row:?}").contains(part)),
+        }
     }));
     let next_row = || rows.lock().unwrap().next();
     let failures = Mutex::new(Vec::new());
     thread::scope(|scope| {
-        for _ in 0..CONCURRENCY {
+        for _ in 0..concurrency {
             scope.spawn(|| {
                 while let Some(row) = next_row() {
                     let mut violations = Violations::default();

@@ -20,6 +20,8 @@ pub(super) struct Request {
     pub(super) uri: String,
     pub(super) body: Value,
     pub(super) succeeded: bool,
+    pub(super) user_agent: String,
+    pub(super) impersonated_user: String,
     pub(super) received: SystemTime,
     /// False for the requests of the test itself.
     pub(super) is_from_run: bool,
@@ -37,6 +39,8 @@ impl Request {
             uri: owned("/requestURI"),
             body: event["requestObject"].clone(),
             succeeded: event["responseStatus"]["code"].as_u64() < Some(300),
+            user_agent: owned("/userAgent"),
+            impersonated_user: owned("/impersonatedUser/username"),
             received: humantime::parse_rfc3339(&owned("/requestReceivedTimestamp")).unwrap(),
             is_from_run: !owned("/userAgent").starts_with("ureq"),
         }

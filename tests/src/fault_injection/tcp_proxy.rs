@@ -46,6 +46,11 @@ impl TcpProxy {
         self.server.port()
     }
 
+    #[must_use]
+    pub fn accepted_connections(&self) -> usize {
+        self.server.accepted_connections()
+    }
+
     /// The delay of responses. All connections share a throughput, which is in bytes per second.
     #[must_use]
     pub fn slowdown(&self) -> &Slowdown {

@@ -5,7 +5,7 @@ use std::{
     net::{Ipv4Addr, TcpListener, TcpStream},
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     thread,
 };
@@ -15,6 +15,7 @@ use std::{
 pub struct TcpServer {
     port: u16,
     stopped: Arc<AtomicBool>,
+    accepted: Arc<AtomicUsize>,
 }
 
 impl TcpServer {
@@ -26,13 +27,16 @@ impl TcpServer {
         let server = Self {
             port: listener.local_addr()?.port(),
             stopped: Arc::default(),
+            accepted: Arc::default(),
         };
         let (serve, stopped) = (Arc::new(serve), Arc::clone(&server.stopped));
+        let accepted = Arc::clone(&server.accepted);
         thread::spawn(move || {
             let connections = listener
                 .incoming()
                 .take_while(|_| !stopped.load(Ordering::SeqCst));
-            for (index, stream) in connections.flatten().enumerate() {
+            for stream in connections.flatten() {
+                let index = accepted.fetch_add(1, Ordering::SeqCst);
                 let serve = Arc::clone(&serve);
                 thread::spawn(move || {
                     stream.set_nodelay(true)?;
@@ -45,6 +49,10 @@ impl TcpServer {
 
     pub fn port(&self) -> u16 {
         self.port
+    }
+
+    pub fn accepted_connections(&self) -> usize {
+        self.accepted.load(Ordering::SeqCst)
     }
 }
 
