@@ -7,6 +7,7 @@
 pub(crate) mod access_reviews;
 mod any_ending;
 mod any_output;
+mod any_route;
 mod any_way_to_run;
 mod audit_log;
 mod cluster;
