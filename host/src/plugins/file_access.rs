@@ -26,6 +26,9 @@ use self::{
 };
 use crate::{plugins, process::untrusted_file};
 
+/// The files of a directory that kubectl reads.
+const MANIFEST_EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
+
 /// Maximum size of a file that is read in one piece.
 const MAX_BYTES: u64 = Kind::WORKLOAD.max_bytes();
 
@@ -123,12 +126,8 @@ impl FileAccess {
         Ok(content)
     }
 
-    /// Returns the sorted paths of a directory's files with these extensions, or `path` if it is not a directory.
-    pub(crate) fn expand_directory(
-        &self,
-        path: &str,
-        extensions: &[&str],
-    ) -> Result<Vec<String>, Failure> {
+    /// Returns the sorted paths of the files that kubectl reads in a directory, or `path` if it is not a directory.
+    pub(crate) fn manifest_paths(&self, path: &str) -> Result<Vec<String>, Failure> {
         let resolved = self.resolve(Path::new(path), &path.escape_debug().to_string())?;
         if !resolved.is_dir() {
             return Ok(vec![path.to_owned()]);
@@ -139,7 +138,8 @@ impl FileAccess {
             let entry = entry.map_err(unreadable)?;
             let file = Path::new(path).join(entry.file_name());
             let extension = file.extension().unwrap_or_default();
-            if extensions.iter().any(|known| extension == *known) && !entry.path().is_dir() {
+            if MANIFEST_EXTENSIONS.iter().any(|known| extension == *known) && !entry.path().is_dir()
+            {
                 paths.push(file.display().to_string());
             }
         }

@@ -19,7 +19,7 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     // An option of a program.
     ("network/src/command_allow_list.rs", &["json"]),
     // File extensions, and flags of other tools.
-    ("src/run/setup/documents.rs", &["json"]),
+    ("src/plugins/file_access.rs", &["json"]),
     ("src/output/sink/write_policy.rs", &["csv", "html", "json"]),
     (
         "src/cli/flag_hints.rs",

@@ -17,11 +17,7 @@ pub fn inline_into(file: &Value, values: &Map<String, Value>, files: &FileAccess
     let manifests: Vec<Value> = manifest_paths(&file)
         .into_iter()
         .map(|path| variables.substitute_declared_text(path))
-        .flat_map(|path| {
-            files
-                .expand_directory(&path, &["json", "yaml", "yml"])
-                .unwrap_or_default()
-        })
+        .flat_map(|path| files.manifest_paths(&path).unwrap_or_default())
         .filter_map(|path| files.read(&path).ok())
         .flat_map(|text| yaml::documents(&text).unwrap_or_else(|_| parse_json_stream(&text)))
         .collect();

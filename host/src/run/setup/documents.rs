@@ -12,8 +12,6 @@ use crate::{
     plugins::file_access::FileAccess,
 };
 
-/// The files of a directory that kubectl reads.
-const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 /// Install manifests with many CRDs have several MiB.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
@@ -125,10 +123,7 @@ fn read_source(
     let unreadable =
         |failure: kperf_runtime::Failure| anyhow!("{location}: {}{hint}", failure.message);
     let mut documents = Vec::new();
-    for name in files
-        .expand_directory(path, &EXTENSIONS)
-        .map_err(unreadable)?
-    {
+    for name in files.manifest_paths(path).map_err(unreadable)? {
         let text = files
             .read_up_to(&name, MAX_FILE_BYTES)
             .map_err(unreadable)?;
