@@ -55,7 +55,18 @@ impl Digest {
         if let Some(rendered) = rendered {
             self.parts.push(rendered.to_string());
             for file_type in file_types(manifest).unwrap_or_default() {
-                remove_keys(&mut config, "", file_type.variables.as_deref().as_slice());
+                let environment = file_type
+                    .environment
+                    .as_ref()
+                    .map(|declared| &*declared.into);
+                let keys = Vec::from_iter(
+                    file_type
+                        .variables
+                        .as_deref()
+                        .into_iter()
+                        .chain(environment),
+                );
+                remove_keys(&mut config, "", &keys);
             }
         }
         // A search sets these keys for each step.

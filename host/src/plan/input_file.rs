@@ -138,7 +138,7 @@ impl Resolver<'_> {
                 (root.is_none() && directory.parent().is_some()).then_some(directory);
         }
         for item in self.user_overrides(&file_type, &plugin)? {
-            overrides.push(environment::type_varied(item, &file_type, self.warn));
+            overrides.extend(environment::type_varied(item, &file_type, self.warn));
         }
         match &file_type.file {
             Some(key) if workload.is_builtin || root.is_some() => {

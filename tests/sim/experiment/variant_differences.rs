@@ -128,17 +128,20 @@ steps:
         "secret.yaml",
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: m-{{.Iteration}}",
     );
-    kperf.write(
-        "burner.yaml",
-        "jobs:
+    let burner = "jobs:
   - name: maps
     namespace: maps
     namespaceLabels: {run: x{{.UUID}}}
     qps: 5
     burst: 5
     jobIterations: {{if .LARGE}}9{{else}}1{{end}}
-    objects: [{objectTemplate: secret.yaml, replicas: 1}]",
+    objects: [{objectTemplate: secret.yaml, replicas: 1}]";
+    kperf.write("burner.yaml", burner);
+    kperf.write(
+        "strings.yaml",
+        &burner.replace(".LARGE", r#"eq .LARGE "true""#),
     );
+    kperf.write("numbers.yaml", &burner.replace(".LARGE", "gt .LARGE 1"));
     for (file, experiment, expected) in [
         (
             "cl2.yaml",
@@ -156,6 +159,9 @@ steps:
             Some("`CL2_UNUSED` changes nothing"),
         ),
         ("burner.yaml", "vary: {LARGE: ['', a]}", None),
+        ("burner.yaml", "vary: {LARGE: [false, true]}", None),
+        ("strings.yaml", "vary: {LARGE: [false, true]}", None),
+        ("numbers.yaml", "vary: {LARGE: [1, 2]}", None),
         (
             "burner.yaml",
             "vary: {LARGE: [a, b]}",

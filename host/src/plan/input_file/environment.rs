@@ -42,19 +42,28 @@ pub(super) fn type_varied(
     item: Override,
     file_type: &FileType,
     warn: &mut dyn FnMut(Warning),
-) -> Override {
+) -> Vec<Override> {
     let (Some(environment), Some(text), [key, name]) = (
         &file_type.environment,
         item.unquoted_text(),
         item.path.as_slice(),
     ) else {
-        return item;
+        return vec![item];
     };
     if !item.is_varied || file_type.variables.as_ref() != Some(key) {
-        return item;
+        return vec![item];
+    }
+    let varied = |key: &str, value: Value| {
+        let mut typed = Override::new(&format!("{key}.{name}"), value, item.origin.as_str());
+        typed.is_varied = true;
+        typed
+    };
+    if environment.prefix.is_none() {
+        // This environment has only strings, but `{{if .NAME}}` and `{{gt .NAME 1}}` need the type of a varied value.
+        let variable = varied(key, parse_without_loss(text));
+        return vec![varied(&environment.into, text.into()), variable];
     }
     let value = match text.to_ascii_lowercase().as_str() {
-        _ if environment.prefix.is_none() => text.into(),
         // A template would treat these words as true, whereas they are booleans in the tool's variable files.
         word @ ("on" | "yes" | "off" | "no") if file_type.yaml_rules() == Rules::Kubernetes => {
             matches!(word, "on" | "yes").into()
@@ -70,9 +79,19 @@ pub(super) fn type_varied(
             item.origin
         )));
     }
-    let mut typed = Override::new(&item.path.join("."), value, item.origin.as_str());
-    typed.is_varied = true;
-    typed
+    vec![varied(key, value)]
+}
+
+/// Returns a boolean or a number if a template prints it as `text`, and otherwise a string.
+fn parse_without_loss(text: &str) -> Value {
+    // Go prints other floats with an exponent, or without their fraction.
+    let is_plain = |float: f64| (1e-4..1e6).contains(&float.abs()) && float.fract() != 0.0;
+    let parsed = serde_json::from_str::<Value>(text).ok().filter(|value| {
+        let is_scalar =
+            value.is_boolean() || value.is_i64() || value.as_f64().is_some_and(is_plain);
+        is_scalar && serde_json::to_string(value).is_ok_and(|printed| printed == text)
+    });
+    parsed.unwrap_or_else(|| text.into())
 }
 
 /// Infers the type of a value: integer, float, Go boolean, or else string.

@@ -70,8 +70,13 @@ pub fn read(
     };
     let template =
         Template::parse(path, &text, &functions).map_err(|error| invalid("config", error))?;
+    let variables = template_variables(config, context, read_file)?;
     let rendered = template
-        .render(&template_variables(config, context, read_file)?, &options)
+        .render(&variables, &options)
+        .or_else(|error| {
+            let strings = with_environment_strings(variables.clone(), config);
+            template.render(&strings, &options).map_err(|_| error)
+        })
         .map_err(|error| invalid("config", error))?;
     // If rendering changed the text, line numbers refer to the rendered text, and messages mention that.
     let display_path = if rendered == text {
@@ -165,6 +170,19 @@ pub fn read(
             rendered.replace(&context.run_id, "").as_bytes(),
         ),
     })
+}
+
+/// The host passes a varied value both with its type and as an environment variable. A file that was written for
+/// environment variables, as with `{{eq .NAME "true"}}`, needs the string.
+fn with_environment_strings(mut variables: Value, config: &Config) -> Value {
+    for (name, text) in &config.environment {
+        if let Some(value) = variables.get_mut(name)
+            && text.parse::<Value>().is_ok_and(|parsed| parsed == *value)
+        {
+            *value = text.as_str().into();
+        }
+    }
+    variables
 }
 
 /// The names of all templates and profiles in a configuration.
