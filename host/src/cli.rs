@@ -185,7 +185,11 @@ impl Command {
 }
 
 /// Initialises logging and runs the command.
-pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
+pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
+    if let Command::Bench(args) = &cli.command {
+        cli.verbose = cli.verbose.saturating_add(args.verbosity());
+        cli.plain |= args.is_plain();
+    }
     logging::init(cli.verbose, cli.plain);
     crate::terminal::summary::init(cli.verbose > 0, cli.plain);
     crate::terminal::slow_step::init(cli.plain);

@@ -17,6 +17,7 @@ mod run_scope;
 mod runner_group_spec;
 mod serialize;
 mod stages;
+mod unused_keys;
 
 use std::{
     path::{Path, PathBuf},
@@ -35,12 +36,13 @@ use kperf_formats::status_pattern::StatusPattern;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
-pub use request_entry::{PLUGIN_KEYS, UNUSED_PAYLOAD, WORKFLOW_KEYS, request_keys, uses_payload};
+pub use request_entry::{PLUGIN_KEYS, WORKFLOW_KEYS, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
 pub use runner_group_spec::{GROUP_KEYS, GroupFile, MAX_RUNNERS, parse_group, read_group};
 use serde_json::Value;
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
+pub use unused_keys::{UNUSED_PAYLOAD, has_unused_payload, unused_key_warnings, uses_payload};
 
 pub use super::document::{KeyError, Problem, ProfileError, from_yaml, yaml_to_json};
 use super::{

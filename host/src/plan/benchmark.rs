@@ -7,9 +7,16 @@ use kperf_cluster::access::grant::Grant;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use super::{LoadOptions, Resolver, RunPlan, Workload, input_file::PluginInput};
+use super::{
+    Input, LoadOptions, Resolver, RunPlan, Warning, Workload, input_file::PluginInput,
+    second_document,
+};
 use crate::{
-    input::benchmark_file::{self, BenchmarkFile},
+    input::{
+        benchmark_file::{self, BenchmarkFile},
+        file_types::file_types,
+        profile::{UNUSED_PAYLOAD, has_unused_payload},
+    },
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{job::Job, setup::Setup},
     workload::benchmark::Benchmark,
@@ -24,6 +31,11 @@ impl Resolver<'_> {
         self.request.check_user_flags(&Value::Null)?;
         check_load_flags(&self.request.load, &plugin)?;
         let (mut job, mut file) = self.read_benchmark_file(&plugin, input)?;
+        self.warn_about_speed(input);
+        if self.plugins.is_builtin(&plugin) {
+            self.warn_about_payloads(&plugin, &file);
+            self.warn_about_configured_file(&plugin, &file.config, input);
+        }
         self.resolve_embedded_operator(&plugin, &mut file.config, &mut job, input)?;
         job.target = job.target.with_simulator_addons();
         let mut benchmark = self.new_benchmark(plugin, file.config, input);
@@ -34,6 +46,43 @@ impl Resolver<'_> {
             workload: Workload::Benchmark(Box::new(benchmark)),
             plugins: self.plugins,
         })
+    }
+
+    /// `--speed` is short for `--set`, which turns a name that is not a key into a variable of another tool's templates.
+    fn warn_about_speed(&mut self, input: &PluginInput) {
+        let mut overrides = input.overrides.0.iter();
+        if overrides.any(|item| item.source() == "--speed" && item.path.len() > 1) {
+            let message = "--speed does not change the pace of this workload, and only sets the template variable `speed`; set the rate in the file";
+            (self.warn)(Warning::General(message.to_owned()));
+        }
+    }
+
+    /// Checks the entries that the plugin renders for each object, such as the disruptions of an incident.
+    fn warn_about_payloads(&mut self, plugin: &Plugin, file: &BenchmarkFile) {
+        let opt_in = plugin.manifest().declarations.common_keys.iter();
+        for key in opt_in.flat_map(|opt_in| &opt_in.templates) {
+            let entries = file.config[key].as_array().into_iter().flatten();
+            for (index, entry) in entries.enumerate() {
+                if has_unused_payload(entry, &file.config["variables"]) {
+                    let path = format!("{key}[{index}]");
+                    (self.warn)(Warning::AtKey(file.common.problem(&path, UNUSED_PAYLOAD)));
+                }
+            }
+        }
+    }
+
+    /// Checks another tool's file if a key of the configuration names that file, instead of the command line.
+    fn warn_about_configured_file(&mut self, plugin: &Plugin, config: &Value, input: &PluginInput) {
+        if !matches!(self.request.input, Input::Plugin { .. }) {
+            return;
+        }
+        for file_type in file_types(plugin.manifest()).unwrap_or_default() {
+            if let Some(path) = file_type.file.and_then(|key| config[key].as_str())
+                && let Ok(text) = input.files.read(path)
+            {
+                self.warn_all(second_document::find(path.as_ref(), &text).as_slice());
+            }
+        }
     }
 
     /// Returns the job, and the contents of the file. A built-in plugin gets the grants that it declares, because the

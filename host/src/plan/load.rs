@@ -122,7 +122,7 @@ impl Resolver<'_> {
 
     /// Builds a profile that runs a single generator.
     pub(super) fn generator_profile(
-        &self,
+        &mut self,
         plugin: &Plugin,
         input: &PluginInput,
     ) -> Result<Profile, ExitError> {
@@ -136,6 +136,12 @@ impl Resolver<'_> {
         }
         overrides.0.extend(request.load.users.0.iter().cloned());
         let config = generator_config::read(plugin, input.config_file.as_deref(), &overrides)?;
+        if let Some(config) = config.as_ref().filter(|_| self.plugins.is_builtin(plugin)) {
+            let name = &plugin.manifest().name;
+            for message in profile::unused_key_warnings(name, config, &Value::Null) {
+                (self.warn)(Warning::General(format!("plugin {name}: {message}")));
+            }
+        }
         let mut profile = Profile::for_plugin(&input.name, config);
         for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
             entry.expect.clone_from(&request.load.expect);
@@ -146,7 +152,7 @@ impl Resolver<'_> {
     }
 
     pub(super) fn generator(
-        self,
+        mut self,
         plugin: &Plugin,
         input: &PluginInput,
     ) -> Result<RunPlan, ExitError> {

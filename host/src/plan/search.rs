@@ -184,7 +184,8 @@ impl Resolver<'_> {
         if let Input::Plugin { name, .. } = &request.input {
             let input = self.named_plugin(name, file)?;
             let plugin = self.load_plugin(&input, World::is_generator)?;
-            return self.request_steps(self.generator_profile(&plugin, &input)?, options);
+            let profile = self.generator_profile(&plugin, &input)?;
+            return self.request_steps(profile, options);
         }
         // The reader of profiles reports a malformed file.
         let content = file

@@ -12,7 +12,11 @@ pub(super) fn warning(path: &Path) -> Option<Problem> {
     if !path.is_file() {
         return None;
     }
-    let line = start_line(&file::read(path, Kind::CONFIGURATION).ok()?)?;
+    find(path, &file::read(path, Kind::CONFIGURATION).ok()?)
+}
+
+pub(super) fn find(path: &Path, text: &str) -> Option<Problem> {
+    let line = start_line(text)?;
     Some(Problem {
         file: Some(path.to_owned()),
         position: Some((line, 1)),

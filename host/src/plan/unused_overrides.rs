@@ -1,6 +1,9 @@
-//! Reports the values of `--set` and of an experiment that do not reach the run.
+//! Reports the values of `--set`, of `--variables` and of an experiment that do not reach the run.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use kperf_text::file::{self, Kind};
 use kperf_variables::used_in;
@@ -128,25 +131,29 @@ impl Resolver<'_> {
     }
 }
 
-/// Returns a warning for each variable that `--set` sets and no file uses. Call this after the run's files were opened.
+/// Returns a warning for each variable that `--set` or `--variables` sets and no file uses. Call this after the run's
+/// files were opened.
 pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec<String> {
-    let sets = &request.parameters.sets.0;
+    let mut parameters = request.parameters.clone();
+    // A pipe cannot be read again.
+    parameters.variable_files.retain(|path| path.is_file());
+    let overrides = parameters.to_overrides().unwrap_or_default().0;
     // The commands of an experiment get the variables in their environment.
-    if sets.is_empty() || request.is_in_experiment {
+    if overrides.is_empty() || request.is_in_experiment {
         return Vec::new();
     }
     let written = WrittenFile::read(path);
-    let mut unused: BTreeSet<&str> = sets
+    let mut unused: BTreeMap<&str, &str> = overrides
         .iter()
-        .filter_map(|item| written.variable(item))
+        .filter_map(|item| Some((written.variable(item)?, item.source())))
         .collect();
     // A benchmark opens the files of its loads only when it runs, and a plugin's key may have the name of a variable.
     let opens_files_later =
         written.content.get("version").is_none() && has_key(&written.content, "file");
-    unused.retain(|name| !opens_files_later && written.content.get(*name).is_none());
+    unused.retain(|name, _| !opens_files_later && written.content.get(*name).is_none());
     let mut texts = [written.content.to_string()]
         .into_iter()
-        .chain(sets.iter().map(Override::text))
+        .chain(overrides.iter().map(Override::text))
         .chain(
             opened_files::paths()
                 .into_iter()
@@ -157,11 +164,16 @@ pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec
         && let Some(text) = texts.next()
     {
         let used = used_in(&text, &written.variables);
-        unused.retain(|name| !used.contains(*name));
+        unused.retain(|name, _| !used.contains(*name));
     }
     unused
         .into_iter()
-        .map(|name| format!("--set {name} has no effect: no file of the run uses `${name}`"))
+        .map(|(name, source)| match source {
+            "--variables" => {
+                format!("`{name}` of --variables has no effect: no file of the run uses `${name}`")
+            }
+            _ => format!("--set {name} has no effect: no file of the run uses `${name}`"),
+        })
         .collect()
 }
 

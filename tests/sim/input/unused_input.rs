@@ -275,3 +275,75 @@ fn experiment_reports_hidden_and_replaced_values() {
         assert_eq!(messages.len(), count, "{command}: {messages:?}");
     }
 }
+
+#[test]
+fn unused_keys_of_a_generator_are_reported() {
+    let kperf = kperf!();
+    let watch = "version: v1, resource: nodes, holdSeconds: 1, resumed: 1";
+    for (plugin, config, expected) in [
+        ("request", "path: '/version?$a', variables: {a: 1}", &[][..]),
+        (
+            "request",
+            "path: '/version?$a', variables: {a: 1, b: 2}",
+            &["`variables.b` has no effect"],
+        ),
+        ("watch", watch, &["`resumed` has no effect"]),
+        ("watch", &format!("{watch}, resourceVersion: 1"), &[]),
+    ] {
+        let config = format!("{{{config}}}");
+        kperf.write("config.yaml", &config);
+        let entry = format!("{{shares: 1, plugin: {plugin}, config: {config}}}");
+        kperf.write("load.yaml", &profile("total: 1").replace(GET, &entry));
+        let command = format!("run --plugin {plugin} --config config.yaml --total 1");
+        assert_warnings(&warnings(&kperf, &command, 0), expected);
+        let keys = vec!["specs[0].requests[0].config"; expected.len()];
+        assert_eq!(warned_keys(&kperf, "load.yaml"), json!(keys));
+    }
+}
+
+#[test]
+fn unused_value_of_a_variables_file_is_reported() {
+    let kperf = kperf!();
+    let variables = "version: 1, variables: {n: 1, spare: 1}";
+    kperf.write(
+        "load.yaml",
+        &profile("total: $n").replace("version: 1", variables),
+    );
+    kperf.write("values.yaml", "{n: 2, spare: 2}");
+    let messages = warnings(&kperf, "run load.yaml --variables values.yaml", 0);
+    assert_warnings(&messages, &["`spare` of --variables has no effect"]);
+}
+
+#[test]
+fn unused_payload_of_a_disruption_is_reported() {
+    let kperf = kperf!();
+    for (value, expected) in [("text", json!(["disruptions[0]"])), ("$payload", json!([]))] {
+        let manifest = format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{a: {value}}}}}"
+        );
+        kperf.write(
+            "incident.yaml",
+            &format!(
+                "incident: test\nloads: [{{name: a, rate: 5, requests: [{GET}]}}]\ndisruptions: [{{name: b, payload: 5, manifest: {manifest}}}]\n"
+            ),
+        );
+        assert_eq!(warned_keys(&kperf, "incident.yaml"), expected);
+    }
+}
+
+#[test]
+fn second_document_of_a_clusterloader2_file_is_reported_once() {
+    let kperf = kperf!();
+    let step = "{measurements: [{method: Sleep, identifier: a, params: {duration: 0s}}]}";
+    kperf.write(
+        "test.yaml",
+        &format!("name: t\nsteps: [{step}]\n---\nname: u\n"),
+    );
+    kperf.write("config.yaml", "testConfig: test.yaml");
+    for input in ["test.yaml", "--plugin clusterloader2 --config config.yaml"] {
+        let messages = warnings(&kperf, &format!("run {input} --dry-run"), 0);
+        assert_warnings(&messages, &["test.yaml:3:1: a second YAML document"]);
+        let findings = kperf.json("report.json")["findings"].to_string();
+        assert!(!findings.contains("multiple documents"), "{findings}");
+    }
+}

@@ -118,22 +118,15 @@ fn every_key_and_flag_has_an_effect_or_a_message() {
     let table = Table::read();
     let all = table.checks();
     let pairs = count_pairs(&all);
-    let (exempt, others): (Vec<_>, Vec<_>) = all
+    let (exempt, checks): (Vec<_>, Vec<_>) = all
         .into_iter()
         .partition(|check| check.row.exempt.is_some());
-    let (faults, checks): (Vec<_>, Vec<_>) = others
-        .into_iter()
-        .partition(|check| check.row.fault.is_some());
-    for check in &faults {
-        eprintln!("{check:?}: known fault: {:?}", check.row.fault);
-    }
     let reasons: BTreeSet<_> = exempt.iter().map(|check| &check.row.exempt).collect();
     eprintln!(
-        "no dead input: {pairs} pairs of an input and a kind, {} checks, {} exempt pairs with {} reasons, {} known faults",
+        "no dead input: {pairs} pairs of an input and a kind, {} checks, {} exempt pairs with {} reasons",
         checks.len(),
         count_pairs(&exempt),
-        reasons.len(),
-        faults.len()
+        reasons.len()
     );
     let (baselines, outcomes) = (Baselines::default(), Mutex::new(BTreeSet::new()));
     let run = |concurrency, mut checks: Vec<Check<'_>>| {

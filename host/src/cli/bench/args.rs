@@ -27,6 +27,22 @@ const EXAMPLES: &str = "Examples:
     --result result.json";
 
 impl BenchArgs {
+    /// Counts `--verbose` and `-v` after the name. Logging starts before the scenario's flags can be parsed.
+    pub(in crate::cli) fn verbosity(&self) -> u8 {
+        let count = |flag: &str| match flag.strip_prefix('-') {
+            Some("-verbose") => 1,
+            Some(letters) if letters.bytes().all(|letter| letter == b'v') => letters.len(),
+            _ => 0,
+        };
+        let flags = self.flags.iter().filter_map(|flag| flag.to_str());
+        u8::try_from(flags.map(count).sum::<usize>()).unwrap_or(u8::MAX)
+    }
+
+    /// Returns whether `--plain` follows the name.
+    pub(in crate::cli) fn is_plain(&self) -> bool {
+        self.flags.iter().any(|flag| flag == "--plain")
+    }
+
     /// Builds the usage error for a missing scenario name.
     fn missing_scenario_error(first: Option<&OsString>) -> clap::Error {
         let mut command = Self::augment_args(Command::new("bench")).bin_name("kperf-host bench");

@@ -69,6 +69,7 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
         .long_about(None::<&'static str>)
         .after_long_help(examples(name))
         .with_standalone_help_page();
+    let command = accept_global_flags(command);
     let ignored = KPERF_COMMON_FLAGS
         .into_iter()
         .filter(|_| Role::from_schema(schema) == Some(Role::Scenario));
@@ -83,6 +84,17 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
             .hide(true);
         command.arg(arg)
     })
+}
+
+/// The global flags have already taken effect; see `BenchArgs::verbosity`. A key of the scenario keeps its flag.
+fn accept_global_flags(mut command: Command) -> Command {
+    for (long, short) in [("verbose", Some('v')), ("plain", None)] {
+        if !has_flag(&command, long) {
+            let arg = Arg::new(long).long(long).short(short);
+            command = command.arg(arg.action(ArgAction::Count).hide(true));
+        }
+    }
+    command
 }
 
 fn has_flag(command: &Command, long: &str) -> bool {

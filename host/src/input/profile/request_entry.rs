@@ -10,6 +10,7 @@ use serde_yaml::{Mapping, Value as Yaml};
 use super::{
     EntryForm, PluginRef, RequestSpec,
     request_kind::{REQUEST_KINDS, RequestKind},
+    unused_key_warnings,
 };
 use crate::{
     input::{
@@ -57,14 +58,6 @@ pub fn request_keys() -> Vec<Key> {
         keys.push(Key::new(kind.key, Type::Named(kind.key), "").one_of());
     }
     keys
-}
-
-pub const UNUSED_PAYLOAD: &str = "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key";
-
-/// Returns whether a template refers to the built-in variable `payload`.
-pub fn uses_payload(template: &Value) -> bool {
-    let text = template.to_string();
-    text.contains("$payload") || text.contains("${payload")
 }
 
 fn entry_forms() -> impl Iterator<Item = EntryForm> {
@@ -168,9 +161,7 @@ impl FieldReader<'_> {
                 );
             }
         }
-        if let Some(config) = entry.config.as_ref().filter(|_| entry.form.is_iteration()) {
-            self.check_payload(&entry.config_path, config);
-        }
+        self.warn_about_unused_keys(&entry);
         Some(RequestSpec {
             shares,
             // The name of a workflow is part of its configuration.
@@ -180,21 +171,20 @@ impl FieldReader<'_> {
         })
     }
 
-    /// Only the plugin reads the files of requests.
-    fn check_payload(&mut self, path: &str, config: &Value) {
-        let steps = config["steps"].as_array().into_iter().flatten();
-        let has_file = steps
-            .chain([config])
-            .any(|request| request["file"].is_string());
-        let variables =
-            serde_json::to_value(self.document.value.get("variables")).unwrap_or_default();
-        if config["payload"].as_u64() > Some(0)
-            && !has_file
-            && !uses_payload(config)
-            && !uses_payload(&variables)
-        {
+    fn warn_about_unused_keys(&mut self, entry: &RequestSpec) {
+        let (PluginRef::Name(plugin), Some(config)) = (&entry.plugin, &entry.config) else {
+            return;
+        };
+        // Converting the variables for every entry of a long profile would be slow.
+        let variables = match config.get("payload") {
+            Some(_) => {
+                serde_json::to_value(self.document.value.get("variables")).unwrap_or_default()
+            }
+            None => Value::Null,
+        };
+        for message in unused_key_warnings(plugin, config, &variables) {
             self.warnings
-                .push(self.document.problem(path, UNUSED_PAYLOAD));
+                .push(self.document.problem(&entry.config_path, message));
         }
     }
 

@@ -143,7 +143,7 @@ impl RunHost for Host {
 
 impl Host {
     /// Prints the warning of a finding while the user can still stop the run. The summary is only printed afterwards.
-    pub(super) fn warn_before_start(&self, message: &str) {
+    fn warn_before_start(&self, message: &str) {
         if !self.has_started.load(Relaxed) && !self.benchmark.is_dry_run() {
             self.progress.warn(message);
         }

@@ -45,7 +45,7 @@
 # Input
 - kinds: [ClusterLoader2]
   inputs:
-    --speed: {value: 2, fault: "the flag becomes a variable that no template uses, without a warning"}
+    --speed: {value: 2}
 - kinds: [Perfscale]
   inputs:
     --set: {value: name=marker, named: name}
@@ -64,7 +64,11 @@
     --variables:
       value: values.yaml
       given: {/files/values.yaml: {a: marker}}
-      fault: a variable that the request does not use causes no warning
+      named: variables
+- case: unused
+  kinds: [Profile, Loads, LocalRunners, RunnerGroup, Search, Operator]
+  inputs:
+    --variables: {value: values.yaml, given: {common/variables: {a: plain}, /files/values.yaml: {a: marker}}}
 - kinds: [Replay]
   inputs:
     --set: {value: 'only_users=["alice"]', effect: {fewer: request load=}}
@@ -126,7 +130,6 @@
 - kinds: [Replay]
   inputs:
     --live: {given: {--speed: 0.075}, effect: {more: request /metrics}}
-    --tick: {value: 5s, fault: "a generator that schedules its own requests ignores the flag, without a warning"}
     --local: {named: --runners}
     --runner-image: {value: marker, named: --runners}
 - kinds: [Generator, Replay]
@@ -145,9 +148,10 @@
     --live: {given: {length: 80}, effect: {more: request /metrics}}
 
 # Engine
-- kinds: [LocalRunners]
+# Their first request is scheduled after the start, so all requests wait for the same tick.
+- kinds: [LocalRunners, Replay]
   inputs:
-    --tick: {value: 5s, fault: "runners do not delay their requests to the next tick"}
+    --tick: {value: 5s, given: {--threshold: response p50 < 2s}, effect: {more: exit 3}}
 - kinds: [KubeBurner]
   inputs:
     --seed: {value: 2, given: {/files/object.yaml/metadata/name: "seed-{{randInt 0 1000000}}"}, effect: &random {differs: request verb=create seed-}}

@@ -202,10 +202,6 @@
     spec.requests: {value: *markedRequests, effect: *marker}
     spec.stages: {value: [{duration: 1, rate: 100}], change: {length: null}, effect: {more: request load=}}
 - case: with total
-  kinds: [ThirdPartyBenchmark]
-  inputs:
-    spec.duration: {at: spec, fault: "the load of a benchmark ignores the key, without a warning"}
-- case: with total
   inputs:
     spec.duration: {at: spec, value: 1, effect: {more: request load=}}
 - at: spec/stages/0
@@ -512,7 +508,10 @@
     spec.rate: {at: incident/disruptions/0, value: 1, given: {incident/disruptions: [{name: a, manifest: *object}]}, effect: {more: request object-2}}
 - case: no placeholder
   inputs:
-    disruption.payload: {at: incident/disruptions/0, fault: "a manifest without `$payload` causes no warning"}
+    disruption.payload:
+      at: incident/disruptions/0
+      value: 5
+      given: {incident/disruptions: [{name: a, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}}}]}
 - at: incident/disruptions/0/webhook
   exempt: the simulator has no webhooks
   inputs: {webhook.address: {}, webhook.converts: {}, webhook.delay: {}, webhook.resources: {}}

@@ -29,7 +29,6 @@
 #   effect    see `Effect` in evidence.rs. Without it, an error or a warning must name the input.
 #   named     the input's name in messages, if it differs
 #   exempt    the reason why the pair is not checked
-#   fault     what is wrong, if the pair is known to fail
 #
 # Effects match these facts:
 #   request verb=VERB URI succeeded=BOOL agent=AGENT as=USER BODY

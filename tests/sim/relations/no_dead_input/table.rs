@@ -64,7 +64,6 @@ pub(super) struct Row {
     pub(super) effect: Option<Effect>,
     named: Option<String>,
     pub(super) exempt: Option<String>,
-    pub(super) fault: Option<String>,
 }
 
 pub(super) struct Table {

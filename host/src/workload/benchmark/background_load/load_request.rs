@@ -41,7 +41,12 @@ impl Host {
         let files = &self.benchmark.files;
         let base_path = files.load_profile_path();
         let (parsed, resolved) = parse_profile(&name, &text, &base_path)?;
-        for warning in &parsed.warnings {
+        // A built-in plugin chooses the length and the connections of its specs itself.
+        let of_specs = resolved
+            .warnings
+            .iter()
+            .filter(|_| !self.benchmark.is_builtin);
+        for warning in parsed.warnings.iter().chain(of_specs) {
             // The plugin has built the specs, so their positions mean nothing to the user.
             let (_, key) = warning.path.split_once('.').unwrap_or_default();
             self.warn_about_profile(format!("load `{name}`: {key}: {}", warning.message));
@@ -87,7 +92,10 @@ impl Host {
     /// The warnings about the user's own profile were reported when the run was resolved.
     pub(super) fn warn_about_profile(&self, message: String) {
         if !self.benchmark.has_user_profile {
-            self.warn_before_start(&message);
+            // A plugin may start a load without validating it, and that start begins the run.
+            if !self.benchmark.is_dry_run() {
+                self.progress.warn(&message);
+            }
             self.benchmark
                 .profile_warnings
                 .lock()

@@ -110,18 +110,29 @@ impl Sources {
         extra_variables: &Map<String, Value>,
         notes: &mut Vec<String>,
     ) -> Result<(Value, String), Failure> {
-        let (template, _) = self.template(path)?;
-        let mut variables = self.variables.clone();
-        variables.extend(extra_variables.clone());
-        let (documents, text) = render(&template, &Value::Object(variables), notes)?;
-        self.record(&text);
-        notes.extend(duplicate_key_warning(&template, &text));
+        let (documents, text) = self.documents(path, extra_variables, notes)?;
         if documents.len() > 1 {
             notes.push(format!(
                 "{path} contains multiple documents; only the first is used"
             ));
         }
         Ok((documents.into_iter().next().unwrap_or_default(), text))
+    }
+
+    /// Like [`Self::document`], but returns all documents.
+    pub fn documents(
+        &self,
+        path: &str,
+        extra_variables: &Map<String, Value>,
+        notes: &mut Vec<String>,
+    ) -> Result<(Vec<Value>, String), Failure> {
+        let (template, _) = self.template(path)?;
+        let mut variables = self.variables.clone();
+        variables.extend(extra_variables.clone());
+        let (documents, text) = render(&template, &Value::Object(variables), notes)?;
+        self.record(&text);
+        notes.extend(duplicate_key_warning(&template, &text));
+        Ok((documents, text))
     }
 }
 

@@ -76,7 +76,9 @@ impl Test {
     pub fn load(sources: &Sources, path: &str, default_prefix: &str) -> Result<Self, Failure> {
         let mut notes = Vec::new();
         let mut unknown = UnknownKeys::default();
-        let (mut document, text) = sources.document(path, &Map::new(), &mut notes)?;
+        let (documents, text) = sources.documents(path, &Map::new(), &mut notes)?;
+        // The host reports a second document in this file.
+        let mut document = documents.into_iter().next().unwrap_or_default();
         let mut skipped = skip_steps(&mut document, &sources.skipped_steps);
         let mut config = TestConfig::decode(&document, &mut unknown)
             .map_err(|failure| with_location(failure, path, &text))?;
