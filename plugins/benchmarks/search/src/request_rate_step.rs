@@ -4,8 +4,8 @@ use std::cell::{Cell, RefCell};
 
 use kperf_sdk::benchmark::prelude::*;
 use thresholds::{
-    Period, evaluate, has_options, is_on_components, is_on_workflows, latency_bound, parse_bound,
-    words,
+    Period, evaluate, has_options, is_on_components, is_on_ratio, is_on_workflows, latency_bound,
+    parse_bound, quantile,
 };
 
 use crate::{
@@ -395,12 +395,9 @@ impl RequestWorkload {
 fn min_requests(thresholds: &[String]) -> f64 {
     let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
     let needed = on_requests.map(|threshold| {
-        let parse_tail_ratio =
-            |word: &str| Some(1.0 - word.strip_prefix('p')?.parse::<f64>().ok()? / 100.0);
-        let tail_ratio = words(threshold).find_map(parse_tail_ratio).unwrap_or(0.01);
-        let is_ratio = |word: &str| word.ends_with("ratio");
+        let tail_ratio = quantile(threshold).map_or(0.01, |quantile| 1.0 - quantile);
         let error_ratio = Some(parse_bound(threshold))
-            .filter(|bound| *bound > 0.0 && words(threshold).any(is_ratio))
+            .filter(|bound| *bound > 0.0 && is_on_ratio(threshold))
             .unwrap_or(1.0);
         let samples_for = |min_count: f64, ratio: f64| min_count / ratio.clamp(0.000_1, 1.0);
         samples_for(MIN_TAIL_SAMPLES, tail_ratio).max(samples_for(MIN_ALLOWED_ERRORS, error_ratio))

@@ -13,7 +13,7 @@ const SERIES_KEYWORDS: [&str; 3] = ["response", "service", "errors"];
 
 /// Splits the comparison into words, without labels and operator: `"list pods" response p99 <= 1s` into `"list pods"`,
 /// `response`, `p99` and `1s`.
-pub fn words(threshold: &str) -> impl Iterator<Item = &str> {
+fn words(threshold: &str) -> impl Iterator<Item = &str> {
     let (mut is_quoted, mut is_escaped, mut is_label) = (false, false, false);
     let is_separator = move |c: char| {
         let was_label = is_label;
@@ -39,6 +39,25 @@ fn metric_name(threshold: &str) -> Option<String> {
         .next()
         .is_some_and(|word| SERIES_KEYWORDS.contains(&word));
     (!is_series).then(|| name.replace('-', "_"))
+}
+
+/// Returns the word that follows the subject: a statistic such as `p99` or `ratio`, or else the bound.
+fn statistic(threshold: &str) -> Option<&str> {
+    words(threshold)
+        .skip(1)
+        .find(|word| !SERIES_KEYWORDS.contains(word))
+}
+
+/// Returns the quantile of a threshold on a percentile: 0.999 for `p99.9`.
+pub fn quantile(threshold: &str) -> Option<f64> {
+    let percent: f64 = statistic(threshold)?.strip_prefix('p')?.parse().ok()?;
+    Some(percent / 100.0)
+}
+
+/// Returns true if the threshold is on the ratio of failed requests, or on a metric that is a ratio.
+pub fn is_on_ratio(threshold: &str) -> bool {
+    statistic(threshold) == Some("ratio")
+        || metric_name(threshold).is_some_and(|name| name.rsplit('_').next() == Some("ratio"))
 }
 
 /// Returns true if the threshold is on this metric or distribution.

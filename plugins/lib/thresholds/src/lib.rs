@@ -7,8 +7,8 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
 
 pub use crate::expression::{
-    can_abort, comparison, has_options, is_on, is_on_components, is_on_servers, is_on_workflows,
-    latency_bound, parse_bound, words,
+    can_abort, comparison, has_options, is_on, is_on_components, is_on_ratio, is_on_servers,
+    is_on_workflows, latency_bound, parse_bound, quantile,
 };
 use crate::{expression::is_upper_bound, names::metric};
 

@@ -10,6 +10,9 @@ fn step_duration_scales_with_thresholds() {
     assert_eq!(required("errors ratio < 0.001"), 2000.0);
     assert_eq!(required(r#"workflow_error_ratio{name="w"}<0.001"#), 2000.0);
     assert_eq!(required("response p99 < 0.001"), 1000.0);
+    // The name of a request type is no statistic.
+    assert_eq!(required("p50 response p99.9 < 1s"), 10_000.0);
+    assert_eq!(required("get-ratio response p99 < 1ms"), 1000.0);
     let seconds = |threshold: &str| {
         let config = Config {
             limits: vec![threshold.to_owned()],
