@@ -114,23 +114,10 @@ impl LoadArgs {
 
     /// Returns the name, the key and the value of each flag that is set.
     fn set_flags(&self) -> impl Iterator<Item = (&'static str, &'static str, String)> {
-        fn text(value: Option<impl ToString>) -> Option<String> {
-            value.map(|value| value.to_string())
-        }
-        let duration = self.duration.map(|time| format!("{}s", time.as_secs_f64()));
-        let content_type = self.content_type.map(|content_type| content_type.as_str());
-        [
-            ("--rate", "rate", text(self.rate)),
-            ("--total", "total", text(self.total)),
-            ("--duration", "duration", duration),
-            ("--conns", "conns", text(self.conns)),
-            ("--client", "client", text(self.client)),
-            ("--content-type", "contentType", text(content_type)),
-            ("--disable-http2", "disableHTTP2", text(self.disable_http2)),
-            ("--max-retries", "maxRetries", text(self.max_retries)),
-        ]
-        .into_iter()
-        .filter_map(|(flag, key, text)| Some((flag, key, text?)))
+        self.to_spec()
+            .flag_values()
+            .into_iter()
+            .filter_map(|(flag, key, text)| Some((flag, key, text?)))
     }
 }
 

@@ -5,7 +5,7 @@
 //! spec. A spec with `auto`, `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients
 //! on demand. Each entry of `loads` is resolved like a first spec.
 
-use std::{fmt::Debug, iter::zip, ops::RangeInclusive, time::Duration};
+use std::{iter::zip, ops::RangeInclusive, time::Duration};
 
 use kperf_engine::config::{
     ArrivalProcess, DEFAULT_MAX_STREAMS, EngineConfig, Growth, Pacing, PhaseConfig, Protocol,
@@ -90,18 +90,20 @@ impl Connections {
 }
 
 impl LoadSpec {
-    /// Returns each flag that can override a key, with the key and its value in this spec.
-    fn flag_values(&self) -> [(&'static str, &'static str, Option<String>); 8] {
-        fn text(value: Option<impl Debug>) -> Option<String> {
-            value.map(|value| format!("{value:?}"))
+    /// Returns each flag that can override a key, with the key and its value in this spec, as `--set` would take it.
+    pub fn flag_values(&self) -> [(&'static str, &'static str, Option<String>); 8] {
+        fn text(value: Option<impl ToString>) -> Option<String> {
+            value.map(|value| value.to_string())
         }
+        let duration = self.duration.map(|time| format!("{}s", time.as_secs_f64()));
+        let content_type = self.content_type.map(ContentType::as_str);
         [
             ("--rate", "rate", text(self.rate)),
             ("--total", "total", text(self.total)),
-            ("--duration", "duration", text(self.duration)),
+            ("--duration", "duration", duration),
             ("--conns", "conns", text(self.conns)),
             ("--client", "client", text(self.client)),
-            ("--content-type", "contentType", text(self.content_type)),
+            ("--content-type", "contentType", text(content_type)),
             ("--disable-http2", "disableHTTP2", text(self.disable_http2)),
             ("--max-retries", "maxRetries", text(self.max_retries)),
         ]
