@@ -105,6 +105,35 @@ fn file_needs_a_flag_to_send_a_token_to_a_url() {
 }
 
 #[test]
+fn thresholds_of_a_flag_file_apply_unless_it_has_a_workload() {
+    let (kperf, endpoint) = (kperf!(), MetricsEndpoint::planted(0.0, 100 << 20));
+    write_profile(&kperf, "");
+    let workload =
+        "version: 1\nloads: [{name: other, total: 1, requests: [{request: {path: /version}}]}]";
+    for (threshold, keys, exit_code) in [
+        ("component_memory max < $large", "", 0),
+        ("component_memory max < $small", "", 3),
+        (r#"response p99 < 1s in "other""#, workload, 0),
+    ] {
+        let observe = format!("observe: [{{name: app, url: '{}'}}]", endpoint.url());
+        let variables = "variables: {small: 50MiB, large: 200MiB}";
+        kperf.write(
+            "more.yaml",
+            &format!("{observe}\n{variables}\nthresholds: ['{threshold}']\n{keys}"),
+        );
+        let command = [
+            "run",
+            "load.yaml",
+            "--sim=pods=0",
+            "--server-metrics=off",
+            "--observe=more.yaml",
+        ];
+        let text = kperf.run(&command).assert_exit_code(exit_code).text();
+        assert_eq!(text.contains("has no effect"), !keys.is_empty(), "{text}");
+    }
+}
+
+#[test]
 fn credentials_in_urls_reach_no_log_or_report() {
     let kperf = kperf!();
     let endpoint = MetricsEndpoint::start(|request| Response::new(403, request.path.clone()));

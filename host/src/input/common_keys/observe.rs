@@ -13,8 +13,13 @@ use serde_json::{Value, json};
 
 pub(super) use self::control_plane::{CONTROL_PLANE, CONTROL_PLANE_KEYS};
 pub use self::{address::substitute_run_scope, entry::OBSERVE_KEYS};
+use super::COMMON_KEYS;
 use crate::{
-    input::document::{Document, FieldReader, Problem, ProfileError, source_map::item_path},
+    input::{
+        document::{Document, FieldReader, Problem, ProfileError, source_map::item_path},
+        overrides::Overrides,
+        variables,
+    },
     plugins::file_access::FileAccess,
 };
 
@@ -79,7 +84,7 @@ impl Components {
             Document::from_json(&json!(text), Path::new(FLAG))
         } else if path.exists() || !text.contains(['=', ':']) {
             let document = Document::parse(&file::read(path, Kind::CONFIGURATION)?, path, false)?;
-            return self.add_file(&document, &FileAccess::new(directory, Some(path), true));
+            return self.add_file(document, &FileAccess::new(directory, Some(path), true));
         } else {
             let entry =
                 expand_shorthand(text).ok_or_else(|| Problem::without_file(FLAG, FLAG_SYNTAX))?;
@@ -93,18 +98,36 @@ impl Components {
     }
 
     /// Reads the file of `--observe`.
-    fn add_file(&mut self, document: &Document, files: &FileAccess) -> Result<(), ProfileError> {
-        self.add_list(document, files, false)?;
+    fn add_file(&mut self, mut document: Document, files: &FileAccess) -> Result<(), ProfileError> {
+        // The components may need no variable.
+        if let Err(error) =
+            variables::resolve_load(&mut document, &Overrides::default(), Vec::new())
+        {
+            self.warnings.extend(error.problems);
+        }
+        self.add_list(&document, files, false)?;
         let Some(top) = document.value.as_mapping() else {
             return Ok(());
         };
-        let mut reader = FieldReader::new(document, false);
-        self.thresholds.extend(reader.thresholds("", top));
-        for key in top.keys().filter_map(|key| key.as_str()) {
-            if !matches!(key, "observe" | "thresholds") {
-                let message = "has no effect: --observe reads only the keys `observe` and `thresholds` of a file";
-                reader.warnings.push(document.problem(key, message));
-            }
+        let keys = Vec::from_iter(top.keys().filter_map(|key| key.as_str()));
+        let has_workload = keys.iter().copied().any(is_workload_key);
+        let mut reader = FieldReader::new(&document, false);
+        for key in keys {
+            let message = match key {
+                "observe" | "variables" => continue,
+                // These thresholds may name loads and metrics that this run does not have.
+                "thresholds" if has_workload => {
+                    "has no effect: the thresholds belong to the workload of this file; to apply them, move them and `observe` to a separate file"
+                }
+                "thresholds" => {
+                    self.thresholds.extend(reader.thresholds("", top));
+                    continue;
+                }
+                _ => {
+                    "has no effect: --observe reads only the keys `observe`, `thresholds` and `variables` of a file"
+                }
+            };
+            reader.warnings.push(document.problem(key, message));
         }
         self.finish(reader)
     }
@@ -128,6 +151,10 @@ impl Components {
         self.warnings.extend(reader.warnings);
         Ok(())
     }
+}
+
+fn is_workload_key(key: &str) -> bool {
+    !matches!(key, "version" | "description") && COMMON_KEYS.iter().all(|common| common.name != key)
 }
 
 fn expand_shorthand(text: &str) -> Option<Value> {
