@@ -331,6 +331,7 @@ impl<'a> Resolver<'a> {
         if let Some(document) = &common.document {
             self.warn_all(&document.empty_variable_warnings());
         }
+        self.warn_all(&common.expanded_credential_warnings());
         for file in &request.parameters.variable_files {
             self.warn_all(second_document::warning(file).as_slice());
         }

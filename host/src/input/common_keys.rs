@@ -10,6 +10,7 @@ mod thresholds;
 use std::sync::Arc;
 
 use kperf_cluster::access::grant::Grant;
+use kperf_engine::request::redaction::names_credential;
 use kperf_results::threshold::ThresholdSpec;
 use serde_json::{Map, Value};
 
@@ -89,6 +90,26 @@ impl CommonKeys {
     pub fn variable_facts(&self, files: &FileAccess) -> Vec<(String, String)> {
         let file = manifest_secrets::inline_into(&self.unsubstituted, &self.variables, files);
         report_facts::describe(&file, &self.variables)
+    }
+
+    /// A password may contain `$NAME` by accident. The warnings name no part of the value.
+    pub fn expanded_credential_warnings(&self) -> Vec<Problem> {
+        let is_expanded = |(name, value): &(&String, &Value)| {
+            let written = &self.unsubstituted["variables"][name.as_str()];
+            names_credential(name) && written.to_string().contains('$') && written != *value
+        };
+        let warning = |(name, _): (&String, &Value)| {
+            let message = format!(
+                "substitution has changed `{name}`, because its value contains `$NAME` of another variable; \
+                 to use the value as written, rename the other variable"
+            );
+            self.problem("variables", message)
+        };
+        self.variables
+            .iter()
+            .filter(is_expanded)
+            .map(warning)
+            .collect()
     }
 
     /// The thresholds as text that parses to the same thresholds.

@@ -423,3 +423,42 @@ fn digits_in_the_secret_of_a_manifest_file_are_not_reported() {
         }
     }
 }
+
+#[test]
+fn substitution_in_a_credential_is_reported_without_the_value() {
+    let kperf = kperf!();
+    kperf.write(
+        "load.yaml",
+        "version: 1
+variables: {n: 5, password: x, note: $n}
+specs: [{total: 1, requests: [{request: {method: POST, path: /x, body: {a: $password, b: $note}}}]}]",
+    );
+    for (value, count) in [("hidden$$n-$n", 1), ("hidden$$m-$m", 0)] {
+        let set = format!("--set=password={value}");
+        let text = kperf
+            .run(&["validate", "load.yaml", &set])
+            .assert_exit_code(0)
+            .text();
+        assert_eq!(
+            text.matches("substitution has changed").count(),
+            count,
+            "{text}"
+        );
+        assert!(!text.contains("hidden"), "{text}");
+    }
+}
+
+#[test]
+fn redefined_built_in_variable_is_no_cycle() {
+    let kperf = kperf!();
+    for (name, value, exit_code) in [("random", "$random(100)", 0), ("own", "a-$own", 2)] {
+        let request = format!("{{method: POST, path: /x, body: {{a: ${name}}}}}");
+        kperf.write(
+            "load.yaml",
+            &format!("{{version: 1, variables: {{{name}: '{value}'}}, specs: [{{total: 1, requests: [{{request: {request}}}]}}]}}"),
+        );
+        let _ = kperf
+            .run(&["validate", "load.yaml"])
+            .assert_exit_code(exit_code);
+    }
+}

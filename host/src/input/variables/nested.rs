@@ -9,6 +9,8 @@ use super::check_growth;
 
 /// The longest chain of variables that refer to each other.
 const MAX_DEPTH: usize = 16;
+/// The built-in variables that a file may redefine. In its own value, such a name means the built-in variable.
+const REDEFINABLE: [&str; 3] = ["unique", "random", "padding"];
 
 /// Returns values that refer to no declared variable. Any other dollar sign remains.
 pub fn expand(written: &Map<String, Value>) -> Result<Map<String, Value>, String> {
@@ -19,14 +21,14 @@ pub fn expand(written: &Map<String, Value>) -> Result<Map<String, Value>, String
         .filter(|(_, text)| text.contains('$'))
         .collect();
     for _ in 0..MAX_DEPTH {
-        let is_ready = |text: &str| {
-            used_in(text, written)
-                .iter()
-                .all(|name| !pending.contains_key(name))
+        let is_ready = |own_name: &str, text: &str| {
+            used_in(text, written).iter().all(|name| {
+                !pending.contains_key(name) || *name == own_name && REDEFINABLE.contains(name)
+            })
         };
         let ready: Map<String, Value> = pending
             .iter()
-            .filter(|(_, text)| is_ready(text))
+            .filter(|(name, text)| is_ready(name, text))
             .map(|(name, _)| ((*name).to_owned(), written[*name].clone()))
             .collect();
         if ready.is_empty() {
@@ -35,12 +37,11 @@ pub fn expand(written: &Map<String, Value>) -> Result<Map<String, Value>, String
         check_growth(&ready.values().cloned().collect(), &values)?;
         let variables = Variables::declared(values.clone());
         for (name, value) in ready {
-            let value = match value.as_str() {
-                Some(text) => referenced_value(text, &values).cloned().unwrap_or_else(|| {
-                    // Without braces, the next value would become a part of the name.
-                    variables.substitute_declared(&text.replace("$unique$", "${unique}$").into())
-                }),
-                None => variables.substitute_declared(&value),
+            let value = if REDEFINABLE.contains(&name.as_str()) {
+                values.remove(&name);
+                substitute(&value, &values, &Variables::declared(values.clone()))
+            } else {
+                substitute(&value, &values, &variables)
             };
             pending.remove(name.as_str());
             values.insert(name, value);
@@ -52,5 +53,15 @@ pub fn expand(written: &Map<String, Value>) -> Result<Map<String, Value>, String
             "`{name}` depends on a cycle of variables, or on a chain of more than {MAX_DEPTH}; \
              remove a reference, or write `$$NAME` for the text `$NAME`"
         )),
+    }
+}
+
+fn substitute(value: &Value, values: &Map<String, Value>, variables: &Variables) -> Value {
+    match value.as_str() {
+        Some(text) => referenced_value(text, values).cloned().unwrap_or_else(|| {
+            // Without braces, the next value would become a part of the name.
+            variables.substitute_declared(&text.replace("$unique$", "${unique}$").into())
+        }),
+        None => variables.substitute_declared(value),
     }
 }
