@@ -70,8 +70,6 @@ use crate::{
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
-/// The fact with which a plugin identifies its rendered templates.
-const RENDERED_DIGEST_FACT: &str = "renderedDigest";
 const MAX_LOADS: usize = 32;
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
@@ -151,7 +149,7 @@ impl Host {
 
     pub(super) fn take_declared(&self) -> Declarations {
         let mut declared = std::mem::take(&mut *self.declared.lock());
-        declared.rendered_digest = self.recorder.fact(RENDERED_DIGEST_FACT);
+        declared.rendered_digest = self.recorder.rendered_digest();
         declared.can_abort = self.thresholds.can_abort.load(Relaxed);
         declared
     }

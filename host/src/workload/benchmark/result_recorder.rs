@@ -69,6 +69,8 @@ struct RecorderState {
     /// The phases that runners have ended. Their reports arrive at the end of the load.
     expected_phases: BTreeSet<String>,
     run_info: RunInfo,
+    /// No part of the report, because the digest allows guessing the secrets in the templates.
+    rendered_digest: Option<serde_json::Value>,
     subjects: Subjects,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,

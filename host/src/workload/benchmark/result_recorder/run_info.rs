@@ -4,6 +4,9 @@ use serde_json::Value;
 
 use super::{MAX_LABELS, MAX_NAME_BYTES, MAX_TEXT_BYTES, Recorder, truncate};
 
+/// The fact with which a plugin identifies its rendered templates.
+const RENDERED_DIGEST_FACT: &str = "renderedDigest";
+
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct LoadInfo {
     pub(crate) profile: Value,
@@ -92,6 +95,10 @@ impl Recorder {
         let value = truncate(value, MAX_TEXT_BYTES);
         let value = serde_json::from_str(&value).unwrap_or(Value::String(value));
         let mut state = self.state.lock();
+        if name == RENDERED_DIGEST_FACT {
+            state.rendered_digest = Some(value);
+            return;
+        }
         let facts = &mut state.run_info.facts;
         let fits = facts.len() < MAX_LABELS;
         if let Some((_, existing)) = facts.iter_mut().find(|(other, _)| *other == name) {
@@ -101,10 +108,8 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn fact(&self, name: &str) -> Option<Value> {
-        let state = self.state.lock();
-        let mut facts = state.run_info.facts.iter();
-        Some(facts.find(|(other, _)| other == name)?.1.clone())
+    pub(crate) fn rendered_digest(&self) -> Option<Value> {
+        self.state.lock().rendered_digest.clone()
     }
 
     pub(crate) fn add_load(&self, load: LoadInfo) {
