@@ -2,7 +2,9 @@
 
 use std::{
     cell::Cell,
+    collections::BTreeSet,
     fs,
+    iter::zip,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -10,6 +12,8 @@ use std::{
 use anyhow::anyhow;
 use kperf_cluster::access::rbac_preflight::{Permission, find_missing};
 use kperf_engine::request::redaction::redact_output;
+use kperf_report::Report;
+use kperf_results::compare::VARIABLE_PREFIX;
 use parking_lot::Mutex;
 use run_result::RunResult;
 
@@ -25,7 +29,10 @@ use super::{
     variants::{REPETITION_LABEL, Variant},
 };
 use crate::{
-    input::report_files::{compressed_path, stored_path},
+    input::{
+        report_files::{compressed_path, stored_path},
+        variables::fingerprint,
+    },
     output::{live_progress::LiveView, run_exporters::ExportTarget, selection::OutputSelection},
     plan::{self, RunRequest},
     plugins::shorthands,
@@ -152,18 +159,30 @@ impl<'a> Execution<'a> {
     }
 
     /// Reschedules the runs whose reports are lost. A report with an error is kept: its variant may crash the server every time.
-    fn check_reports(&self) {
+    /// Warns if the stored runs had other variables than the new runs will have.
+    fn check_reports(&mut self) {
+        let mut warnings = BTreeSet::new();
         let mut states = self.directory.states.lock();
-        let runs = self.directory.runs.iter().zip(states.iter_mut());
-        for (run, state) in runs.filter(|(_, state)| state.has_report()) {
+        let runs = zip(
+            zip(&self.directory.runs, &self.directory.order),
+            states.iter_mut(),
+        );
+        for ((run, &variant), state) in runs.filter(|(_, state)| state.has_report()) {
             let path = stored_path(self.directory.path.join(&run.report));
             match read_run(&path) {
                 Ok(Some(report)) if RunResult::of(&report) == RunResult::Error => {
                     self.live.warn(format!("the run of {} ended in an error; to repeat the run, remove the file and use --resume", path.display()));
                 }
-                Ok(Some(_)) => {}
+                Ok(Some(report)) => {
+                    let facts = &self.validated.variable_facts[variant];
+                    warnings.extend(changed_variable_warnings(&report, facts));
+                }
                 _ => state.end = None,
             }
+        }
+        for warning in warnings {
+            self.live.warn(&warning);
+            self.validated.warnings.push(warning);
         }
     }
 
@@ -245,11 +264,14 @@ impl<'a> Execution<'a> {
         let (variant, run) = self.planned(index);
         let request = self.experiment.request(variant)?;
         let timeout = self.experiment.command_timeout;
+        let facts = &self.validated.variable_facts[self.directory.order[index]];
         // A command may change the targets, so they are unknown if this process is killed meanwhile.
         // A full disk must not prevent `after`.
         let recorded = self.directory.update(index, |state| state.targets = None);
         let mut result = Commands::new(&request, variant, run, &self.directory.path, timeout)
-            .and_then(|commands| commands.run(stage, variant, &self.experiment.redactor, self.live))
+            .and_then(|commands| {
+                commands.run(stage, variant, facts, &self.experiment.redactor, self.live)
+            })
             .or_exit(Exit::Failure);
         if stage == Stage::Before {
             // A server that the command started may still be writing its kubeconfig.
@@ -287,6 +309,11 @@ impl<'a> Execution<'a> {
         let path = self.directory.path.join(&run.report);
         // The new report replaces a partial report, even if that was compressed.
         fs::remove_file(compressed_path(&path)).ok();
+        // A resumed journal may spell a level differently.
+        for (factor, level) in zip(&self.experiment.factors, &run.levels) {
+            request.labels.retain(|(name, _)| *name != factor.name);
+            request.labels.push((factor.name.clone(), level.clone()));
+        }
         request
             .labels
             .push((REPETITION_LABEL.to_owned(), run.repetition.to_string()));
@@ -411,6 +438,22 @@ impl<'a> Execution<'a> {
 /// Formats an error for the journal and the table.
 pub(super) fn summarise(error: &ExitError) -> String {
     kperf_text::one_line(&redact_output(&format!("{:#}", error.error)), 500)
+}
+
+/// Earlier releases read some values differently, such as `1.30` as `1.3`, and hashed other variables.
+fn changed_variable_warnings(stored: &Report, facts: &[(String, String)]) -> Vec<String> {
+    let warning = |(key, now): &(String, String)| {
+        let (name, before) = (
+            key.strip_prefix(VARIABLE_PREFIX)?,
+            stored.environment.get(key)?,
+        );
+        let is_same = before == now || fingerprint(before) == *now || fingerprint(now) == *before;
+        (!is_same).then(|| format!(
+            "the variable `{name}` had another value or spelling in the stored runs, such as 1.3 for 1.30; \
+             if the difference matters, start a new experiment without --resume"
+        ))
+    };
+    facts.iter().filter_map(warning).collect()
 }
 
 fn check_interrupt() -> Result<(), ExitError> {

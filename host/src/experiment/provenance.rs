@@ -1,9 +1,10 @@
 //! The file and the command line of an experiment, for publication: values that may be secrets are removed.
 
-use std::{collections::BTreeMap, iter::zip};
+use std::{cmp::Reverse, collections::BTreeMap, iter::zip};
 
 use kperf_cluster::target::known_credentials;
 use kperf_engine::request::redaction::{names_credential, redact_output};
+use kperf_results::compare::VARIABLE_PREFIX;
 use kperf_text::shell_quote;
 use secrecy::ExposeSecret as _;
 use serde_json::{Map, Value};
@@ -24,6 +25,8 @@ use crate::{
 
 const PLACEHOLDER: &str = "[redacted]";
 const MAX_LEVEL_CHARS: usize = 80;
+/// A shorter value is a part of too many other words.
+const MIN_EMBEDDED_BYTES: usize = 4;
 /// These keys identify an object or an entry, even in a part of the file that may have credentials.
 const IDENTIFYING_KEYS: [&str; 7] = [
     "apiVersion",
@@ -86,14 +89,22 @@ impl Redactor {
     }
 
     /// Formats and indents the output of the command `words`, which may repeat its arguments, its environment or the
-    /// run's credentials.
+    /// run's credentials. Every value that `variable_facts` have only as a hash is hidden.
     pub(super) fn output(
         &self,
         text: &str,
         words: &[String],
         values: &Map<String, Value>,
+        variable_facts: &[(String, String)],
     ) -> String {
-        let mut secrets = self.secret_values(values);
+        let (mut short_values, mut secrets) = (Vec::new(), self.secret_values(values));
+        for value in hashed_values(values, variable_facts) {
+            match value.len() < MIN_EMBEDDED_BYTES {
+                true => short_values.push(value),
+                // The output may start in the middle of a value that has several lines.
+                false => secrets.extend(value.lines().map(|line| line.trim().to_owned())),
+            }
+        }
         for (word, shown) in zip(words, redact_words(words)) {
             let hidden = shown
                 .strip_suffix(PLACEHOLDER)
@@ -106,7 +117,13 @@ impl Redactor {
                 .iter()
                 .map(|secret| secret.text.expose_secret().to_owned()),
         );
-        let text = redact_output(&hide(text.to_owned(), &secrets));
+        // A secret may contain a shorter secret.
+        secrets.sort_by_key(|secret| Reverse(secret.len()));
+        let text = hide(text.to_owned(), &secrets);
+        let text = short_values
+            .iter()
+            .fold(text, |text, value| hide_word(&text, value));
+        let text = redact_output(&text);
         let lines = text
             .lines()
             .map(|line| format!("  {}", kperf_text::line(&redact_text(line))));
@@ -224,6 +241,31 @@ impl Redactor {
             _ => *value = PLACEHOLDER.into(),
         }
     }
+}
+
+fn hashed_values(values: &Map<String, Value>, variable_facts: &[(String, String)]) -> Vec<String> {
+    let hashed = |(key, fact): &(String, String)| {
+        let value = values.get(key.strip_prefix(VARIABLE_PREFIX)?)?;
+        let text = kperf_variables::to_text(value.clone());
+        (!text.is_empty() && text != *fact).then_some(text)
+    };
+    variable_facts.iter().filter_map(hashed).collect()
+}
+
+/// Hides `word` where it is no part of a longer word.
+fn hide_word(text: &str, word: &str) -> String {
+    let (mut shown, mut position) = (String::new(), 0);
+    for (start, _) in text.match_indices(word) {
+        let end = start + word.len();
+        let is_embedded = text[..start].ends_with(char::is_alphanumeric)
+            || text[end..].starts_with(char::is_alphanumeric);
+        if !is_embedded {
+            shown += &text[position..start];
+            shown += PLACEHOLDER;
+            position = end;
+        }
+    }
+    shown + &text[position..]
 }
 
 fn hide(text: String, secrets: &[String]) -> String {

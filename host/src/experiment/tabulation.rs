@@ -31,7 +31,10 @@ use super::{
     journal::{Factor, Header, Progress, RunEnd, TableOptions},
 };
 use crate::{
-    input::report_files::{SavedResults, expand_paths, read_saved_results, stored_path},
+    input::{
+        common_keys::experiment::parse_level,
+        report_files::{SavedResults, expand_paths, read_saved_results, stored_path},
+    },
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::run_id,
 };
@@ -53,10 +56,28 @@ pub fn validate(
             Vec::new(),
         )
     };
+    let baseline = respell_baseline(options, planned);
     let planned: Vec<_> = planned.iter().map(resolve).collect();
-    factors::baseline(&planned, options.baseline.as_deref()).or_exit(Exit::Usage)?;
+    factors::baseline(&planned, baseline.as_deref()).or_exit(Exit::Usage)?;
     let columns = columns.into_iter();
     Ok(columns.filter_map(ColumnSpec::into_threshold).collect())
+}
+
+/// Returns the baseline in the spelling of its level: `cache=true` selects the level `True`.
+fn respell_baseline(options: &TableOptions, planned: &[Factor]) -> Option<String> {
+    let choice = options.baseline.as_ref()?;
+    let respell = |(name, text): (&str, &str)| {
+        let levels = &planned.iter().find(|factor| factor.name == name)?.levels;
+        let value = parse_level(text).filter(|_| levels.iter().all(|level| level != text))?;
+        let level = levels
+            .iter()
+            .find(|level| parse_level(level).as_ref() == Some(&value))?;
+        Some(format!("{name}={level}"))
+    };
+    choice
+        .split_once('=')
+        .and_then(respell)
+        .or_else(|| Some(choice.clone()))
 }
 
 fn level_source(has_names: bool) -> LevelSource {
@@ -93,7 +114,10 @@ pub fn tabulate(
                 .iter()
                 .any(|name| baseline.starts_with(&format!("{name}=")))
     });
-    let options = options.clone().or(defaults);
+    let mut options = options.clone().or(defaults);
+    if let Some(header) = header {
+        options.baseline = respell_baseline(&options, &header.factors);
+    }
     let by = match (by, header) {
         ([], Some(header)) => header
             .factors

@@ -10,7 +10,7 @@ use super::{
     inputs::Inputs,
     readiness,
     time_estimate::TimeEstimate,
-    variants::{Variant, closest_flag},
+    variants::{Variant, closest_flag, is_load_flag},
 };
 use crate::{
     input::overrides::{Override, unqualified},
@@ -26,6 +26,8 @@ pub struct Validated {
     pub(super) inputs: Inputs,
     /// The warnings about the experiment as a whole, for the report of each run.
     pub(super) warnings: Vec<String>,
+    /// The variables of each variant, as its reports record them.
+    pub(super) variable_facts: Vec<Vec<(String, String)>>,
 }
 
 impl Experiment<'_> {
@@ -38,6 +40,7 @@ impl Experiment<'_> {
         // The exporters of the table are no inputs of the runs.
         opened_files::take();
         let (mut durations, mut plans) = (Vec::new(), Vec::new());
+        let mut variable_facts = Vec::new();
         for variant in &self.variants {
             self.check_commands(variant, warn)?;
             let mut check = || {
@@ -47,7 +50,9 @@ impl Experiment<'_> {
                 }
                 // Random values in templates must not make the plans differ.
                 request.seed.get_or_insert(0);
-                let checked = self.resolve(&request, warn)?.check(&self.columns, warn)?;
+                let plan = self.resolve(&request, warn)?;
+                variable_facts.push(plan.job.variable_facts.clone());
+                let checked = plan.check(&self.columns, warn)?;
                 if self.base.mode == Mode::Execute {
                     readiness::check_target(&request, variant)?;
                 }
@@ -73,10 +78,11 @@ impl Experiment<'_> {
             estimate: TimeEstimate::new(durations),
             inputs,
             warnings,
+            variable_facts,
         })
     }
 
-    /// Fails if a load flag hides all values of a factor. If it hides a named value, the factor may have other effects.
+    /// Fails if a load flag hides all values of a factor in the first spec. Any other hidden value is a warning.
     fn resolve(
         &self,
         request: &RunRequest,
@@ -86,9 +92,17 @@ impl Experiment<'_> {
             let mut factors = self.factors.iter();
             factors.any(|factor| unqualified(&factor.name) == name && factor.levels.len() > 1)
         };
+        let is_conflict = |name: &str, key: &str, winner: &str| {
+            let parent = key.rsplit_once('.').map(|(parent, _)| parent);
+            matches!(parent, Some("spec" | "specs.0" | "loads.0"))
+                && (name == key || self.variables.contains_key(name))
+                && winner.strip_prefix("--").is_some_and(is_load_flag)
+        };
         let mut conflict = None;
         let plan = plan::resolve(request, &mut |warning: Warning| match &warning {
-            Warning::Hidden { name, .. } if self.outline.is_load && is_factor(name) => {
+            Warning::Hidden {
+                name, key, winner, ..
+            } if self.outline.is_load && is_factor(name) && is_conflict(name, key, winner) => {
                 conflict = Some(warning)
             }
             _ => warn(warning),

@@ -445,6 +445,60 @@ fn failed_command_prints_the_end_of_its_output() {
 }
 
 #[test]
+fn output_of_a_command_hides_the_variables_that_reports_hash() {
+    let kperf = kperf!();
+    write_hook(
+        &kperf,
+        "echo fail $KPERF_VAR_auth $KPERF_VAR_tag $KPERF_VAR_node; exit 1",
+    );
+    kperf.write(
+        "load.yaml",
+        "version: 1
+variables: {auth: x, tag: a, node: node-1}
+experiment: {before: [./hook]}
+specs: [{total: 1, requests: [{request: {path: /api/v1/nodes/$node, query: {id: $tag}, headers: {X-Auth: $auth}}}]}]",
+    );
+    let text = run(&kperf, &[SIM, "--set=auth=hidden1"])
+        .assert_exit_code(3)
+        .text();
+    assert!(text.contains("fail [redacted] [redacted] node-1"), "{text}");
+    assert!(!text.contains("hidden"), "{text}");
+}
+
+#[test]
+fn journal_with_parsed_levels_is_resumed_with_a_warning() {
+    let kperf = kperf!();
+    write_profile(
+        &kperf,
+        "variables: {flag: a, tag: 1.30, size: 2}\nexperiment: {vary: {flag: [True, False]}, baseline: flag=false}",
+    );
+    let _ = run(&kperf, &[SIM]).assert_exit_code(0);
+    let warning = "had another value or spelling";
+    let text = run(&kperf, &[SIM, "--resume"]).assert_exit_code(0).text();
+    assert!(!text.contains(warning), "{text}");
+    // Earlier releases stored the parsed values.
+    for entry in fs::read_dir(kperf.path("out")).unwrap() {
+        let path = entry.unwrap().path();
+        let mut stored = fs::read_to_string(&path).unwrap();
+        for (written, parsed) in [("True", "true"), ("False", "false"), ("1.30", "1.3")] {
+            stored = stored.replace(&format!("\"{written}\""), &format!("\"{parsed}\""));
+        }
+        fs::write(path, stored).unwrap();
+    }
+    let text = run(&kperf, &[SIM, "--resume", "--repeat=2"])
+        .assert_exit_code(0)
+        .text();
+    assert!(text.contains(&format!("`tag` {warning}")), "{text}");
+    assert!(!text.contains(&format!("`size` {warning}")), "{text}");
+    let findings = kperf.json("table.json")["findings"].to_string();
+    assert!(findings.contains(warning), "{findings}");
+    assert_eq!(table(&kperf)["rows"].as_array().unwrap().len(), 2);
+    let reports = reports(&kperf, "out");
+    let is_enabled = |report: &&Value| report["labels"]["flag"] == "true";
+    assert_eq!(reports.values().filter(is_enabled).count(), 2);
+}
+
+#[test]
 fn disabled_experiment_accepts_the_programs_of_its_commands() {
     let kperf = kperf!();
     write_hook(&kperf, "touch ran");

@@ -170,6 +170,15 @@ steps:
     ] {
         validate(&kperf, file, experiment, expected);
     }
+    for (file, set) in [
+        ("cl2.yaml", "--set=CL2_TAG=a"),
+        ("burner.yaml", "--set=LARGE=a"),
+    ] {
+        let dry_run = ["run", file, set, SIM, "--dry-run", "-o", "json"];
+        let report = kperf.run(&dry_run).assert_exit_code(0).stdout;
+        assert!(report.contains("environment"), "{report}");
+        assert!(!report.contains("renderedDigest"), "{report}");
+    }
 }
 
 #[test]
@@ -235,6 +244,31 @@ fn warnings_are_findings_of_the_live_and_the_stored_table() {
         for expected in ["a rate of 0 is unlimited", "`note` changes nothing"] {
             assert_eq!(findings.matches(expected).count(), 1, "{findings}");
         }
+    }
+}
+
+#[test]
+fn hidden_factor_is_an_error_only_in_the_first_spec() {
+    let kperf = kperf!();
+    let load =
+        |name: &str, conns: &str| format!("{{name: {name}, total: 1, conns: {conns}, {REQUESTS}}}");
+    for (first, second, exit_code) in [("1", "$tag", 0), ("$tag", "1", 2)] {
+        let loads = [load("a", first), load("b", second)].join(", ");
+        kperf.write(
+            "load.yaml",
+            &format!("{{version: 1, variables: {{tag: 1}}, loads: [{loads}]}}"),
+        );
+        kperf
+            .run(&[
+                "run",
+                "load.yaml",
+                SIM,
+                "--dry-run",
+                "--conns=4",
+                "--vary=tag=1,2",
+            ])
+            .assert_exit_code(exit_code)
+            .assert_stderr_contains(&["--conns overrides"]);
     }
 }
 

@@ -100,6 +100,13 @@ impl From<Override> for Level {
     }
 }
 
+/// Returns the number or the boolean that the label of a level spells: `True` and `true` are the same value.
+pub fn parse_level(label: &str) -> Option<Value> {
+    let document = Document::parse(label, Path::new(KEY), false).ok()?;
+    let value = document.to_json().ok()?;
+    (value.is_number() || value.is_boolean()).then_some(value)
+}
+
 /// The parts of a file that an experiment needs.
 #[derive(Debug, Default)]
 pub struct ExperimentFile {
