@@ -365,7 +365,10 @@
     --from: {value: 10, effect: {more: report/phases name=10/s}}
     --to: {value: 40, effect: {more: report/phases name=40/s}}
     --step: {value: 3s, given: {--timeout: 24s}, effect: {more: request load}}
-    --precision: {value: 100, given: {--to: 40, --threshold: sent < 65, --timeout: 16s}, effect: {more: exit 0}}
+    --precision:
+      value: 50
+      given: {--precision: 100, --to: 40, --threshold: [sent < 35, response p50 > 1ns], --timeout: 60s}
+      effect: {more: stderr 28.3}
     --grow: {value: object.yaml, given: {/files/object.yaml: {apiVersion: v1, kind: ConfigMap, metadata: {name: marker}}, --grant: "*:configmaps"}, effect: {more: request verb=create /configmaps}}
     --condition: {value: Ready, given: {--grow: object.yaml, /files/object.yaml: {apiVersion: v1, kind: ConfigMap, metadata: {name: marker}}, --grant: "*:configmaps"}, effect: {more: request verb=watch /configmaps}}
 
