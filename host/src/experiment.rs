@@ -92,6 +92,8 @@ pub struct Experiment<'a> {
     /// The names that the arguments of the commands refer to.
     command_variables: BTreeSet<String>,
     file_warnings: Vec<String>,
+    /// The text of `experiment.vary`, before substitution.
+    written_levels: String,
     /// As written, in the order of `factors`.
     factor_specs: Vec<FactorSpec>,
     factors: Vec<Factor>,
@@ -166,6 +168,8 @@ impl<'a> Experiment<'a> {
                 .collect(),
             variables: file.variables,
             file_warnings: file.warnings.iter().map(ToString::to_string).collect(),
+            written_levels: serde_json::to_string(&file.written[experiment::KEY]["vary"])
+                .unwrap_or_default(),
             factor_specs: spec.factors,
             repeat: spec.repeat.unwrap_or(1),
             command_timeout: spec.command_timeout.unwrap_or(DEFAULT_COMMAND_TIMEOUT),
@@ -205,7 +209,10 @@ impl<'a> Experiment<'a> {
         if self.base.mode == Mode::Execute {
             earlier_reports::track(&outputs);
         }
-        let validated = self.validate(&mut |warning| live.warn(warning))?;
+        // A part of a split number, such as `000`, may be the invalid value.
+        let validated = self
+            .validate(&mut |warning| live.warn(warning))
+            .inspect_err(|_| live.warn_all(&self.split_numbers()))?;
         if self.base.mode == Mode::Preview {
             return self.preview(&validated, live);
         }

@@ -239,11 +239,6 @@ impl<'a> Resolver<'a> {
         let (request, config_file) = (self.request, input.config_file.as_deref());
         if plugin.world() == World::Benchmark {
             self.warn_about_key_flags(config_file, &request.load.benchmark_keys.0);
-            // A third-party plugin that reads the file itself may use all documents.
-            if input.config_file.is_some() || self.plugins.is_builtin(&plugin) {
-                let file = self.request.input.file();
-                self.warn_all(file.and_then(second_document::warning).as_slice());
-            }
             self.benchmark(plugin, &input)
         } else {
             self.warn_about_key_flags(config_file, &[]);
@@ -332,6 +327,7 @@ impl<'a> Resolver<'a> {
             self.warn_all(&document.empty_variable_warnings());
         }
         self.warn_all(&common.expanded_credential_warnings());
+        self.warn_all(&common.misspelt_variable_warnings());
         for file in &request.parameters.variable_files {
             self.warn_all(second_document::warning(file).as_slice());
         }

@@ -2,16 +2,21 @@
 
 use std::{collections::BTreeSet, iter::zip};
 
-use super::{Experiment, journal::Factor, variants::origin};
-use crate::input::overrides::unqualified;
+use kperf_variables::used_in;
+
+use super::{
+    Experiment,
+    journal::Factor,
+    variants::{ENVIRONMENT_PREFIX, Variant, origin},
+};
+use crate::input::{
+    common_keys::experiment::CommandSpec,
+    overrides::{Override, unqualified},
+};
 
 impl Experiment<'_> {
     pub(super) fn likely_mistakes(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for (spec, factor) in zip(&self.factor_specs, &self.factors) {
-            let split = split_number(factor);
-            warnings.extend(split.map(|message| format!("{}: {message}", origin(spec))));
-        }
+        let mut warnings = self.split_numbers();
         // An unset shell variable leaves such a comma.
         let flags = self.invocation.given_flags().remove("vary");
         for text in flags.iter().flatten().filter(|text| text.ends_with(',')) {
@@ -21,12 +26,49 @@ impl Experiment<'_> {
             ));
         }
         warnings.extend(self.replaced_flags());
+        warnings.extend(self.replaced_variables());
+        let commands = self.variants.iter().flat_map(Variant::commands);
+        warnings.extend(BTreeSet::from_iter(commands.filter_map(missing_shell)));
         if self.repeat == 1 && !self.table.tolerances.is_empty() {
             let message =
                 "a tolerance cannot be tested with one run of each variant; add --repeat 5";
             warnings.push(message.to_owned());
         }
         warnings
+    }
+
+    pub(super) fn split_numbers(&self) -> Vec<String> {
+        zip(&self.factor_specs, &self.factors)
+            .filter_map(|(spec, factor)| {
+                split_number(factor).map(|message| format!("{}: {message}", origin(spec)))
+            })
+            .collect()
+    }
+
+    /// Unlike `--set`, `--variables` does not pin a factor of the file.
+    fn replaced_variables(&self) -> BTreeSet<String> {
+        let mut parameters = self.base.parameters.clone();
+        // A pipe cannot be read again.
+        parameters.variable_files.retain(|path| path.is_file());
+        // The levels may be derived from a variable, as in `[$size, 10]`.
+        let used_by_levels = used_in(&self.written_levels, &self.variables);
+        let is_replaced = |name: &String| {
+            let has_name = |item: &Override| item.name() == *name;
+            let mut flags = self.options.spec.factors.iter();
+            (self.variants.iter()).all(|variant| variant.overrides.iter().any(has_name))
+                && !parameters.sets.0.iter().any(has_name)
+                && !flags.any(|factor| unqualified(&factor.name) == name)
+                && !used_by_levels.contains(name.as_str())
+        };
+        let overrides = parameters.to_overrides().unwrap_or_default().0;
+        overrides
+            .iter()
+            .map(Override::name)
+            .filter(is_replaced)
+            .map(|name| format!(
+                "`{name}` of --variables has no effect: `experiment.vary` replaces its value; to run one value, use --set {name}=VALUE"
+            ))
+            .collect()
     }
 
     /// A flag pins a factor of the file to one value, but `--vary` replaces the value of the flag.
@@ -59,6 +101,23 @@ impl Experiment<'_> {
         }
         warnings
     }
+}
+
+/// Only a shell expands an environment variable in an argument. An argument with spaces may be a script for another program.
+fn missing_shell(command: &CommandSpec) -> Option<String> {
+    let is_reference = |word: &String| {
+        !word.contains(char::is_whitespace)
+            && word
+                .replace("${", "$")
+                .contains(&format!("${ENVIRONMENT_PREFIX}"))
+    };
+    let has_shell = command.words.iter().any(|word| word == "-c");
+    (!has_shell && command.words.iter().any(is_reference)).then(|| {
+        format!(
+            "{} receives `${ENVIRONMENT_PREFIX}…` as text, because commands run without a shell; use `sh -c`",
+            command.program()
+        )
+    })
 }
 
 /// Finds a number that its thousands separator has split into two values.

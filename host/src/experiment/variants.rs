@@ -6,14 +6,18 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use kperf_variables::{Variables, used_in, written_text};
+use kperf_variables::{Token, Variables, tokens, used_in, written_text};
 use serde_json::{Map, Value};
 
-use super::{Experiment, journal::Factor, provenance::Redactor};
+use super::{Experiment, commands::VARIABLE_PREFIX, journal::Factor, provenance::Redactor};
 use crate::{
     input::{
         common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
-        overrides::{Override, Overrides, unqualified},
+        overrides::{
+            Override, Overrides,
+            load_flags::{self, LOAD_FLAGS},
+            unqualified,
+        },
         variables::nested,
     },
     output::selection::OutputSelection,
@@ -25,8 +29,10 @@ use crate::{
 
 pub(super) const REPETITION_LABEL: &str = "repetition";
 
-/// The flags that can vary. None of them grants a permission.
-const LOAD_FLAGS: &str = "rate total duration conns client content-type disable-http2 max-retries";
+/// The prefix of the environment variables that commands receive.
+pub(super) const ENVIRONMENT_PREFIX: &str = "KPERF_";
+
+/// The flags that can vary, apart from the load flags. None of them grants a permission.
 const OTHER_FLAGS: &str = "user-agent runners shards deadline drain tick pile-up disable-compression max-backlog context sim sim-faults";
 /// A file must not select a kubeconfig, which can run programs, or a server, which receives the user's token.
 const COMMAND_LINE_FLAGS: &str = "kubeconfig server";
@@ -63,9 +69,10 @@ pub(super) fn is_load_flag(name: &str) -> bool {
 
 /// Returns the flag that can vary, and of which `name` may be a misspelling.
 pub(super) fn closest_flag(name: &str, outline: &Outline) -> Option<&'static str> {
-    let load_flags = LOAD_FLAGS.split(' ').filter(|_| outline.is_load);
+    let flags = LOAD_FLAGS.split(' ').filter(|_| outline.is_load);
     let other_flags = OTHER_FLAGS.split(' ').chain(COMMAND_LINE_FLAGS.split(' '));
-    closest_match(name, load_flags.chain(other_flags))
+    let synonym = load_flags::find(name).filter(|_| outline.is_load);
+    synonym.or_else(|| closest_match(name, flags.chain(other_flags)))
 }
 
 pub(super) fn selects_target(flag: &str) -> bool {
@@ -188,7 +195,10 @@ pub(super) fn expand(
     let scope = Scope {
         variables,
         outline,
-        used_by_commands: words.flat_map(|word| used_in(word, variables)).collect(),
+        used_by_commands: words
+            .flat_map(|word| used_in(word, variables))
+            .map(|name| name.strip_prefix(VARIABLE_PREFIX).unwrap_or(name))
+            .collect(),
     };
     for (factor, shown) in zip(&spec.factors, &mut factors) {
         shown.has_names = !scope.is_setting(factor);
@@ -310,11 +320,26 @@ fn substitute(
     for command in &mut commands {
         let origin = command.location.as_deref().unwrap_or("--before or --after");
         for word in &mut command.words {
-            let value = variables.substitute(&word.as_str().into(), None);
+            let value = variables.substitute(&escape_environment(word, values).into(), None);
             *word = kperf_variables::to_text(value.map_err(|error| anyhow!("{origin}: {error}"))?);
         }
     }
     Ok(commands)
+}
+
+/// Escapes each `$KPERF_*` that is not a variable, so that the command's shell expands it.
+fn escape_environment(word: &str, values: &Map<String, Value>) -> String {
+    let is_defined = |name: &str| values.contains_key(name);
+    let escape = |token: Token<'_>| match token {
+        Token::Text(text) => text.replace('$', "$$"),
+        Token::Variable(reference)
+            if reference.name.starts_with(ENVIRONMENT_PREFIX) && !is_defined(reference.name) =>
+        {
+            format!("${}", reference.source)
+        }
+        Token::Variable(reference) => reference.source.to_owned(),
+    };
+    tokens(word, is_defined).into_iter().map(escape).collect()
 }
 
 /// Decides whether a name is a variable or key, a flag, or only an argument of commands.

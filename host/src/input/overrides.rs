@@ -1,5 +1,7 @@
 //! Values that override those of a file: `--set`, `--variables`, and the flags that stand for a key.
 
+pub mod load_flags;
+
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};

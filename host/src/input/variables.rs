@@ -1,6 +1,7 @@
 //! The common key `variables`: applies `--set` to a file, and substitutes the variables before any other key is read.
 
 pub mod manifest_secrets;
+mod misspellings;
 pub mod nested;
 pub mod report_facts;
 mod substitution;
@@ -13,7 +14,7 @@ use super::{
     common_keys::experiment,
     document::{Document, Problem, ProfileError, source_map::key_path},
     field_types,
-    overrides::{Override, Overrides},
+    overrides::{Override, Overrides, load_flags},
 };
 use crate::terminal::did_you_mean::closest_match;
 
@@ -101,7 +102,15 @@ impl<'a> Format<'a> {
                 .get(1)
                 .filter(|name| !declared.contains_key(*name))
             {
-                let problem = flag_problem(self.unknown_name(name, &declared));
+                let mut message = self.unknown_name(name, &declared);
+                // An experiment suggests the flags that can vary itself.
+                let has_load_flags = self.schema.is_null() && file.get("loadProfile").is_none();
+                if let Some(flag) =
+                    load_flags::find(name).filter(|_| has_load_flags && !item.is_varied)
+                {
+                    message = format!("{message}; to set the load, use --{flag}");
+                }
+                let problem = flag_problem(message);
                 if kperf_variables::validate_name(name).is_err() {
                     return Err(problem.into());
                 }

@@ -31,6 +31,11 @@ impl Resolver<'_> {
         self.request.check_user_flags(&Value::Null)?;
         check_load_flags(&self.request.load, &plugin)?;
         let (mut job, mut file) = self.read_benchmark_file(&plugin, input)?;
+        // A third-party plugin that reads the file itself may use all documents.
+        if input.config_file.is_some() || self.plugins.is_builtin(&plugin) {
+            let path = self.request.input.file();
+            self.warn_all(path.and_then(second_document::warning).as_slice());
+        }
         self.warn_about_speed(input);
         if self.plugins.is_builtin(&plugin) {
             self.warn_about_payloads(&plugin, &file);

@@ -43,6 +43,19 @@ impl WrittenFile {
         self.variables.contains_key(name).then_some(name.as_str())
     }
 
+    /// Returns the content without the values that the overrides replace.
+    fn remaining_content(&self, overrides: &[Override]) -> Value {
+        let mut content = self.content.clone();
+        for item in overrides {
+            let parent = self.variable(item).map_or("", |_| "/variables");
+            let pointer = format!("{parent}/{}", item.name().replace('.', "/"));
+            if let Some(value) = content.pointer_mut(&pointer) {
+                *value = Value::Null;
+            }
+        }
+        content
+    }
+
     /// Returns the variables to which the value of a key refers, directly or through other variables.
     fn variables_of(&self, key: &str) -> BTreeSet<String> {
         let pointer = format!("/{}", key.replace('.', "/"));
@@ -151,7 +164,7 @@ pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec
     let opens_files_later =
         written.content.get("version").is_none() && has_key(&written.content, "file");
     unused.retain(|name, _| !opens_files_later && written.content.get(*name).is_none());
-    let mut texts = [written.content.to_string()]
+    let mut texts = [written.remaining_content(&overrides).to_string()]
         .into_iter()
         .chain(overrides.iter().map(Override::text))
         .chain(
@@ -166,15 +179,19 @@ pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec
         let used = used_in(&text, &written.variables);
         unused.retain(|name, _| !used.contains(*name));
     }
-    unused
-        .into_iter()
-        .map(|(name, source)| match source {
-            "--variables" => {
-                format!("`{name}` of --variables has no effect: no file of the run uses `${name}`")
-            }
-            _ => format!("--set {name} has no effect: no file of the run uses `${name}`"),
-        })
-        .collect()
+    let content = written.content.to_string();
+    let used_as_written = used_in(&content, &written.variables);
+    let warning = |(name, source): (&str, &str)| {
+        let reason = match used_as_written.contains(name) {
+            true => format!("every value that uses `${name}` is overridden"),
+            false => format!("no file of the run uses `${name}`"),
+        };
+        match source {
+            "--variables" => format!("`{name}` of --variables has no effect: {reason}"),
+            _ => format!("--set {name} has no effect: {reason}"),
+        }
+    };
+    unused.into_iter().map(warning).collect()
 }
 
 fn has_key(value: &Value, key: &str) -> bool {

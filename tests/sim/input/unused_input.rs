@@ -347,3 +347,148 @@ fn second_document_of_a_clusterloader2_file_is_reported_once() {
         assert!(!findings.contains("multiple documents"), "{findings}");
     }
 }
+
+#[test]
+fn varied_variable_is_reported_unless_the_file_of_a_request_uses_it() {
+    let kperf = kperf!();
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: x-$tag}}",
+    );
+    kperf.write(
+        "load.yaml",
+        "version: 1\nvariables: {r: 5, tag: a}
+specs: [{rate: $r, total: 1, requests: [request: {verb: create, file: map.yaml}]}]",
+    );
+    for command in ["run --set=specs.0.rate=30", "search"] {
+        let command =
+            format!("{command} load.yaml --sim=pods=0 --dry-run --vary=r=1,2 --vary=tag=a,b");
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        assert!(stderr.contains("`r` changes nothing"), "{stderr}");
+        assert!(!stderr.contains("`tag` changes nothing"), "{stderr}");
+    }
+}
+
+#[test]
+fn variable_is_reported_if_other_values_replace_all_its_uses() {
+    let kperf = kperf!();
+    kperf.write("values.yaml", "r: 50");
+    let overridden = "--set r=50 --set specs.0.rate=30";
+    for (spec_keys, vary, flags, expected) in [
+        (
+            "total: 1",
+            "",
+            overridden,
+            &["every value that uses `$r` is overridden"][..],
+        ),
+        ("total: 1, name: a$r", "", overridden, &[]),
+        (
+            "total: 1",
+            "[60]",
+            "--variables values.yaml",
+            &["`experiment.vary` replaces its value"],
+        ),
+        ("total: 1", "[$r]", "--variables values.yaml", &[]),
+    ] {
+        let experiment = match vary {
+            "" => String::new(),
+            levels => format!("experiment: {{vary: {{r: {levels}}}}}"),
+        };
+        let specs = format!("specs: [{{rate: $r, {spec_keys}, requests: [{GET}]}}]");
+        kperf.write(
+            "load.yaml",
+            &format!("version: 1\nvariables: {{r: 5}}\n{specs}\n{experiment}"),
+        );
+        let command = format!("run load.yaml --sim=pods=0 --dry-run {flags}");
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        let lines = stderr.lines().filter(|line| line.contains("has no effect"));
+        assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
+    }
+}
+
+#[test]
+fn misspelt_variable_is_reported_outside_scripts() {
+    let kperf = kperf!();
+    let list = "staleList: {version: v1, resource: pods";
+    let patch = "patch: {version: v1, resource: pods, namespace: a, name: a, keySpaceSize: 1, patchType: merge";
+    for (request, expected) in [
+        (
+            format!("{list}, namespace: $namepsace}}"),
+            Some("namespace"),
+        ),
+        (format!("{list}, selector: a=$ap}}"), Some("selector")),
+        (
+            format!("{list}, namespace: $namespace, selector: a=$app$$ap$APP$other}}"),
+            None,
+        ),
+        (
+            format!(r#"{patch}, body: '{{"$patch": "replace"}}'}}"#),
+            None,
+        ),
+        (
+            format!(r#"{patch}, body: '{{"a": "for ap in 1; do ls $ap; done"}}'}}"#),
+            None,
+        ),
+    ] {
+        let specs = format!("specs: [{{requests: [{{shares: 1, {request}}}]}}]");
+        kperf.write(
+            "load.yaml",
+            &format!("version: 1\nvariables: {{app: a, path: b}}\n{specs}"),
+        );
+        let expected = expected.map(|key| format!("specs[0].requests[0].staleList.{key}"));
+        assert_eq!(
+            warned_keys(&kperf, "load.yaml"),
+            json!(Vec::from_iter(expected)),
+            "{request}"
+        );
+    }
+}
+
+#[test]
+fn environment_variables_of_a_command_need_a_shell() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    let run = |command: &str| {
+        let arguments = [
+            "run",
+            "load.yaml",
+            "--sim=pods=0",
+            "--vary=tag=a",
+            "--before",
+            command,
+        ];
+        kperf.run(&arguments).assert_exit_code(0).stderr
+    };
+    let stderr = run("sh -c 'echo $KPERF_VAR_tag ${KPERF_REPETITION} $$KPERF_VAR_tag > seen'");
+    assert!(!stderr.contains("without a shell"), "{stderr}");
+    assert_eq!(
+        std::fs::read_to_string(kperf.path("seen")).unwrap(),
+        "a 1 a\n"
+    );
+    assert!(run("echo $KPERF_VAR_tag").contains("without a shell"));
+}
+
+#[test]
+fn errors_about_overrides_name_the_fix() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    for (flag, expected) in [
+        ("--set=rate=5", "use --rate"),
+        ("--vary=qps=1,2", "the flag `rate`"),
+        ("--vary=vus=1,2", "the flag `client`"),
+        ("--vary=specs.0.total=500,1,000", "write 1000"),
+    ] {
+        kperf
+            .run(&["run", "load.yaml", "--sim=pods=0", "--dry-run", flag])
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[expected]);
+    }
+    kperf.write("operator.yaml", "operator: a\n---\ncount: 1\n");
+    let stderr = kperf
+        .run(&["validate", "operator.yaml"])
+        .assert_exit_code(2)
+        .stderr;
+    assert!(!stderr.contains("is ignored"), "{stderr}");
+}

@@ -1,0 +1,99 @@
+//! Warns about a `$name` that stays literal text, but is probably a misspelt variable.
+
+use kperf_variables::used_in;
+use serde_json::{Map, Value};
+
+use crate::{
+    input::{
+        common_keys::CommonKeys,
+        document::{
+            Problem,
+            source_map::{item_path, key_path},
+        },
+    },
+    plugins::shorthands,
+    terminal::did_you_mean::closest_match,
+};
+
+const RUN_VARIABLES: [&str; 2] = ["namespace", "run"];
+/// Only templates and the `request` generator substitute these variables.
+const OBJECT_VARIABLES: [&str; 5] = ["index", "unique", "random", "payload", "padding"];
+/// The keys that reject undefined variables themselves, or that contain scripts, secrets or free text.
+const SKIPPED_KEYS: &str =
+    "variables setup experiment manifest request steps description placeholder command args script";
+/// Keys of strategic merge patches and of JSON schemas.
+const DIRECTIVES: [&str; 3] = ["patch", "ref", "schema"];
+/// Text with any of these parts is probably a script, which has its own variables.
+const SCRIPT_MARKERS: [&str; 8] = [
+    "\n",
+    ";",
+    "|",
+    "&&",
+    "$(",
+    "echo ",
+    "\"command\"",
+    "\"args\"",
+];
+
+impl CommonKeys {
+    pub fn misspelt_variable_warnings(&self) -> Vec<Problem> {
+        let mut warnings = Vec::new();
+        if !self.unsubstituted.is_null() {
+            self.find_misspellings("", &self.unsubstituted, &mut warnings);
+        } else if let Some(file) = self.document.as_ref().and_then(|file| file.to_json().ok()) {
+            self.find_misspellings("", &file, &mut warnings);
+        }
+        warnings
+    }
+
+    fn find_misspellings(&self, path: &str, value: &Value, warnings: &mut Vec<Problem>) {
+        match value {
+            Value::String(text) if !SCRIPT_MARKERS.iter().any(|marker| text.contains(marker)) => {
+                let messages = used_in(text, &self.variables)
+                    .into_iter()
+                    .filter_map(|name| misspelling(name, &self.variables));
+                warnings.extend(messages.map(|message| self.problem(path, message)));
+            }
+            Value::Array(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    self.find_misspellings(&item_path(path, index), item, warnings);
+                }
+            }
+            Value::Object(entries) => {
+                for (key, child) in entries.iter().filter(|(key, _)| !is_skipped(key, value)) {
+                    self.find_misspellings(&key_path(path, key), child, warnings);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn is_skipped(key: &str, parent: &Value) -> bool {
+    match key {
+        "config" => parent["plugin"] == shorthands::REQUEST,
+        "body" => parent["placeholder"].is_string(),
+        _ => SKIPPED_KEYS.split(' ').any(|skipped| skipped == key),
+    }
+}
+
+fn misspelling(name: &str, variables: &Map<String, Value>) -> Option<String> {
+    if name.len() < 2 || variables.contains_key(name) || DIRECTIVES.contains(&name) {
+        return None;
+    }
+    // `$NAMESPACE` is an environment variable, and a name of one or two letters resembles too many others.
+    let is_upper_case = |name: &str| !name.contains(char::is_lowercase);
+    let candidates = (variables.keys().map(String::as_str))
+        .chain(RUN_VARIABLES)
+        .chain(OBJECT_VARIABLES)
+        .filter(|known| known.len() > 2 && is_upper_case(known) == is_upper_case(name));
+    let closest = closest_match(name, candidates)?;
+    let restriction = match OBJECT_VARIABLES.contains(&closest) && !variables.contains_key(closest)
+    {
+        true => ", which needs `request`, `steps` or a manifest",
+        false => "",
+    };
+    Some(format!(
+        "`${name}` is not a variable, and is used as literal text; did you mean `${closest}`{restriction}?"
+    ))
+}
