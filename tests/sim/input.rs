@@ -9,5 +9,6 @@ mod large_inputs;
 mod unused_input;
 mod validate_json;
 mod validation_consistency;
+mod value_types;
 mod variables;
 mod workload_files;

@@ -5,7 +5,9 @@ use std::{collections::BTreeSet, path::Path};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin, PluginManifest, unknown_key_message};
 use kperf_text::file::{self, Kind};
-use kperf_variables::{Variables, fill_typed_fields, manifest_fields, used_in};
+use kperf_variables::{
+    Variables, fill_typed_fields, manifest_fields, remove_written_texts, used_in,
+};
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -42,7 +44,7 @@ pub fn read(
     files: &FileAccess,
 ) -> Result<BenchmarkFile, ExitError> {
     let document = file
-        .map(|file| read_document(plugin, file))
+        .map(|file| read_document(plugin, file, files))
         .transpose()
         .or_exit(Exit::Usage)?;
     resolve(plugin, document, file, overrides, flags, files)
@@ -76,7 +78,10 @@ pub fn resolve(
         }
         None => split_host_keys(document.as_ref(), plugin, overrides),
     };
-    let BenchmarkFile { config, common } = parts.or_exit(Exit::Usage)?;
+    let BenchmarkFile { mut config, common } = parts.or_exit(Exit::Usage)?;
+    if !files.is_builtin() {
+        remove_written_texts(&mut config);
+    }
     let config = flags
         .apply(config, &plugin.manifest().config_schema)
         .or_exit(Exit::Usage)?;
@@ -322,7 +327,7 @@ fn default_document(plugin: &Plugin, opt_in: &CommonKeysOptIn) -> Document {
 }
 
 /// A configuration that is also the input file of another tool is parsed by the rules of that tool.
-pub fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
+pub fn read_document(plugin: &Plugin, file: &Path, files: &FileAccess) -> anyhow::Result<Document> {
     let types = file_types(plugin.manifest()).unwrap_or_default();
     let rules = yaml::Rules::Kubernetes;
     if types
@@ -331,11 +336,12 @@ pub fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
     {
         return Document::read_with_rules(file, rules);
     }
-    Ok(Document::parse(
-        &file::read(file, Kind::CONFIGURATION)?,
-        file,
-        false,
-    )?)
+    let text = file::read(file, Kind::CONFIGURATION)?;
+    Ok(if files.is_builtin() {
+        Document::parse(&text, file, false)?
+    } else {
+        Document::parse_plain(&text, file, false)?
+    })
 }
 
 /// The plugin's schema lacks the common keys, so its errors for unknown top-level keys neither suggest nor list them.

@@ -38,6 +38,24 @@ pub struct Document {
 impl Document {
     /// With `lenient`, the last of duplicate keys wins, as in kperf.
     pub(super) fn parse(text: &str, file: &Path, lenient: bool) -> Result<Self, ProfileError> {
+        Self::parse_with(text, file, lenient, request_scalars::keep_text)
+    }
+
+    /// Like [`Self::parse`], for values that are stored, or in which the key `requests` may have any meaning.
+    pub(super) fn parse_plain(
+        text: &str,
+        file: &Path,
+        lenient: bool,
+    ) -> Result<Self, ProfileError> {
+        Self::parse_with(text, file, lenient, |_| {})
+    }
+
+    fn parse_with(
+        text: &str,
+        file: &Path,
+        lenient: bool,
+        edit: fn(&mut Node),
+    ) -> Result<Self, ProfileError> {
         let in_file = |problem: Problem| Problem {
             file: Some(file.to_owned()),
             ..problem
@@ -54,7 +72,7 @@ impl Document {
         }
         if let Some(root) = &mut root {
             inline_manifests::resolve_typed_fields(root);
-            request_scalars::keep_text(root);
+            edit(root);
         }
         let value = root.as_ref().map(|root| node_to_yaml(root, lenient));
         let document = Self {
@@ -294,9 +312,18 @@ pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, ProfileError> {
     Ok(deserialize(text)?)
 }
 
-/// Parses YAML into a JSON value, for configurations.
+/// Parses YAML into a JSON value. The requests of a profile keep the text of their scalars.
 pub fn yaml_to_json(text: &str) -> Result<Value, ProfileError> {
-    Document::parse(text, Path::new(""), false)
+    into_json(Document::parse(text, Path::new(""), false))
+}
+
+/// Parses the configuration of a plugin into a JSON value.
+pub fn config_to_json(text: &str) -> Result<Value, ProfileError> {
+    into_json(Document::parse_plain(text, Path::new(""), false))
+}
+
+fn into_json(document: Result<Document, ProfileError>) -> Result<Value, ProfileError> {
+    document
         .and_then(|document| Ok(document.to_json()?))
         .map_err(|mut error| {
             for problem in &mut error.problems {

@@ -1,7 +1,7 @@
-//! Finds the type of the field that a variable or an override fills: in a manifest, in a plugin's schema, or in the
+//! Finds the type of the field that a variable or an override fills: in a plugin's schema, in a manifest, or in the
 //! host's key tables.
 
-use kperf_variables::{Field, FieldType, manifest_fields};
+use kperf_variables::{Field, FieldType, is_typed_parameter, manifest_fields};
 use serde_json::Value;
 
 use super::{
@@ -9,22 +9,43 @@ use super::{
     keys::{Key, Type},
     profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
 };
+use crate::plugins::shorthands;
 
 /// The number of `$ref`s that one lookup follows, because a schema may refer to itself.
 const MAX_SCHEMA_REFERENCES: usize = 32;
 
 /// Returns the field at `path` in `file`, if its type is known. `schema` is null for a file without a plugin.
 pub(super) fn find(schema: &Value, file: &Value, path: &[String]) -> Option<Field> {
-    manifest_fields::find(file, path).or_else(|| {
-        let field_type = match declared_types(schema, path).as_slice() {
-            [] => host_type(schema, file, path),
-            types => plugin_type(types),
-        };
-        Some(Field {
-            field_type: field_type?,
-            is_in_manifest: false,
-        })
+    let field_type = match declared_types(schema, path).as_slice() {
+        [] => match manifest_field(file, path) {
+            Some(field) => return Some(field),
+            None => host_type(schema, file, path),
+        },
+        types => plugin_type(types),
+    };
+    Some(Field {
+        field_type: field_type?,
+        is_in_manifest: false,
     })
+}
+
+/// Finds the field in the outermost manifest or patch on `path`. In the `config` of a generator other than `request`,
+/// the name of a key does not identify a patch.
+fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
+    let mut node = file;
+    let mut has_own_keys = false;
+    while let Some((key, rest)) = path.split_first() {
+        has_own_keys |= key == "config" && node["plugin"] != shorthands::REQUEST;
+        node = node
+            .get(key)
+            .or_else(|| node.get(key.parse::<usize>().ok()?))?;
+        let is_patch = !has_own_keys && matches!(key.as_str(), "body" | "patch" | "update");
+        if is_patch || manifest_fields::is_manifest(node) {
+            return manifest_fields::find(node, rest);
+        }
+        path = rest;
+    }
+    None
 }
 
 /// If a plugin accepts several scalar types, they may have different meanings.
@@ -88,16 +109,20 @@ fn section_type(section: &str, path: &[String]) -> Option<FieldType> {
         "profile" => key_type(PROFILE_KEYS, path),
         "spec" => key_type(SPEC_KEYS, path),
         "request" => key_type(&request_keys(), path),
-        "single-request" | "step" => {
-            matches!(key, "name" | "query" | "headers").then_some(FieldType::String)
-        }
+        "single-request" | "step" => match path {
+            [_, name] if key == "query" && is_typed_parameter(name) => None,
+            _ => matches!(key, "name" | "query" | "headers").then_some(FieldType::String),
+        },
         _ => {
             let kind = REQUEST_KINDS.iter().find(|kind| kind.key == section)?;
-            if kind.string_keys.contains(&key) {
-                Some(FieldType::String).filter(|_| path.len() == 1)
-            } else {
-                kind.other_keys.contains(&key).then_some(FieldType::Number)
-            }
+            [
+                (kind.string_keys, FieldType::String),
+                (kind.numeric_keys, FieldType::Number),
+                (kind.boolean_keys, FieldType::Boolean),
+            ]
+            .into_iter()
+            .find_map(|(keys, field_type)| keys.contains(&key).then_some(field_type))
+            .filter(|_| path.len() == 1)
         }
     }
 }
@@ -114,6 +139,9 @@ fn types_at<'a>(
     references: &mut usize,
 ) -> Vec<&'a str> {
     let items = |key: &str| schema[key].as_array().into_iter().flatten();
+    // The type of the remaining entries is not that of every entry.
+    let unless =
+        |exception: &str, key: &str| schema.get(key).filter(|_| schema[exception].is_null());
     let mut types: Vec<&str> = match path.split_first() {
         None => items("type")
             .chain([&schema["type"]])
@@ -121,8 +149,8 @@ fn types_at<'a>(
             .collect(),
         Some((key, rest)) => schema["properties"]
             .get(key)
-            .or_else(|| schema.get("additionalProperties"))
-            .or_else(|| schema.get("items"))
+            .or_else(|| unless("patternProperties", "additionalProperties"))
+            .or_else(|| unless("prefixItems", "items"))
             .map_or_else(Vec::new, |child| types_at(root, child, rest, references)),
     };
     for variant in items("anyOf").chain(items("oneOf")) {

@@ -8,7 +8,7 @@ use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value};
 
 use crate::{
-    input::{overrides::Overrides, profile},
+    input::{document, overrides::Overrides},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
@@ -32,7 +32,7 @@ pub fn read(
 
 pub fn read_file(path: &Path) -> Result<Value, ExitError> {
     let text = file::read(path, Kind::CONFIGURATION).or_exit(Exit::Usage)?;
-    profile::yaml_to_json(&text)
+    document::config_to_json(&text)
         .with_context(|| path.display().to_string())
         .or_exit(Exit::Usage)
 }

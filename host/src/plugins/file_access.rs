@@ -91,6 +91,11 @@ impl FileAccess {
         }
     }
 
+    /// Whether the plugin with this access is built in.
+    pub fn is_builtin(&self) -> bool {
+        self.is_builtin
+    }
+
     /// The access of the host, for files that the user names and that no plugin receives.
     pub fn for_host(&self) -> Self {
         Self {

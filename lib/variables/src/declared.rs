@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::{Reference, Variables, substitution::map_strings, to_text};
+use crate::{Reference, Variables, substitution::map_strings};
 
 impl Variables {
     /// Replaces the references to defined variables, and `$$name` by the text `$name`. All other text is unchanged.
@@ -23,7 +23,7 @@ impl Variables {
             let (before, from_dollar) = rest.split_at(dollar);
             result.push_str(before);
             let consumed = if let Some((reference, value)) = self.declared_at(from_dollar) {
-                result.push_str(&to_text(value.clone()));
+                result.push_str(&reference.format_in(text, value.clone()));
                 reference.source.len()
             } else {
                 result.push('$');

@@ -46,7 +46,9 @@ impl Field {
             (FieldType::Number, ScalarValue::Number(number)) => Some(number.into()),
             (FieldType::Boolean, ScalarValue::Bool(flag)) => Some(flag.into()),
             // A port may be named `no`.
-            (FieldType::Number, ScalarValue::Bool(_)) => Some(scalar.text.into()),
+            (FieldType::Number, ScalarValue::Bool(_)) if self.is_in_manifest => {
+                Some(scalar.text.into())
+            }
             _ => None,
         }
     }

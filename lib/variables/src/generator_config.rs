@@ -2,9 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::{
-    BuiltIn, Reference, Token, Variables, substitution::map_strings, to_text, validate_name,
-};
+use crate::{BuiltIn, Reference, Token, Variables, substitution::map_strings, validate_name};
 
 /// One traversal of a configuration.
 struct Rewriter<'a> {
@@ -152,7 +150,7 @@ impl<'a> Rewriter<'a> {
                     rewritten.insert(offset + 1, '{');
                     rewritten.push('}');
                 }
-                rewritten.push_str(&to_text(value));
+                rewritten.push_str(&reference.format_in(text, value));
             } else if let Ok(Some(built_in @ (BuiltIn::Random { .. } | BuiltIn::Padding(_)))) =
                 BuiltIn::parse(&reference, &self.variables.values)
                 && !self.local_names.contains(&reference.name)

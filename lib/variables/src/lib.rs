@@ -14,6 +14,7 @@
 
 mod built_in;
 mod declared;
+mod embedded_text;
 mod field_types;
 mod generator_config;
 pub mod manifest_fields;
@@ -23,7 +24,10 @@ mod tokenizer;
 mod written_text;
 
 pub use built_in::{BuiltIn, MAX_PADDING_BYTES, derive_seed, first_position, random, unique};
+pub use embedded_text::is_typed_parameter;
 pub use field_types::{Field, FieldType, fill_typed_fields, referenced_value};
 pub use substitution::{ObjectValues, Variables, undefined, used_in};
 pub use tokenizer::{Reference, Token, tokens, validate_name};
-pub use written_text::{into_parsed, null_with_text, to_text, with_text, written_text};
+pub use written_text::{
+    into_parsed, null_with_text, remove_written_texts, to_text, with_text, written_text,
+};

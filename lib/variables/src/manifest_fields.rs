@@ -45,46 +45,70 @@ const FREE_FORM_FIELDS: &str = "
     requests resources selector stringData unverifiedUserAnnotations used userAnnotations volumeAttributes";
 /// The string fields whose values may look like numbers or booleans.
 const STRING_FIELDS: &str = "
-    args command generateName image key name path secretName subPath value values";
+    args claimName command containerName expression externalName generateName holderIdentity host hostname hostnames
+    hosts image ingressClassName key message mountPath name namespace nodeName note path prefix priorityClassName
+    reason resourceNames resourceVersion runtimeClassName schedulerName secretName serviceAccount serviceAccountName
+    serviceName storageClassName subPath subPathExpr subdomain topologyKey value values version volumeName workingDir";
 /// The fields that map arbitrary keys to strings.
 const STRING_MAPS: &str = "
-    StorageClass.parameters annotations binaryData data labels matchLabels nodeSelector selector stringData
-    volumeAttributes";
-/// The fields above that custom resources and patches take over from the built-in kinds.
-const SHARED_FIELDS: &str = "
-    containers.args containers.command containers.image env.value httpGet.port matchLabels metadata.annotations
-    metadata.labels metadata.name ports.containerPort ports.targetPort tcpSocket.port";
+    ConfigMap.binaryData ConfigMap.data Secret.data Secret.stringData StorageClass.parameters annotations labels
+    matchLabels nodeSelector selector volumeAttributes";
+/// The fields above that custom resources and patches take over from the built-in kinds, by the end of their path.
+/// `^` is the root of the object, and `[]` is an item of a list.
+const SHARED_PATHS: &str = "
+    ^.metadata.annotations ^.metadata.generateName ^.metadata.labels ^.metadata.name ^.metadata.namespace
+    .containers[].args[] .containers[].command[] .containers[].image .containers[].ports[].containerPort .env[].value
+    .matchLabels .template.metadata.annotations .template.metadata.labels Probe.httpGet.port Probe.tcpSocket.port";
+/// Shared with the patch of a Service only.
+const SERVICE_TARGET_PORT: &str = "^.spec.ports[].targetPort";
+
+/// Returns whether `node` is an object with its own `apiVersion` and `kind`, rather than a reference to one.
+pub fn is_manifest(node: &Value) -> bool {
+    node["apiVersion"].is_string()
+        && node["kind"].is_string()
+        && node.get("metadata").or(node.get("spec")).is_some()
+}
 
 /// Returns the field at `path`, if its type is known. `document` is a manifest or a patch, or contains manifests.
 pub fn find(document: &Value, path: &[String]) -> Option<Field> {
     // The kind of the innermost manifest, and the keys below it.
     let mut names = Vec::new();
-    let mut has_builtin_kind = false;
+    // The path below that manifest in the syntax of `SHARED_PATHS`, with and without its last element.
+    let mut full_path = "^".to_owned();
+    let mut parent_path = String::new();
+    let mut api_version = None;
     let mut node = document;
     for key in path {
+        if is_manifest(node) {
+            names = vec![node["kind"].as_str()?];
+            "^".clone_into(&mut full_path);
+            api_version = node["apiVersion"].as_str();
+        }
+        parent_path.clone_from(&full_path);
         if let Value::Array(items) = node {
+            full_path.push_str("[]");
             node = items.get(key.parse::<usize>().ok()?)?;
-            continue;
+        } else {
+            full_path.extend([".", key.as_str()]);
+            names.push(key.as_str());
+            node = &node[key];
         }
-        if let (Some(api_version), Some(kind)) =
-            (node["apiVersion"].as_str(), node["kind"].as_str())
-            && node.get("metadata").or(node.get("spec")).is_some()
-        {
-            names = vec![kind];
-            has_builtin_kind = is_builtin(api_version);
-        }
-        names.push(key.as_str());
-        node = &node[key];
     }
     // Variables are not substituted in the schemas of a CRD.
     if names.starts_with(&["CustomResourceDefinition", "spec", "versions"]) {
         return None;
     }
+    let is_known = |path: &str| {
+        api_version.is_some_and(is_builtin)
+            || api_version.is_none() && path == SERVICE_TARGET_PORT
+            || SHARED_PATHS
+                .split_ascii_whitespace()
+                .any(|shared| path.ends_with(shared))
+    };
     let (_, parents) = names.split_last()?;
-    let is_known = |names: &[&str]| has_builtin_kind || is_listed(SHARED_FIELDS, names);
-    let field_type = if is_listed(STRING_MAPS, parents) && is_known(parents) {
+    let field_type = if is_string_map(parents) && is_known(&parent_path) {
         FieldType::String
-    } else if is_known(&names) {
+    } else if is_known(&full_path) {
         builtin_field_type(&names)?
     } else {
         return None;
@@ -93,6 +117,13 @@ pub fn find(document: &Value, path: &[String]) -> Option<Field> {
         field_type,
         is_in_manifest: true,
     })
+}
+
+/// Below a free-form field, such as the `data` of a ControllerRevision, a name does not determine a type.
+fn is_string_map(names: &[&str]) -> bool {
+    let mut parents = names.iter().rev().skip(1);
+    is_listed(STRING_MAPS, names)
+        && !parents.any(|name| *name != "selector" && has_word(FREE_FORM_FIELDS, name))
 }
 
 /// Returns the type of a field of a built-in kind. `names` has the kind and the keys that lead to the field.

@@ -105,7 +105,7 @@ impl Renderer<'_> {
                 [Token::Variable(reference)] => {
                     into_parsed(reference.convert(self.get(reference)?))
                 }
-                tokens => join(tokens, |reference| self.get(reference))?.into(),
+                tokens => join(text, tokens, |reference| self.get(reference))?.into(),
             },
             Value::Array(items) => items
                 .iter()
@@ -116,7 +116,7 @@ impl Renderer<'_> {
                 .map(|(key, value)| {
                     // Keys such as `$patch` and `$ref` have a meaning in Kubernetes, so an undefined name in a key is
                     // not an error.
-                    let key = join(&self.start_string(key), |reference| {
+                    let key = join(key, &self.start_string(key), |reference| {
                         Ok(self
                             .get(reference)
                             .unwrap_or_else(|_| reference.source.into()))
@@ -241,14 +241,17 @@ pub fn used_in<'a>(text: &'a str, values: &Map<String, Value>) -> BTreeSet<&'a s
 }
 
 fn join<'a>(
+    text: &str,
     tokens: &[Token<'a>],
     mut lookup: impl FnMut(&Reference<'a>) -> Result<Value, String>,
 ) -> Result<String, String> {
     let mut joined = String::new();
     for token in tokens {
         match token {
-            Token::Text(text) => joined.push_str(text),
-            Token::Variable(reference) => joined.push_str(&to_text(lookup(reference)?)),
+            Token::Text(literal) => joined.push_str(literal),
+            Token::Variable(reference) => {
+                joined.push_str(&reference.format_in(text, lookup(reference)?));
+            }
         }
     }
     Ok(joined)

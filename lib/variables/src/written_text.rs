@@ -1,7 +1,7 @@
 //! Keeps the text of a scalar that parsing would change, such as `1.30`, `1e3` or `False`.
 //!
-//! The value of such a variable is the mapping `{asWritten: "1.30", parsed: 1.3}`, so that both forms reach plugins and
-//! runners.
+//! The value of such a variable is the mapping `{asWritten: "1.30", parsed: 1.3}`, so that both forms reach the
+//! built-in plugins. The mapping is internal: files have the plain scalar, and other plugins get the parsed value.
 
 use serde_json::{Value, json};
 
@@ -40,6 +40,16 @@ pub fn into_parsed(mut value: Value) -> Value {
         value[PARSED].take()
     } else {
         value
+    }
+}
+
+/// Applies [`into_parsed`] at every depth.
+pub fn remove_written_texts(value: &mut Value) {
+    *value = into_parsed(value.take());
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove_written_texts),
+        Value::Object(entries) => entries.values_mut().for_each(remove_written_texts),
+        _ => {}
     }
 }
 

@@ -119,7 +119,7 @@ pub struct ExperimentFile {
 
 impl ExperimentFile {
     pub fn read(path: &Path, overrides: &Overrides, lenient: bool) -> Result<Self, ProfileError> {
-        let mut document = Document::parse(&file::read(path, Kind::PROFILE)?, path, lenient)?;
+        let mut document = Document::parse_plain(&file::read(path, Kind::PROFILE)?, path, lenient)?;
         let written = document.value.clone();
         // The other overrides are applied when a variant is resolved.
         let keys = vec![KEY, "variables"];

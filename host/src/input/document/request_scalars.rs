@@ -1,7 +1,9 @@
 //! Keeps the text of unquoted scalars such as `1.30` in the `query`, `headers` and `variables` of a request.
 
-use kperf_variables::{with_text, written_text};
+use kperf_variables::{is_typed_parameter, null_with_text, with_text, written_text};
 use yaml::{Content, Entry, Node, ScalarValue};
+
+use crate::plugins::shorthands;
 
 /// Visits the entries of each `requests` at or below `node`.
 pub(super) fn keep_text(node: &mut Node) {
@@ -21,6 +23,9 @@ pub(super) fn keep_text(node: &mut Node) {
 }
 
 fn keep_text_in_request(node: &mut Node) {
+    let names_request = node.entry("plugin").is_some_and(
+        |entry| matches!(&entry.value.content, Content::Scalar(name) if name.text == shorthands::REQUEST),
+    );
     match &mut node.content {
         Content::Scalar(_) => {}
         Content::List(items) => items.iter_mut().for_each(keep_text_in_request),
@@ -28,9 +33,12 @@ fn keep_text_in_request(node: &mut Node) {
             for Entry { key, value, .. } in entries {
                 match (key.as_str(), &mut value.content) {
                     ("request" | "steps", _) => keep_text_in_request(value),
+                    ("config", _) if names_request => keep_text_in_request(value),
                     ("query" | "headers" | "variables", Content::Map(scalars)) => {
                         for scalar in scalars {
-                            keep_scalar(&mut scalar.value, key == "variables");
+                            if key != "query" || !is_typed_parameter(&scalar.key) {
+                                keep_scalar(&mut scalar.value, key == "variables");
+                            }
                         }
                     }
                     _ => {}
@@ -45,7 +53,12 @@ fn keep_scalar(node: &mut Node, is_variable: bool) {
     let Content::Scalar(scalar) = &mut node.content else {
         return;
     };
-    let value = with_text(parsed, &scalar.text);
+    // A runner receives the varied value `null` as `!!null null`.
+    let value = if is_variable && scalar.has_tag && parsed.is_null() {
+        null_with_text()
+    } else {
+        with_text(parsed, &scalar.text)
+    };
     match written_text(&value) {
         None => {}
         Some(_) if is_variable => node.content = Node::from(&value).content,

@@ -74,3 +74,18 @@ fn rejects_malformed_settings() {
         assert!(format!("{error:#}").contains(expected), "{error:#}");
     }
 }
+
+#[test]
+fn names_of_kubernetes_fields_do_not_apply_to_plugins() {
+    let config = json!({"body": {"env": [{"value": 1}]}});
+    let schema = json!({"additionalProperties": {"additionalProperties": {"items": {
+        "properties": {"value": {"type": "integer"}},
+    }}}});
+    for (schema, expected) in [(schema, json!(5)), (Value::Null, json!("5"))] {
+        let config = apply(config.clone(), &schema, &["body.env.0.value=5"]).unwrap();
+        assert_eq!(config["body"]["env"][0]["value"], expected);
+    }
+    let entry = json!({"plugin": "./a.wasm", "config": config});
+    let entry = apply(entry, &Value::Null, &["config.body.env.0.value=5"]).unwrap();
+    assert_eq!(entry["config"]["body"]["env"][0]["value"], 5);
+}

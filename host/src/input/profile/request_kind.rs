@@ -7,10 +7,9 @@ pub struct RequestKind {
     /// kperf's name for the kind.
     pub key: &'static str,
     pub plugin: &'static str,
-    /// Keys with string values.
     pub(in crate::input) string_keys: &'static [&'static str],
-    /// Keys with numeric or boolean values.
-    pub(in crate::input) other_keys: &'static [&'static str],
+    pub(in crate::input) numeric_keys: &'static [&'static str],
+    pub(in crate::input) boolean_keys: &'static [&'static str],
     /// Pairs of legacy name and current name.
     pub(super) legacy_keys: &'static [(&'static str, &'static str)],
 }
@@ -32,42 +31,48 @@ pub const REQUEST_KINDS: &[RequestKind] = &[
         key: "staleList",
         plugin: "stale_list",
         string_keys: LIST_KEYS,
-        other_keys: &["limit"],
+        numeric_keys: &["limit"],
+        boolean_keys: &[],
         legacy_keys: LEGACY_SELECTOR,
     },
     RequestKind {
         key: "quorumList",
         plugin: "quorum_list",
         string_keys: LIST_KEYS,
-        other_keys: &["limit", "allPages"],
+        numeric_keys: &["limit"],
+        boolean_keys: &["allPages"],
         legacy_keys: LEGACY_SELECTOR,
     },
     RequestKind {
         key: "watchList",
         plugin: "watch_list",
         string_keys: LIST_KEYS,
-        other_keys: &["bytesPerSecond"],
+        numeric_keys: &["bytesPerSecond"],
+        boolean_keys: &[],
         legacy_keys: LEGACY_SELECTOR,
     },
     RequestKind {
         key: "staleGet",
         plugin: "stale_get",
         string_keys: OBJECT_KEYS,
-        other_keys: &[],
+        numeric_keys: &[],
+        boolean_keys: &[],
         legacy_keys: &[],
     },
     RequestKind {
         key: "quorumGet",
         plugin: "quorum_get",
         string_keys: OBJECT_KEYS,
-        other_keys: &[],
+        numeric_keys: &[],
+        boolean_keys: &[],
         legacy_keys: &[],
     },
     RequestKind {
         key: "put",
         plugin: "put",
         string_keys: OBJECT_KEYS,
-        other_keys: &["keySpaceSize", "payloadSize"],
+        numeric_keys: &["keySpaceSize", "payloadSize"],
+        boolean_keys: &[],
         legacy_keys: &[("valueSize", "payloadSize")],
     },
     RequestKind {
@@ -83,21 +88,24 @@ pub const REQUEST_KINDS: &[RequestKind] = &[
             "body",
             "placeholder",
         ],
-        other_keys: &["keySpaceSize"],
+        numeric_keys: &["keySpaceSize"],
+        boolean_keys: &[],
         legacy_keys: &[],
     },
     RequestKind {
         key: "getPodLog",
         plugin: "get_pod_log",
         string_keys: &["namespace", "name", "container"],
-        other_keys: &["tailLines", "limitBytes"],
+        numeric_keys: &["tailLines", "limitBytes"],
+        boolean_keys: &[],
         legacy_keys: &[],
     },
     RequestKind {
         key: "postDel",
         plugin: "post_del",
         string_keys: &["group", "version", "resource", "namespace"],
-        other_keys: &["deleteRatio", "payloadSize"],
+        numeric_keys: &["deleteRatio", "payloadSize"],
+        boolean_keys: &[],
         legacy_keys: &[],
     },
 ];
@@ -108,7 +116,8 @@ impl RequestKind {
         let legacy_names = self.legacy_keys.iter().map(|(legacy, _)| legacy);
         self.string_keys
             .iter()
-            .chain(self.other_keys)
+            .chain(self.numeric_keys)
+            .chain(self.boolean_keys)
             .chain(legacy_names)
             .copied()
             .collect()

@@ -1,5 +1,7 @@
 //! Writes a profile in normal form: with current key names and all defaults.
 
+mod emitter;
+
 use std::time::Duration;
 
 use kperf_engine::config::{Growth, Pacing, PhaseConfig};
@@ -64,12 +66,7 @@ impl Profile {
             .map(|(index, (spec, phase))| write_spec(resolved, index, spec, phase))
             .collect::<Result<_, _>>()?;
         top.insert(self.order.key().into(), Yaml::Sequence(specs));
-        let text = serde_yaml::to_string(&top)?;
-        // The emitter indents the text after these characters, but they are line breaks only in YAML 1.1.
-        if text.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
-            return serde_json::to_string_pretty(&top).map_err(serde::ser::Error::custom);
-        }
-        Ok(text)
+        emitter::to_string(top.into())
     }
 }
 

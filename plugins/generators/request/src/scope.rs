@@ -171,7 +171,8 @@ impl Scope {
             match token {
                 Token::Text(text) if origin.is_some() => pieces.push(Piece::Constant(text.into())),
                 Token::Text(text) => pieces.push(Piece::Literal(text.into())),
-                Token::Variable(reference) => match self.lookup(&reference, origin, position) {
+                Token::Variable(reference) => match self.lookup(&reference, text, origin, position)
+                {
                     Ok(resolved) => pieces.extend(resolved),
                     Err(message) => {
                         on_error(message)?;
@@ -186,6 +187,7 @@ impl Scope {
     fn lookup(
         &self,
         reference: &Reference<'_>,
+        text: &str,
         origin: Origin<'_>,
         position: u64,
     ) -> Result<Vec<Piece>, String> {
@@ -221,7 +223,7 @@ impl Scope {
                         self.list_defined()
                     )
                 })?;
-                return self.resolve(&to_text(value.clone()), Some(name));
+                return self.resolve(&reference.format_in(text, value.clone()), Some(name));
             }
         };
         Ok(vec![piece])

@@ -1,6 +1,7 @@
 //! Compiles the path and query of a request.
 
 use kperf_sdk::generator::prelude::*;
+use kperf_variables::{into_parsed, is_typed_parameter, written_text};
 
 use crate::{config::invalid, encoding::Encoding, pattern::Pattern, scope::Scope};
 
@@ -64,7 +65,13 @@ impl<'a> Url<'a> {
         let separator = self.query_separator();
         let encoding = Encoding::QueryComponent;
         self.push(separator, &name.replace('$', "$$"), encoding, encoding)?;
-        self.push("=", value, encoding, encoding)
+        let parsed = self
+            .scope
+            .single_reference(value)
+            .and_then(|reference| self.scope.variable(reference.name))
+            .filter(|variable| is_typed_parameter(name) && written_text(variable).is_some())
+            .map(|variable| into_parsed(variable.clone()).to_string());
+        self.push("=", parsed.as_deref().unwrap_or(value), encoding, encoding)
     }
 
     fn query_separator(&mut self) -> &'static str {
