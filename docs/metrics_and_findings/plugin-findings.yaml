@@ -88,8 +88,8 @@
       severity: [warning]
       meaning: "A setting of the test config is ignored or behaves differently."
     - code: unused-variables
-      severity: [info]
-      meaning: "No template uses some of the variables."
+      severity: [info, warning]
+      meaning: "No template uses some of the variables. This is a warning for those of `--set` and `--variables`."
       fix: "Check their spelling."
     - code: nodes-not-counted
       severity: [info]

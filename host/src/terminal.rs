@@ -40,6 +40,7 @@ use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 pub(crate) mod did_you_mean;
 pub mod full_screen;
 pub mod line_filter;
+pub mod recorded_warnings;
 pub mod slow_step;
 pub mod summary;
 
@@ -72,6 +73,7 @@ pub fn warn(text: impl fmt::Display) {
 /// Like [`warn`], with another way to print the line.
 pub(crate) fn warn_with(text: impl fmt::Display, print: impl FnOnce(&str)) {
     let text = text.to_string();
+    recorded_warnings::add(&text);
     if register_warning(&text) {
         line_filter::bypass(|| print(&format!("{}: {text}", Severity::Warning)));
     }

@@ -37,6 +37,11 @@ pub struct FileType {
     pub variables: Option<String>,
     /// The configuration key that takes values addressed by their path in the file.
     pub paths: Option<String>,
+    /// The keys of the file at or below which a value is text or a template variable, and so has no fixed numeric type.
+    #[serde(default)]
+    pub text_keys: Vec<String>,
+    /// The configuration key that takes the names of the variables from `--set` and `--variables`.
+    pub explicit_variables: Option<String>,
     /// The configuration key that takes the working directory, if paths in the file are relative to that directory.
     pub working_directory: Option<String>,
     /// The environment variables that are passed to templates.
@@ -166,6 +171,7 @@ impl FileType {
             &self.file,
             &self.variables,
             &self.paths,
+            &self.explicit_variables,
             &self.working_directory,
         ];
         let mut keys = (self.keys.iter())

@@ -1,6 +1,7 @@
 //! Detects the format of a run's file, and passes the file to the plugin that declares its type.
 
 mod environment;
+mod set_values;
 
 use std::path::{Path, PathBuf};
 
@@ -137,7 +138,13 @@ impl Resolver<'_> {
             working_directory =
                 (root.is_none() && directory.parent().is_some()).then_some(directory);
         }
-        for item in self.user_overrides(&file_type, &plugin)? {
+        let user_overrides = self.user_overrides(&file_type, &plugin)?;
+        overrides.extend(set_values::explicit_variables(&user_overrides, &file_type));
+        for item in user_overrides {
+            if let Some(message) = set_values::type_warning(&item, &file_type) {
+                (self.warn)(Warning::General(message));
+            }
+            let item = set_values::keep_varied_digits(item, &file_type);
             overrides.extend(environment::type_varied(item, &file_type, self.warn));
         }
         match &file_type.file {
@@ -189,10 +196,12 @@ impl Resolver<'_> {
         }
         let mut sets = parameters.sets.0.clone();
         if file_type.paths.is_some() {
-            sets = sets
-                .into_iter()
-                .flat_map(Override::split_assignments)
-                .collect();
+            // A varied value is one assignment.
+            let split = |item: Override| match item.is_varied {
+                true => vec![item],
+                false => item.split_assignments(),
+            };
+            sets = sets.into_iter().flat_map(split).collect();
         }
         let properties = &plugin.manifest().config_schema["properties"];
         for item in sets {

@@ -62,6 +62,7 @@ pub struct Summary {
 
 impl Summary {
     pub fn from_report(report: &Report, on_stderr: bool) -> Self {
+        super::recorded_warnings::add_findings(report);
         Self {
             text: render_report(report, style(on_stderr)),
             result: ResultLine::from_report(report),

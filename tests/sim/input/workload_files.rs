@@ -2,6 +2,7 @@
 
 mod audit_logs;
 mod clusterloader2;
+mod template_values;
 
 use std::fs;
 

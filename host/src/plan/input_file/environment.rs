@@ -83,7 +83,7 @@ pub(super) fn type_varied(
 }
 
 /// Returns a boolean or a number if a template prints it as `text`, and otherwise a string.
-fn parse_without_loss(text: &str) -> Value {
+pub(super) fn parse_without_loss(text: &str) -> Value {
     // Go prints other floats with an exponent, or without their fraction.
     let is_plain = |float: f64| (1e-4..1e6).contains(&float.abs()) && float.fract() != 0.0;
     let parsed = serde_json::from_str::<Value>(text).ok().filter(|value| {

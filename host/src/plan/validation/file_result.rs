@@ -12,6 +12,7 @@ use crate::{
     output::live_progress::LiveView,
     plan::Warning,
     process::exit_code::ExitError,
+    terminal::recorded_warnings,
 };
 
 #[derive(Debug, Serialize)]
@@ -56,7 +57,9 @@ impl From<&Problem> for Diagnostic {
 }
 
 impl FileResult {
+    /// The result lists all warnings that are printed from now on.
     pub fn new(file: &Path) -> Self {
+        recorded_warnings::take();
         Self {
             file: file.display().to_string(),
             valid: false,
@@ -79,11 +82,23 @@ impl FileResult {
 
     /// Prints and records a warning.
     pub fn warn(&mut self, warning: Warning, live: &LiveView) {
+        self.add_recorded_warnings();
         live.warn(&warning);
-        let diagnostic = match warning {
+        // The recorded text has no separate location.
+        recorded_warnings::take();
+        self.add_warning(match warning {
             Warning::AtKey(problem) => Diagnostic::from(&problem),
             other => Diagnostic::without_location(other.to_string()),
-        };
+        });
+    }
+
+    fn add_recorded_warnings(&mut self) {
+        for message in recorded_warnings::take() {
+            self.add_warning(Diagnostic::without_location(message));
+        }
+    }
+
+    fn add_warning(&mut self, diagnostic: Diagnostic) {
         // Each variant of an experiment repeats the warnings about its file.
         if !self.warnings.contains(&diagnostic) {
             self.warnings.push(diagnostic);
@@ -92,6 +107,7 @@ impl FileResult {
 
     #[must_use]
     pub fn finish(mut self, outcome: &Result<String, ExitError>) -> Self {
+        self.add_recorded_warnings();
         match outcome {
             Ok(description) => {
                 self.valid = true;

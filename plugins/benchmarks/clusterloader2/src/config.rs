@@ -21,7 +21,7 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
     {
         "name": "ClusterLoader2 test config", "keys": ["steps"], "file": "testConfig",
         "environment": {"prefix": "CL2_", "into": "overrides"},
-        "variables": "overrides", "yes_is_true": true,
+        "variables": "overrides", "explicit_variables": "explicitOverrides", "yes_is_true": true,
     },
     {
         "name": "ClusterLoader2 test suite",
@@ -46,6 +46,10 @@ pub struct Config {
     /// Template variables for the test config, as in ClusterLoader2's override files. Example: `CL2_REPLICAS: 20`.
     #[serde(default)]
     pub overrides: Map<String, Value>,
+    /// The names in `overrides` that cause a warning if no template uses them. `run FILE` sets the names from `--set`
+    /// and `--variables`.
+    #[serde(default)]
+    pub explicit_overrides: Vec<String>,
     /// Names of steps to skip, like ClusterLoader2's `--skip-steps`.
     #[serde(default)]
     pub skip_steps: Vec<String>,

@@ -175,13 +175,24 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     if context.dry_run {
         run::report_fact("renderedDigest", &sources.rendered_digest().to_string());
     }
+    report_unused_variables(config, &sources);
+    Ok(test)
+}
+
+fn report_unused_variables(config: &Config, sources: &Sources) {
+    let used = sources.used_variables();
+    // `ImageRegistry` needs no template, because measurements use it for their own pods.
+    let (explicit, other): (Vec<&String>, Vec<&String>) = config
+        .overrides
+        .keys()
+        .partition(|name| config.explicit_overrides.contains(name) && *name != "ImageRegistry");
+    if let Some(message) = unused_variables_warning(explicit.into_iter(), &used) {
+        findings::warning(code::UNUSED_VARIABLES, &message);
+    }
     // Informational only: environment variables may be meant for other tests.
-    if let Some(message) =
-        unused_variables_warning(config.overrides.keys(), &sources.used_variables())
-    {
+    if let Some(message) = unused_variables_warning(other.into_iter(), &used) {
         findings::info(code::UNUSED_VARIABLES, &message);
     }
-    Ok(test)
 }
 
 fn load_builtin_workload(

@@ -13,6 +13,10 @@ use serde_json::{Map, Value};
     {
         "name": "kube-burner configuration", "keys": ["jobs"], "file": "config",
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
+        "text_keys": [
+            "inputVars", "labelSelector", "name", "namespace", "namespaceAnnotations", "namespaceLabels",
+            "nodeAffinity", "preLoadNodeLabels",
+        ],
         "working_directory": "workingDirectory",
     },
     {

@@ -20,7 +20,7 @@ use crate::{
     config_file::{ConfigFile, Job},
     file_lookup::SearchPath,
     object_template::ObjectTemplate,
-    validate,
+    unused_input_vars, validate,
 };
 
 /// Everything that is read before the first job runs.
@@ -35,7 +35,7 @@ pub struct LoadedConfig {
     pub missing_patches: Vec<String>,
     /// Add every measured object to the report.
     pub report_objects: bool,
-    /// Identifies the rendered configuration file, the only template that receives the variables.
+    /// Identifies the rendered configuration file with its overrides. No other template receives the variables.
     pub rendered_digest: u64,
 }
 
@@ -79,23 +79,23 @@ pub fn read(
         })
         .map_err(|error| invalid("config", error))?;
     // If rendering changed the text, line numbers refer to the rendered text, and messages mention that.
-    let display_path = if rendered == text {
-        path.clone()
+    let when_rendered = if rendered == text {
+        ""
     } else {
-        format!("{path}, when rendered,")
+        ", when rendered"
     };
     let document = Node::parse_first(&rendered, Rules::Go);
     let document = document.map_err(|error| {
         invalid(
             "config",
-            format!("{display_path} is not valid YAML: {error}"),
+            format!("{path} is not valid YAML{when_rendered}: {error}"),
         )
     })?;
     reject_duplicate_keys("config", path, &rendered)?;
+    let original = document.to_json().unwrap_or_default();
     let mut document = apply_overrides(document, &config.set)?;
-    let has_jobs_key = document
-        .to_json()
-        .is_ok_and(|value| value.get("jobs").is_some());
+    let overridden = document.to_json().unwrap_or_default();
+    let has_jobs_key = overridden.get("jobs").is_some();
     document.remove_nulls(&STRING_MAPS, &["inputVars"]);
     let with_location = |failure: Failure| {
         let key = failure.find_hint("key").unwrap_or_default();
@@ -103,7 +103,7 @@ pub fn read(
             .map(|(line, _)| format!(" line {line}:"))
             .unwrap_or_default();
         Failure {
-            message: format!("{display_path}:{line} {}", failure.message),
+            message: format!("{path}{when_rendered}:{line} {}", failure.message),
             ..failure
         }
     };
@@ -147,6 +147,11 @@ pub fn read(
     );
     let search_path = SearchPath::new(config);
     let (templates, missing_patches) = read_templates(&file, &search_path, &functions, read_file)?;
+    warnings.extend(unused_input_vars::warnings(
+        &original,
+        &overridden,
+        &templates,
+    ));
     let names = referenced_files(&file).into_iter();
     warnings.extend(names.filter_map(|name| search_path.ambiguity(name, read_file)));
     let object_templates = || templates.iter().flatten().flatten();
@@ -160,6 +165,12 @@ pub fn read(
         .unwrap_or_else(PoisonError::into_inner);
     warnings.extend(computed_name_warnings(&all_templates, &unknown_variables));
     drop(unknown_variables);
+    // An override can hide the effect of a variable.
+    let effective = if config.set.is_empty() {
+        rendered
+    } else {
+        overridden.to_string()
+    };
     Ok(LoadedConfig {
         file,
         templates,
@@ -167,7 +178,7 @@ pub fn read(
         missing_patches,
         report_objects: config.report_objects,
         rendered_digest: kperf_sdk::random::digest(
-            rendered.replace(&context.run_id, "").as_bytes(),
+            effective.replace(&context.run_id, "").as_bytes(),
         ),
     })
 }

@@ -54,6 +54,7 @@ mod rate_limiter;
 mod readiness_wait;
 mod standalone_measurement;
 mod unsupported_settings;
+mod unused_input_vars;
 mod validate;
 mod watch_scope;
 
