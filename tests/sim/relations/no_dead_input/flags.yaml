@@ -367,7 +367,7 @@
     --step: {value: 3s, given: {--timeout: 24s}, effect: {more: request load}}
     --precision:
       value: 50
-      given: {--precision: 100, --to: 40, --threshold: [sent < 35, response p50 > 1ns], --timeout: 60s}
+      given: {--precision: 100, --to: 40, --threshold: achieved_rate < 35, --timeout: 24s}
       effect: {more: stderr 28.3}
     --grow: {value: object.yaml, given: {/files/object.yaml: {apiVersion: v1, kind: ConfigMap, metadata: {name: marker}}, --grant: "*:configmaps"}, effect: {more: request verb=create /configmaps}}
     --condition: {value: Ready, given: {--grow: object.yaml, /files/object.yaml: {apiVersion: v1, kind: ConfigMap, metadata: {name: marker}}, --grant: "*:configmaps"}, effect: {more: request verb=watch /configmaps}}
