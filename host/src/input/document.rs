@@ -322,6 +322,12 @@ pub fn config_to_json(text: &str) -> Result<Value, ProfileError> {
     into_json(Document::parse_plain(text, Path::new(""), false))
 }
 
+/// Parses the configuration of the `request` generator, which keeps the text of its scalars as in a profile.
+pub fn request_to_json(text: &str) -> Result<Value, ProfileError> {
+    let edit = request_scalars::keep_text_in_request;
+    into_json(Document::parse_with(text, Path::new(""), false, edit))
+}
+
 fn into_json(document: Result<Document, ProfileError>) -> Result<Value, ProfileError> {
     document
         .and_then(|document| Ok(document.to_json()?))

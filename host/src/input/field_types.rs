@@ -9,7 +9,7 @@ use super::{
     keys::{Key, Type},
     profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
 };
-use crate::plugins::shorthands;
+use crate::plugins::{catalog, shorthands};
 
 /// The number of `$ref`s that one lookup follows, because a schema may refer to itself.
 const MAX_SCHEMA_REFERENCES: usize = 32;
@@ -19,7 +19,7 @@ pub(super) fn find(schema: &Value, file: &Value, path: &[String]) -> Option<Fiel
     let field_type = match declared_types(schema, path).as_slice() {
         [] => match manifest_field(file, path) {
             Some(field) => return Some(field),
-            None => host_type(schema, file, path),
+            None => host_type(schema, file, path).or_else(|| generator_type(file, path)),
         },
         types => plugin_type(types),
     };
@@ -36,16 +36,56 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
     let mut has_own_keys = false;
     while let Some((key, rest)) = path.split_first() {
         has_own_keys |= key == "config" && node["plugin"] != shorthands::REQUEST;
-        node = node
-            .get(key)
-            .or_else(|| node.get(key.parse::<usize>().ok()?))?;
+        let parent = node;
+        node = child(parent, key)?;
         let is_patch = !has_own_keys && matches!(key.as_str(), "body" | "patch" | "update");
+        let patches_manifest = key == "update" || key == "body" && parent["verb"] == "patch";
+        if is_patch
+            && patches_manifest
+            && let Some(patch) = with_kind(node, &parent["manifest"])
+            && let Some(field) = manifest_fields::find(&patch, rest)
+        {
+            return Some(field);
+        }
         if is_patch || manifest_fields::is_manifest(node) {
             return manifest_fields::find(node, rest);
         }
         path = rest;
     }
     None
+}
+
+fn child<'a>(node: &'a Value, key: &str) -> Option<&'a Value> {
+    node.get(key)
+        .or_else(|| node.get(key.parse::<usize>().ok()?))
+}
+
+/// Completes a merge patch to a manifest of the patched kind.
+fn with_kind(patch: &Value, manifest: &Value) -> Option<Value> {
+    let mut patch = patch.as_object()?.clone();
+    for key in ["apiVersion", "kind", "metadata"] {
+        patch.entry(key).or_insert(manifest.get(key)?.clone());
+    }
+    Some(patch.into())
+}
+
+/// Finds a field of the `config` of a built-in generator. Other generators are loaded only after the substitution.
+fn generator_type(file: &Value, path: &[String]) -> Option<FieldType> {
+    let is_entry = |keys: &[String]| keys[0] == "requests" && keys[2] == "config";
+    let (entry_path, rest) = path.split_at(path.windows(3).position(is_entry)? + 2);
+    let entry = entry_path
+        .iter()
+        .try_fold(file, |node, key| child(node, key))?;
+    match (entry["plugin"].as_str()?, rest.get(1..)?) {
+        (shorthands::REQUEST, [key, _, rest @ ..]) if key == "steps" => section_type("step", rest),
+        (shorthands::REQUEST, rest) => section_type("single-request", rest),
+        // A local file takes precedence over the built-in plugin.
+        (name, _) if name.ends_with(".wasm") => None,
+        (name, rest) => {
+            let manifest = catalog::builtin_manifest(name)?;
+            plugin_type(&declared_types(&manifest.config_schema, rest))
+        }
+    }
 }
 
 /// If a plugin accepts several scalar types, they may have different meanings.

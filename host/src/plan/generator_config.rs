@@ -5,10 +5,14 @@ use std::path::Path;
 use anyhow::Context as _;
 use kperf_runtime::Plugin;
 use kperf_text::file::{self, Kind};
+use kperf_variables::{is_typed_parameter, written_text};
 use serde_json::{Map, Value};
 
 use crate::{
-    input::{document, overrides::Overrides},
+    input::{
+        document::{self, ProfileError},
+        overrides::{Override, Overrides},
+    },
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
@@ -19,20 +23,62 @@ pub fn read(
     file: Option<&Path>,
     overrides: &Overrides,
 ) -> Result<Option<Value>, ExitError> {
-    let config = file.map(read_file).transpose()?;
+    let is_request = plugin.manifest().name == shorthands::REQUEST;
+    let parse = match is_request {
+        true => document::request_to_json,
+        false => document::config_to_json,
+    };
+    let config = file.map(|path| read_with(path, parse)).transpose()?;
     if overrides.is_empty() {
         return Ok(config);
     }
     let config = config.unwrap_or_else(|| defaults(plugin, overrides));
-    overrides
+    let mut config = overrides
         .apply(config, &plugin.manifest().config_schema)
-        .map(Some)
-        .or_exit(Exit::Usage)
+        .or_exit(Exit::Usage)?;
+    if is_request {
+        for (index, item) in overrides.0.iter().enumerate() {
+            let mut later = overrides.0.iter().skip(index + 1);
+            if !later.any(|other| item.path.starts_with(&other.path)) {
+                restore_text(&mut config, item);
+            }
+        }
+    }
+    Ok(Some(config))
+}
+
+/// The schema of `request` accepts any scalar as a query parameter, header or variable, so parsing has changed `1.30`.
+fn restore_text(config: &mut Value, item: &Override) {
+    let path: Vec<&str> = item.path.iter().map(String::as_str).collect();
+    let ([section, name] | ["steps", _, section, name]) = path[..] else {
+        return;
+    };
+    let pointer = format!("/{}", path.join("/"));
+    let Some(value) = config
+        .pointer_mut(&pointer)
+        .filter(|value| !value.is_null())
+    else {
+        return;
+    };
+    let with_text = item.keep_text(value.clone());
+    match (section, written_text(&with_text)) {
+        ("query", _) if is_typed_parameter(name) => {}
+        ("query" | "headers", Some(text)) => *value = text.into(),
+        ("variables", _) => *value = with_text.clone(),
+        _ => {}
+    }
 }
 
 pub fn read_file(path: &Path) -> Result<Value, ExitError> {
+    read_with(path, document::config_to_json)
+}
+
+fn read_with(
+    path: &Path,
+    parse: fn(&str) -> Result<Value, ProfileError>,
+) -> Result<Value, ExitError> {
     let text = file::read(path, Kind::CONFIGURATION).or_exit(Exit::Usage)?;
-    document::config_to_json(&text)
+    parse(&text)
         .with_context(|| path.display().to_string())
         .or_exit(Exit::Usage)
 }

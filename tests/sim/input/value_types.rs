@@ -177,3 +177,49 @@ specs: [{requests: [request: {path: /version}]}]
         .assert_exit_code(2)
         .assert_stderr_contains(&["depends on a cycle"]);
 }
+
+#[test]
+fn patches_and_built_in_generators_have_typed_fields() {
+    let patch = |api_version: &str| {
+        let manifest =
+            format!("{{apiVersion: {api_version}, kind: ConfigMap, metadata: {{name: a}}}}");
+        format!("request: {{verb: patch, manifest: {manifest}, body: {{data: {{a: $v}}}}}}")
+    };
+    for (entry, expected) in [
+        (patch("v1"), "a: '1.30'\n"),
+        (patch("example.com/v1"), "a: 1.3\n"),
+        (
+            "{shares: 1, plugin: stale_get, config: {version: v1, resource: nodes, name: $v}}"
+                .to_owned(),
+            "name: '1.30'\n",
+        ),
+        (
+            "{shares: 1, plugin: request, config: {path: /version, query: {a: $v}}}".to_owned(),
+            "a: '1.30'\n",
+        ),
+    ] {
+        let keys = format!("variables: {{v: 1.30}}\nspecs: [{{requests: [{entry}]}}]");
+        let output = show(&keys, "").assert_exit_code(0);
+        assert!(output.stdout.contains(expected), "{entry}: {output:?}");
+    }
+}
+
+#[test]
+fn request_generator_keeps_the_text_of_flags_and_of_its_file() {
+    let kperf = kperf!();
+    kperf.write(
+        "config.yaml",
+        "{path: /api/v1/nodes, query: {a: 1.10, c: $v, limit: 0x10}}",
+    );
+    let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
+    let flags = "--config=config.yaml --set=query.b=1.20 --set=variables.v=1.30 --total=1";
+    let command = format!(
+        "run --plugin=request {flags} --kubeconfig={}",
+        sim.kubeconfig()
+    );
+    let _ = run(&kperf, &command).assert_exit_code(0);
+    let log = fs::read_to_string(kperf.path("audit.log")).unwrap();
+    for parameter in ["a=1.10", "b=1.20", "c=1.30", "limit=16"] {
+        assert!(log.contains(parameter), "{parameter}: {log}");
+    }
+}

@@ -22,7 +22,7 @@ pub(super) fn keep_text(node: &mut Node) {
     }
 }
 
-fn keep_text_in_request(node: &mut Node) {
+pub(super) fn keep_text_in_request(node: &mut Node) {
     let names_request = node.entry("plugin").is_some_and(
         |entry| matches!(&entry.value.content, Content::Scalar(name) if name.text == shorthands::REQUEST),
     );
