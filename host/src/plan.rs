@@ -324,8 +324,9 @@ impl<'a> Resolver<'a> {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
         });
         if let Some(document) = &common.document {
-            self.warn_all(&document.empty_variable_warnings());
+            self.warn_all(&document.empty_value_warnings("variables"));
         }
+        self.warn_all(&request.parameters.empty_value_warnings());
         self.warn_all(&common.expanded_credential_warnings());
         self.warn_all(&common.misspelt_variable_warnings());
         for file in &request.parameters.variable_files {

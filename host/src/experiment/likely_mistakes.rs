@@ -47,9 +47,7 @@ impl Experiment<'_> {
 
     /// Unlike `--set`, `--variables` does not pin a factor of the file.
     fn replaced_variables(&self) -> BTreeSet<String> {
-        let mut parameters = self.base.parameters.clone();
-        // A pipe cannot be read again.
-        parameters.variable_files.retain(|path| path.is_file());
+        let parameters = &self.base.parameters;
         // The levels may be derived from a variable, as in `[$size, 10]`.
         let used_by_levels = used_in(&self.written_levels, &self.variables);
         let is_replaced = |name: &String| {
@@ -60,8 +58,7 @@ impl Experiment<'_> {
                 && !flags.any(|factor| unqualified(&factor.name) == name)
                 && !used_by_levels.contains(name.as_str())
         };
-        let overrides = parameters.to_overrides().unwrap_or_default().0;
-        overrides
+        parameters.reread()
             .iter()
             .map(Override::name)
             .filter(is_replaced)

@@ -176,11 +176,14 @@ impl Document {
         (self.plain_text(path) == Some("~")).then(|| self.problem(path, message))
     }
 
-    /// Within a text, an empty variable becomes the word `null`.
-    pub fn empty_variable_warnings(&self) -> Vec<Problem> {
-        let variables = self.value["variables"].as_mapping().into_iter().flatten();
-        variables
-            .filter_map(|(name, _)| Some(source_map::key_path("variables", name.as_str()?)))
+    /// Checks the variables in the mapping at `parent`. Within a text, an empty variable becomes the word `null`.
+    pub fn empty_value_warnings(&self, parent: &str) -> Vec<Problem> {
+        let variables = match parent {
+            "" => &self.value,
+            key => &self.value[key],
+        };
+        (variables.as_mapping().into_iter().flatten())
+            .filter_map(|(name, _)| Some(source_map::key_path(parent, name.as_str()?)))
             .filter_map(|path| self.empty_value_warning(&path))
             .collect()
     }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use yaml::Rules;
 
 use super::{
-    document::{Document, ProfileError, source_map::key_path},
+    document::{Document, Problem, ProfileError, source_map::key_path},
     duration::parse_duration,
     field_types,
     profile::CountOrAuto,
@@ -36,6 +36,21 @@ impl Parameters {
         Ok(Overrides(
             variables.chain(self.sets.0.iter().cloned()).collect(),
         ))
+    }
+
+    /// Like [`Self::to_overrides`], for checks that follow it. A pipe cannot be read again.
+    pub fn reread(&self) -> Vec<Override> {
+        let mut parameters = self.clone();
+        parameters.variable_files.retain(|path| path.is_file());
+        parameters.to_overrides().unwrap_or_default().0
+    }
+
+    /// Returns a warning for each empty value in the files of `--variables`.
+    pub fn empty_value_warnings(&self) -> Vec<Problem> {
+        (self.variable_files.iter().filter(|path| path.is_file()))
+            .filter_map(|path| Document::read_with_rules(path, Rules::Core).ok())
+            .flat_map(|document| document.empty_value_warnings(""))
+            .collect()
     }
 }
 
@@ -211,6 +226,14 @@ impl Override {
     pub fn value(&self, config: &Value, schema: &Value) -> Value {
         let parsed = match &self.value {
             OverrideValue::Text(text) => self.parse_text(text, config, schema),
+            // A number such as `1.30` from a file would lose its digits.
+            OverrideValue::Json(value)
+                if written_text(value).is_some()
+                    && into_parsed(value.clone()).is_f64()
+                    && self.replaced_text(config, schema).is_some() =>
+            {
+                self.text().into()
+            }
             OverrideValue::Json(value)
             | OverrideValue::Addition(value)
             | OverrideValue::Template(value) => into_parsed(value.clone()),
@@ -223,23 +246,24 @@ impl Override {
             .unwrap_or(parsed)
     }
 
-    /// Parses text as JSON if possible. Without a declaration in `schema`, digits that replace a string are a string.
-    fn parse_text(&self, text: &str, config: &Value, schema: &Value) -> Value {
+    /// Returns the string that this override replaces, if `schema` has no declaration and the string is no quantity.
+    fn replaced_text<'a>(&self, config: &'a Value, schema: &Value) -> Option<&'a str> {
         let current = self.path.iter().try_fold(config, |value, key| {
             value
                 .get(key)
                 .or_else(|| value.get(key.parse::<usize>().ok()?))
         });
-        let replaces_text = field_types::declared_types(schema, &self.path).is_empty()
-            && current.and_then(Value::as_str).is_some_and(is_plain_text);
+        let is_undeclared = field_types::declared_types(schema, &self.path).is_empty();
+        (current?.as_str()).filter(|text| is_undeclared && is_plain_text(text))
+    }
+
+    /// Parses text as JSON if possible. Digits that replace a string are a string.
+    fn parse_text(&self, text: &str, config: &Value, schema: &Value) -> Value {
+        let replaced = self.replaced_text(config, schema);
         match serde_json::from_str(text) {
             // An empty string is also the placeholder of a required count.
-            Ok(number @ Value::Number(_))
-                if replaces_text && current == Some(&Value::from("")) && number.is_u64() =>
-            {
-                number
-            }
-            Ok(Value::Number(_)) if replaces_text => text.into(),
+            Ok(number @ Value::Number(_)) if replaced == Some("") && number.is_u64() => number,
+            Ok(Value::Number(_)) if replaced.is_some() => text.into(),
             parsed => parsed.unwrap_or_else(|_| text.into()),
         }
     }

@@ -105,13 +105,13 @@ fn is_below(key: &str, item: &Override) -> bool {
 impl Resolver<'_> {
     /// Each of `keys` comes with the flag that gives it another value.
     pub(super) fn warn_about_hidden_keys(&mut self, file: Option<&Path>, keys: &[(String, &str)]) {
-        let sets = &self.request.parameters.sets.0;
-        if sets.is_empty() || keys.is_empty() {
+        let overrides = self.request.parameters.reread();
+        if overrides.is_empty() || keys.is_empty() {
             return;
         }
         let written = WrittenFile::read(file);
         for (key, winner) in keys {
-            for warning in written.hidden(sets, key, winner) {
+            for warning in written.hidden(&overrides, key, winner) {
                 (self.warn)(warning);
             }
         }
@@ -124,16 +124,19 @@ impl Resolver<'_> {
 
     /// Some flags stand for a key of a plugin's configuration, and follow the values of `--set`.
     pub(super) fn warn_about_key_flags(&mut self, file: Option<&Path>, load_flags: &[Override]) {
-        let sets = &self.request.parameters.sets.0;
-        let overrides: Vec<&Override> = sets.iter().chain(load_flags).collect();
+        let given = self.request.parameters.reread();
+        let overrides: Vec<&Override> = given.iter().chain(load_flags).collect();
         if overrides.len() < 2 {
             return;
         }
         let written = WrittenFile::read(file);
         for (index, winner) in overrides.iter().enumerate() {
             let key = winner.name();
+            // `--set` is meant to override `--variables`.
+            let is_load_flag = index >= given.len();
             let earlier = overrides.iter().take(index).copied().filter(|item| {
                 item.source() != winner.source()
+                    && (is_load_flag || item.source() != "--variables")
                     && item.text() != winner.text()
                     && !is_below(&key, item)
             });
@@ -147,10 +150,7 @@ impl Resolver<'_> {
 /// Returns a warning for each variable that `--set` or `--variables` sets and no file uses. Call this after the run's
 /// files were opened.
 pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec<String> {
-    let mut parameters = request.parameters.clone();
-    // A pipe cannot be read again.
-    parameters.variable_files.retain(|path| path.is_file());
-    let overrides = parameters.to_overrides().unwrap_or_default().0;
+    let overrides = request.parameters.reread();
     // The commands of an experiment get the variables in their environment.
     if overrides.is_empty() || request.is_in_experiment {
         return Vec::new();

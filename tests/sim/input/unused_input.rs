@@ -492,3 +492,41 @@ fn errors_about_overrides_name_the_fix() {
         .stderr;
     assert!(!stderr.contains("is ignored"), "{stderr}");
 }
+
+#[test]
+fn reports_hidden_and_empty_values_of_a_variables_file() {
+    let kperf = kperf!();
+    let load = profile("rate: $qps, total: 1");
+    let load = load.replacen(
+        '{',
+        "{variables: {qps: 5, note: a}, description: $note, ",
+        1,
+    );
+    kperf.write("load.yaml", &load);
+    kperf.write("rate.yaml", "qps: 7\n");
+    kperf.write("empty.yaml", "note:\n");
+    for (flags, expected) in [
+        ("--variables rate.yaml --set qps=8", &[][..]),
+        ("--variables rate.yaml --rate 9", &["`qps` of --variables"]),
+        ("--variables empty.yaml", &["an empty value is `null`"]),
+    ] {
+        let command = format!("run load.yaml {flags}");
+        assert_warnings(&warnings(&kperf, &command, 0), expected);
+    }
+}
+
+#[test]
+fn experiment_rejects_a_pipe_that_only_one_run_could_read() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    let mkfifo = std::process::Command::new("mkfifo")
+        .arg(kperf.path("pipe"))
+        .status();
+    assert!(mkfifo.unwrap().success());
+    let run = |flag| kperf.run(&["run", "load.yaml", "--sim=pods=0", "--repeat=2", flag]);
+    for flag in ["--variables=pipe", "--observe=pipe"] {
+        let output = run(flag).assert_exit_code(2);
+        output.assert_stderr_contains(&["pipe is not a regular file"]);
+    }
+    let _ = run("--variables=/dev/null").assert_exit_code(0);
+}
