@@ -1,6 +1,7 @@
 //! Finds the type of the field that a variable or an override fills: in a plugin's schema, in a manifest, or in the
 //! host's key tables.
 
+use kperf_formats::json_pointer;
 use kperf_variables::{Field, FieldType, is_typed_parameter, manifest_fields};
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ const MAX_SCHEMA_REFERENCES: usize = 32;
 /// Returns the field at `path` in `file`, if its type is known. `schema` is null for a file without a plugin.
 pub(super) fn find(schema: &Value, file: &Value, path: &[String]) -> Option<Field> {
     let field_type = match declared_types(schema, path).as_slice() {
-        [] => match manifest_field(file, path) {
+        [] => match manifest_field(file, path).or_else(|| awaited_field(file, path)) {
             Some(field) => return Some(field),
             None => host_type(schema, file, path).or_else(|| generator_type(file, path)),
         },
@@ -53,6 +54,26 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
         path = rest;
     }
     None
+}
+
+/// In `ready` and `updated`, `equals` is a string if `field` points to a known string field.
+fn awaited_field(file: &Value, path: &[String]) -> Option<Field> {
+    let [entry_path @ .., goal_key, key] = path else {
+        return None;
+    };
+    if key != "equals" || !matches!(goal_key.as_str(), "ready" | "updated") {
+        return None;
+    }
+    let entry = entry_path
+        .iter()
+        .try_fold(file, |node, key| child(node, key))?;
+    let goal = &entry[goal_key];
+    let source = entry.get("manifest").or(entry.get("file"))?;
+    let manifest = goal.get("child").unwrap_or(source);
+    let segments = json_pointer::parse(goal["field"].as_str()?).ok()?;
+    let tokens = Vec::from_iter(segments.iter().map(|segment| segment.token.as_str()));
+    manifest_fields::find_below_pointer(manifest, &tokens, &Value::Null, &[])
+        .filter(|field| field.field_type == FieldType::String)
 }
 
 fn child<'a>(node: &'a Value, key: &str) -> Option<&'a Value> {

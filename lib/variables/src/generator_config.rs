@@ -2,7 +2,10 @@
 
 use serde_json::{Map, Value};
 
-use crate::{BuiltIn, Reference, Token, Variables, substitution::map_strings, validate_name};
+use crate::{
+    BuiltIn, Reference, Token, Variables, referenced_value, substitution::map_strings,
+    validate_name, written_text,
+};
 
 /// One traversal of a configuration.
 struct Rewriter<'a> {
@@ -60,7 +63,7 @@ impl Variables {
         if requests.any(|request| request.get("file").is_some()) {
             rewriter.forward_all();
         }
-        let mut config = rewriter.rewrite(config);
+        let mut config = rewriter.rewrite_request(config);
         if let Some(config) = config
             .as_object_mut()
             .filter(|_| !rewriter.forwarded.is_empty())
@@ -114,6 +117,52 @@ impl<'a> Rewriter<'a> {
                         .is_some_and(|arguments| self.uses_file_variable(arguments))
             }
             Token::Text(_) => false,
+        })
+    }
+
+    /// A request's own `variables`, and the `check` and `set` of a step, keep the text of a value. Only the generator
+    /// knows the type of the field in these places.
+    fn rewrite_request(&mut self, config: &Value) -> Value {
+        let mut result = self.rewrite(config);
+        for (name, written) in config["variables"].as_object().into_iter().flatten() {
+            let variable = written.as_str().and_then(|text| self.whole_variable(text));
+            if let Some((_, value)) = variable.filter(|(_, value)| written_text(value).is_some())
+                && let Some(slot) = result["variables"].get_mut(name)
+            {
+                *slot = value;
+            }
+        }
+        let steps = config["steps"].as_array().into_iter().flatten();
+        let results = result.get_mut("steps").and_then(Value::as_array_mut);
+        for (step, rewritten) in steps.zip(results.into_iter().flatten()) {
+            if let Some((check, slot)) = step.get("check").zip(rewritten.get_mut("check")) {
+                *slot = self.rewrite_or_forward(check, |value| written_text(value).is_some());
+            }
+            if let Some((set, slot)) = step.get("set").zip(rewritten.get_mut("set")) {
+                *slot = self.rewrite_or_forward(set, |value| {
+                    value.is_number() || value.is_boolean() || written_text(value).is_some()
+                });
+            }
+        }
+        result
+    }
+
+    /// Returns the name and the value of the file's variable of which `text` consists.
+    fn whole_variable<'t>(&self, text: &'t str) -> Option<(&'t str, Value)> {
+        let value = referenced_value(text, &self.variables.values)?;
+        let name = self.variables.reference_at(text)?.name;
+        self.is_file_variable(name).then(|| (name, value.clone()))
+    }
+
+    /// Like [`Self::rewrite`], but leaves a variable that fills a whole field to the generator if `is_forwarded` accepts
+    /// its value.
+    fn rewrite_or_forward(&mut self, value: &Value, is_forwarded: fn(&Value) -> bool) -> Value {
+        map_strings(value, &mut |text| match self.whole_variable(text) {
+            Some((name, value)) if is_forwarded(&value) && validate_name(name).is_ok() => {
+                self.forwarded.insert(name.to_owned(), value);
+                text.into()
+            }
+            _ => self.rewrite(&text.into()),
         })
     }
 

@@ -1,6 +1,6 @@
 //! The types of the fields of Kubernetes manifests. The names come from the API types of Kubernetes 1.33 to 1.37.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{Field, FieldType};
 
@@ -117,6 +117,39 @@ pub fn find(document: &Value, path: &[String]) -> Option<Field> {
         field_type,
         is_in_manifest: true,
     })
+}
+
+/// Like [`find`], for `path` in a `value` that is stored at a JSON pointer, given as its `tokens`. `manifest` has the
+/// `apiVersion` and `kind` of the object, if they are known.
+pub fn find_below_pointer(
+    manifest: &Value,
+    tokens: &[&str],
+    value: &Value,
+    path: &[String],
+) -> Option<Field> {
+    let mut document = value.clone();
+    let mut full_path = path.to_vec();
+    let mut remaining = tokens;
+    while let [parents @ .., token] = remaining {
+        let is_position = *token == "-" || token.starts_with('[') || token.parse::<usize>().is_ok();
+        let is_in_map = parents
+            .last()
+            .is_some_and(|parent| has_word(FREE_FORM_FIELDS, parent));
+        let (key, parent) = if is_position && !is_in_map {
+            ("0", json!([document]))
+        } else {
+            (*token, Value::from_iter([(*token, document)]))
+        };
+        full_path.insert(0, key.to_owned());
+        document = parent;
+        remaining = parents;
+    }
+    let object = document.as_object_mut()?;
+    object.entry("metadata").or_insert(Value::Null);
+    for key in ["apiVersion", "kind"] {
+        object.insert(key.to_owned(), manifest[key].clone());
+    }
+    find(&document, &full_path)
 }
 
 /// Below a free-form field, such as the `data` of a ControllerRevision, a name does not determine a type.

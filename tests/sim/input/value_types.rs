@@ -223,3 +223,84 @@ fn request_generator_keeps_the_text_of_flags_and_of_its_file() {
         assert!(log.contains(parameter), "{parameter}: {log}");
     }
 }
+
+#[test]
+fn workflow_variables_checks_and_edits_keep_the_text() {
+    let kperf = kperf!();
+    kperf.write(
+        "test.yaml",
+        r#"
+version: 1
+variables: {v: 1.30, n: 2, hex: 0x2}
+thresholds: ['workflow_error_ratio < 1%']
+specs:
+- total: 1
+  requests:
+    - name: edit
+      variables: {alias: $v, own: 1.50}
+      steps:
+        - name: create
+          verb: create
+          manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {v: $v, short: "1.3", image: "app:$alias"}}
+          capture: {map: "", long: /data/v, short: /data/short}
+          check: {long: {equals: $v, contains: $alias}, short: {notEquals: $v}}
+        - name: update
+          verb: update
+          manifest: $map
+          set: {/data/x: $v, /data/1: $n, /data/own: $own, /metadata/labels/l: $v, /metadata/annotations: {note: $v}}
+        - name: create-service
+          verb: create
+          manifest: {apiVersion: v1, kind: Service, metadata: {name: a}, spec: {ports: [port: 2]}}
+          capture: {service: "", port: /spec/ports/0/port}
+          check: {port: {equals: $hex}}
+        - {name: update-service, verb: update, manifest: $service, set: {/spec/ports/0/nodePort: $n}}
+"#,
+    );
+    let shown = run(&kperf, "validate --show test.yaml").assert_exit_code(0);
+    assert!(!shown.stdout.contains("asWritten"), "{shown:?}");
+    kperf.write("shown.yaml", &shown.stdout);
+    for file in ["test.yaml", "shown.yaml"] {
+        let audit_log = format!("{file}.log");
+        let sim = kperf.start_sim(&["--audit-log", &audit_log]);
+        let command = format!("run {file} --kubeconfig {}", sim.kubeconfig());
+        let _ = run(&kperf, &command).assert_exit_code(0);
+        let log = fs::read_to_string(kperf.path(&audit_log)).unwrap();
+        for text in [
+            r#""image":"app:1.30""#,
+            r#""x":"1.30""#,
+            r#""1":"2""#,
+            r#""own":"1.50""#,
+            r#""l":"1.30""#,
+            r#""note":"1.30""#,
+            r#""nodePort":2"#,
+        ] {
+            assert!(log.contains(text), "{file}: {text}: {log}");
+        }
+    }
+}
+
+#[test]
+fn ready_equals_has_the_type_of_its_field() {
+    let kperf = kperf!();
+    kperf.write(
+        "test.yaml",
+        "
+operator: test
+variables: {v: 1.30, n: 80}
+count: 1
+timeout: 20s
+setup:
+  - manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {v: $v}}
+    ready: {field: /data/v, equals: $v}
+    timeout: 20s
+  - manifest: {apiVersion: v1, kind: Service, metadata: {name: a}, spec: {ports: [port: $n]}}
+    ready: {field: /spec/ports/0/port, equals: $n}
+    timeout: 20s
+manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, labels: {v: $v}}}
+ready: {field: /metadata/labels/v, equals: $v}
+",
+    );
+    for flags in ["", "--set v=1.29"] {
+        let _ = run(&kperf, &format!("run test.yaml --sim {flags}")).assert_exit_code(0);
+    }
+}

@@ -148,7 +148,8 @@ impl Body {
             let tokens = json_pointer::parse_lenient(pointer).filter(|tokens| !tokens.is_empty());
             let tokens = tokens
                 .ok_or_else(|| invalid(&key, "expected a JSON pointer such as `/spec/replicas`"))?;
-            let pattern = compile_json(value, scope).map_err(|failure| nest(&key, &failure))?;
+            let value = scope.fill_edited_field(slot, &tokens, value);
+            let pattern = compile_json(&value, scope).map_err(|failure| nest(&key, &failure))?;
             bytes += pattern.constant_len();
             if bytes > MAX_BODY_BYTES {
                 return Err(invalid(&key, TOO_LARGE));

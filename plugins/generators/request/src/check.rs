@@ -20,9 +20,24 @@ pub(crate) struct Check {
 
 enum Condition {
     Exists(bool),
-    Equals(Pattern),
-    NotEquals(Pattern),
-    Contains(Pattern),
+    Equals(Operand),
+    NotEquals(Operand),
+    Contains(Operand),
+}
+
+struct Operand {
+    pattern: Pattern,
+    /// The text of a variable such as `1.30`. Strings are compared with this text, and other values with the pattern.
+    written_text: Option<String>,
+}
+
+impl Operand {
+    fn compile(value: &Value, scope: &Scope) -> Result<Self, Failure> {
+        Ok(Self {
+            pattern: compile_json(value, scope)?,
+            written_text: scope.written_text(value).map(str::to_owned),
+        })
+    }
 }
 
 impl Check {
@@ -46,8 +61,8 @@ impl Check {
             .get(slot)
             .map_or("", |variable| variable.selector.as_str());
         let operand = |key: &str, value: &Option<Value>| {
-            let pattern = value.as_ref().map(|value| compile_json(value, scope));
-            pattern.transpose().map_err(|failure| nest(key, &failure))
+            let compiled = value.as_ref().map(|value| Operand::compile(value, scope));
+            compiled.transpose().map_err(|failure| nest(key, &failure))
         };
         let conditions = [
             config.exists.map(Condition::Exists),
@@ -94,15 +109,20 @@ impl Check {
             | Condition::Contains(operand) => operand,
         };
         buffer.clear();
-        if operand.render(iteration, buffer).is_err() {
+        if operand.pattern.render(iteration, buffer).is_err() {
             return false;
         }
-        let expected = to_text(buffer);
-        let equals = |json: &[u8]| to_text(json) == expected;
+        let rendered = to_text(buffer);
+        let expected_for = |json: &[u8]| match (&operand.written_text, json) {
+            (Some(text), [b'"', ..]) => text.as_bytes(),
+            _ => &*rendered,
+        };
+        let equals = |json: &[u8]| *to_text(json) == *expected_for(json);
         match (&self.condition, actual) {
             (Condition::NotEquals(_), actual) => !actual.is_some_and(equals),
             (Condition::Contains(_), Some(list @ [b'[', ..])) => children(list).any(equals),
             (Condition::Contains(_), Some(json)) => {
+                let expected = expected_for(json);
                 expected.is_empty()
                     || to_text(json)
                         .windows(expected.len())

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::json_pointer::Segment;
 use kperf_sdk::generator::prelude::*;
 use kperf_variables::{
     BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, manifest_fields, to_text, tokens,
@@ -146,6 +147,30 @@ impl Scope {
     /// Converts the user's `variables` that fill a field of a manifest or a patch.
     pub(crate) fn fill_typed_fields(&self, body: &Value) -> Value {
         kperf_variables::fill_typed_fields(body, &self.variables, manifest_fields::find)
+    }
+
+    /// Like [`Self::fill_typed_fields`], for a value that `set` stores at `pointer` in the captured object in `slot`.
+    pub(crate) fn fill_edited_field(
+        &self,
+        slot: usize,
+        pointer: &[Segment],
+        value: &Value,
+    ) -> Value {
+        let manifest = self
+            .captured
+            .get(slot)
+            .and_then(|variable| variable.manifest.as_ref())
+            .unwrap_or(&Value::Null);
+        let keys = Vec::from_iter(pointer.iter().map(|segment| segment.token.as_str()));
+        kperf_variables::fill_typed_fields(value, &self.variables, |value, path| {
+            manifest_fields::find_below_pointer(manifest, &keys, value, path)
+        })
+    }
+
+    /// Returns the text of the variable of which `value` consists, if parsing has changed that text.
+    pub(crate) fn written_text(&self, value: &Value) -> Option<&str> {
+        let variable = kperf_variables::referenced_value(value.as_str()?, &self.variables)?;
+        kperf_variables::written_text(variable)
     }
 
     pub(crate) fn resolve(&self, text: &str, origin: Origin<'_>) -> Result<Vec<Piece>, String> {
