@@ -85,6 +85,10 @@ pub(crate) fn apply(
         }
     }
     overlay("", &mut result, config);
+    // As on the real server, an apply without a change keeps the time of its manager, and so the resource version.
+    if result == *current && owned == previously_owned {
+        return Ok(result);
+    }
     managers.push(json!({
         "manager": manager,
         "operation": "Apply",

@@ -79,3 +79,13 @@ fn removes_list_items_no_longer_applied() {
         json!([{"name": "b", "image": "2"}])
     );
 }
+
+#[test]
+fn apply_without_change_keeps_the_time_of_its_manager() {
+    let config = |text: &str| serde_json::json!({"data": {"k": text}});
+    let mut stored = apply(&Value::Null, &config("a"), "one", false, "v1").unwrap();
+    stored["metadata"]["managedFields"][0]["time"] = "2020-01-01T00:00:00Z".into();
+    let reapply = |text| apply(&stored, &config(text), "one", false, "v1").unwrap();
+    assert_eq!(reapply("a"), stored);
+    assert_ne!(reapply("b")["metadata"], stored["metadata"]);
+}
