@@ -78,7 +78,7 @@
   in: [phase]
   notes: "The metric is omitted if no request waited. Thresholds cannot use it."
   metrics:
-    - {name: credential_wait_max, unit: seconds, meaning: "Longest wait of a request for [renewed credentials](../guides/real-clusters.md#authentication)."}
+    - {name: credential_wait_max, unit: seconds, meaning: "Maximum wait of a request for [renewed credentials](../guides/real-clusters.md#authentication)."}
 
 - title: Objects of a load
   reported_in: runs whose loads create objects outside the run's namespaces

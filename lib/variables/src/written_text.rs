@@ -27,7 +27,7 @@ fn pair(parsed: Value, text: &str) -> Value {
     Value::from_iter([(TEXT, json!(text)), (PARSED, parsed)])
 }
 
-/// Returns the text that [`with_text`] has kept, if any.
+/// Returns the source text that [`with_text`] has stored, if any.
 pub fn written_text(value: &Value) -> Option<&str> {
     let entries = value.as_object()?;
     let is_pair = entries.len() == 2 && entries.contains_key(PARSED);

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::check_growth;
 
-/// The longest chain of variables that refer to each other.
+/// The maximum length of a chain of variables that refer to each other.
 const MAX_DEPTH: usize = 16;
 /// The built-in variables that a file may redefine. In its own value, such a name means the built-in variable.
 const REDEFINABLE: [&str; 3] = ["unique", "random", "padding"];

@@ -42,7 +42,7 @@ impl RecentRequests {
             .record_failure(started.unwrap_or(UNSENT_SERIES), failure);
     }
 
-    /// Also returns the longest wait for credentials.
+    /// Also returns the maximum wait for credentials.
     pub fn take(&self) -> (Vec<Series>, Duration) {
         let recorder = std::mem::take(&mut *self.0.lock());
         let series = recorder.series.into_values().collect();
