@@ -124,23 +124,6 @@ impl<'a> Experiment<'a> {
         if !is_explicit && !path.is_some_and(|path| path.is_file() && has_key(path)) {
             return Ok(None);
         }
-        let flag_files = base
-            .parameters
-            .variable_files
-            .iter()
-            .chain(&base.queries_file);
-        let mut input_files = (path.into_iter())
-            .chain(flag_files.map(PathBuf::as_path))
-            .chain(base.observe.iter().map(Path::new));
-        let is_pipe = |path: &&Path| {
-            path.exists() && !path.is_file() && !path.is_dir() && *path != Path::new("/dev/null")
-        };
-        if let Some(pipe) = input_files.find(is_pipe) {
-            bail_usage!(
-                "{} is not a regular file; an experiment reads its files for each run, so save the content to a file",
-                pipe.display()
-            );
-        }
         let outline = Outline::new(base)?;
         let mut file = read_files(base, &outline, &options).or_exit(Exit::Usage)?;
         if file.spec.is_none() && !is_explicit {

@@ -12,5 +12,6 @@ pub mod overrides;
 pub mod profile;
 pub mod query_formats;
 pub mod report_files;
+pub mod request_config;
 pub mod units;
 pub mod variables;

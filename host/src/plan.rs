@@ -38,6 +38,7 @@ pub use self::{
     runner_groups::GroupRequest,
     search::SearchOptions,
     template_env_vars::variable_names as template_variable_names,
+    unused_overrides::unused_variables,
 };
 use self::{
     digest::Digest,
@@ -207,10 +208,10 @@ impl<'a> Resolver<'a> {
         let used = UsedFeatures::from_plan(&plan, request);
         let mut warnings = request.warnings.clone();
         warnings.extend(used.check_flags(&request.given_flags)?);
-        warnings.extend(unused_overrides::unused_variables(
-            request,
-            request.input.file(),
-        ));
+        // An experiment checks all its variants and commands together. A plugin may have its own key `variables`.
+        if !request.is_in_experiment && !plan.job.variable_facts.is_empty() {
+            warnings.extend(unused_variables(request, request.input.file()).into_values());
+        }
         if let Workload::Benchmark(benchmark) = &mut plan.workload {
             benchmark.warnings_without_load = used
                 .without(Feature::Load)
@@ -324,11 +325,12 @@ impl<'a> Resolver<'a> {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
         });
         if let Some(document) = &common.document {
-            self.warn_all(&document.empty_value_warnings("variables"));
+            self.warn_all(&document.variable_warnings("variables"));
         }
-        self.warn_all(&request.parameters.empty_value_warnings());
+        self.warn_all(&request.parameters.variable_warnings());
         self.warn_all(&common.expanded_credential_warnings());
         self.warn_all(&common.misspelt_variable_warnings());
+        self.warn_all(&common.unused_request_key_warnings(files));
         for file in &request.parameters.variable_files {
             self.warn_all(second_document::warning(file).as_slice());
         }

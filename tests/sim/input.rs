@@ -7,6 +7,7 @@ mod input_limits;
 mod invalid_input;
 mod large_inputs;
 mod unused_input;
+mod unused_variables;
 mod validate_json;
 mod validation_consistency;
 mod value_types;

@@ -19,7 +19,8 @@ use super::{
 };
 use crate::{
     input::{common_keys::experiment::CommandSpec, overrides::Override},
-    plan::template_variable_names,
+    plan::{self, template_variable_names},
+    process::exit_code::ExitError,
     terminal::did_you_mean::closest_match,
 };
 
@@ -98,6 +99,42 @@ impl Experiment<'_> {
         warnings
     }
 
+    /// Checks the variables of `--set` and `--variables`. Call this after the files of all variants were opened.
+    pub(super) fn unused_override_warnings(&self) -> Result<Vec<String>, ExitError> {
+        let Some(first) = self
+            .variants
+            .first()
+            .filter(|_| self.outline.has_common_keys)
+        else {
+            return Ok(Vec::new());
+        };
+        let sets = |variant: &Variant, name: &str| {
+            variant.overrides.iter().any(|item| item.name() == name)
+        };
+        let mut request = self.request(first)?;
+        request.parameters.sets.0.retain(|item| {
+            !item.is_varied
+                || self
+                    .variants
+                    .iter()
+                    .all(|variant| sets(variant, &item.name()))
+        });
+        let mut unused = plan::unused_variables(&request, request.input.file());
+        let used = self.variables_of_experiment();
+        unused.retain(|name, _| {
+            !used.contains(name) && !self.variants.iter().any(|variant| sets(variant, name))
+        });
+        if unused.is_empty() {
+            return Ok(Vec::new());
+        }
+        let environment = EnvironmentUses::new(&self.variants);
+        Ok(unused
+            .into_iter()
+            .filter(|(name, _)| !environment.contains(name))
+            .map(|(name, message)| message + &self.environment_exception(&name))
+            .collect())
+    }
+
     /// Two levels are equal if their variants are equal for all levels of the other factors.
     fn equal_levels_warning(&self, index: usize, signatures: &[Signature<'_>]) -> Option<String> {
         let (factor, origin) = (&self.factors[index], origin(&self.factor_specs[index]));
@@ -152,12 +189,15 @@ impl Experiment<'_> {
             if used.contains(&name) || environment.contains(&name) {
                 return None;
             }
-            let advice = closest_match(&name, used.iter().map(String::as_str))
-                .or_else(|| closest_flag(&name, &self.outline))
-                .map_or_else(
-                    || format!("check its spelling{}", self.environment_exception(&name)),
-                    |closest| format!("did you mean `{closest}`?"),
-                );
+            let closest = closest_match(&name, used.iter().map(String::as_str))
+                .or_else(|| closest_flag(&name, &self.outline));
+            let advice = match closest {
+                Some(flag) if flag == name => format!(
+                    "the variable takes precedence over the flag --{flag}, so refer to it or remove it"
+                ),
+                Some(closest) => format!("did you mean `{closest}`?"),
+                None => format!("check its spelling{}", self.environment_exception(&name)),
+            };
             Some(format!(
                 "{origin}: no file of the workload uses `{name}`; {advice}"
             ))
@@ -169,7 +209,7 @@ impl Experiment<'_> {
     }
 
     fn referenced_variables(&self, inputs: &Inputs) -> BTreeSet<String> {
-        let mut names = self.command_variables.clone();
+        let mut names = self.variables_of_experiment();
         for text in inputs
             .files
             .iter()
@@ -185,13 +225,19 @@ impl Experiment<'_> {
                 );
             }
         }
-        // `--set` and named values can refer to variables too.
+        names
+    }
+
+    /// Returns the variables to which commands, levels and the values of `--set` refer.
+    fn variables_of_experiment(&self) -> BTreeSet<String> {
         let levels = self.factor_specs.iter().flat_map(|factor| &factor.levels);
-        let settings = levels.flat_map(|level| &level.settings);
-        for text in settings
+        let texts = levels
+            .flat_map(|level| &level.settings)
             .chain(&self.base.parameters.sets.0)
             .map(Override::text)
-        {
+            .chain([self.written_levels.clone()]);
+        let mut names = self.command_variables.clone();
+        for text in texts {
             names.extend(
                 used_in(&text, &self.variables)
                     .into_iter()

@@ -7,6 +7,7 @@ use std::{
 };
 
 use kperf_cluster::{LoadedTarget, TargetSource, api::chunked_payload::sha256};
+use kperf_text::file;
 
 use super::{
     Experiment, commands,
@@ -38,7 +39,7 @@ impl Inputs {
         watched.extend(experiment.options.file.clone());
         watched.extend(base.observe.iter().map(PathBuf::from));
         watched.extend(base.search.iter().filter_map(|search| search.grow.clone()));
-        watched.retain(|path| path.is_file());
+        watched.retain(|path| file::can_reread(path));
         let directory = std::env::current_dir().unwrap_or_default();
         let mut files = watched.clone();
         files.extend(
@@ -102,8 +103,9 @@ impl Inputs {
 
 /// Returns the name and the digest of a file.
 fn digest(path: &Path) -> (String, String) {
-    let identity = match fs::metadata(path) {
-        Ok(file) if file.len() > MAX_HASHED_BYTES => {
+    let identity = match (file::cached_pipe(path), fs::metadata(path)) {
+        (Some(text), _) => sha256(text.as_bytes()),
+        (None, Ok(file)) if file.len() > MAX_HASHED_BYTES => {
             format!("{} {:?}", file.len(), file.modified().ok())
         }
         _ => sha256(&fs::read(path).unwrap_or_default()),

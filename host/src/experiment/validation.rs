@@ -63,8 +63,9 @@ impl Experiment<'_> {
             durations.push(checked.seconds);
             plans.push(checked.digest);
         }
-        let inputs = Inputs::new(self);
         let mut warnings = self.file_warnings.clone();
+        warnings.extend(self.unused_override_warnings()?);
+        let inputs = Inputs::new(self);
         warnings.extend(self.likely_mistakes());
         warnings.extend(self.difference_warnings(&plans, &inputs));
         // The table has its own findings about tolerances.

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::request::redaction::names_credential;
 use kperf_results::threshold::ThresholdSpec;
+use kperf_variables::{Token, tokens};
 use serde_json::{Map, Value};
 
 pub use self::{
@@ -92,16 +93,25 @@ impl CommonKeys {
         report_facts::describe(&file, &self.variables)
     }
 
-    /// A password may contain `$NAME` by accident. The warnings name no part of the value.
+    /// A password may contain `$NAME` by accident, unlike a reference with braces or at its start. The warnings name no
+    /// part of the value.
     pub fn expanded_credential_warnings(&self) -> Vec<Problem> {
-        let is_expanded = |(name, value): &(&String, &Value)| {
-            let written = &self.unsubstituted["variables"][name.as_str()];
-            names_credential(name) && written.to_string().contains('$') && written != *value
+        let is_defined = |name: &str| self.variables.contains_key(name);
+        let is_accidental = |token: &Token<'_>| match token {
+            Token::Variable(reference) => {
+                is_defined(reference.name) && !reference.source.starts_with("${")
+            }
+            Token::Text(_) => false,
+        };
+        let is_expanded = |(name, _): &(&String, &Value)| {
+            let written = self.unsubstituted["variables"][name.as_str()].as_str();
+            let tokens = tokens(written.unwrap_or_default(), is_defined);
+            names_credential(name) && tokens.iter().skip(1).any(is_accidental)
         };
         let warning = |(name, _): (&String, &Value)| {
             let message = format!(
                 "substitution has changed `{name}`, because its value contains `$NAME` of another variable; \
-                 to use the value as written, rename the other variable"
+                 write `$$NAME` for that text, or `${{NAME}}` to confirm the reference"
             );
             self.problem("variables", message)
         };

@@ -177,15 +177,33 @@ impl Document {
     }
 
     /// Checks the variables in the mapping at `parent`. Within a text, an empty variable becomes the word `null`.
-    pub fn empty_value_warnings(&self, parent: &str) -> Vec<Problem> {
+    pub fn variable_warnings(&self, parent: &str) -> Vec<Problem> {
         let variables = match parent {
             "" => &self.value,
             key => &self.value[key],
         };
-        (variables.as_mapping().into_iter().flatten())
-            .filter_map(|(name, _)| Some(source_map::key_path(parent, name.as_str()?)))
-            .filter_map(|path| self.empty_value_warning(&path))
-            .collect()
+        let mut warnings = Vec::new();
+        for (path, value) in children(parent, variables) {
+            warnings.extend(self.empty_value_warning(&path));
+            self.find_changed_digits(&path, value, &mut warnings);
+        }
+        warnings
+    }
+
+    /// Only a scalar variable keeps its text. The message does not quote the value, which may be a secret.
+    fn find_changed_digits(&self, path: &str, container: &Yaml, warnings: &mut Vec<Problem>) {
+        let message = "inside a list or mapping, this number is written with other digits (1.30 becomes 1.3); \
+                       write the shortest form of a number, or put text in quotes";
+        for (path, value) in children(path, container) {
+            if let Yaml::Number(number) = value
+                && self
+                    .plain_text(&path)
+                    .is_some_and(|text| text != number.to_string())
+            {
+                warnings.push(self.problem(&path, message));
+            }
+            self.find_changed_digits(&path, value, warnings);
+        }
     }
 
     /// Adds the source text of the scalar at `path`, if there is one, to its `parsed` value.
@@ -227,6 +245,20 @@ impl Document {
             path: path.to_owned(),
             message: message.into(),
         }
+    }
+}
+
+/// Returns the items of a list or the values of a mapping, each with its path.
+fn children<'a>(path: &str, value: &'a Yaml) -> Vec<(String, &'a Yaml)> {
+    match value {
+        Yaml::Sequence(items) => (items.iter().enumerate())
+            .map(|(index, item)| (source_map::item_path(path, index), item))
+            .collect(),
+        Yaml::Mapping(entries) => entries
+            .iter()
+            .filter_map(|(key, child)| Some((source_map::key_path(path, key.as_str()?), child)))
+            .collect(),
+        _ => Vec::new(),
     }
 }
 

@@ -9,8 +9,9 @@ use super::{
     common_keys::COMMON_KEYS,
     keys::{Key, Type},
     profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
+    request_config,
 };
-use crate::plugins::{catalog, shorthands};
+use crate::plugins::catalog;
 
 /// The number of `$ref`s that one lookup follows, because a schema may refer to itself.
 const MAX_SCHEMA_REFERENCES: usize = 32;
@@ -36,7 +37,7 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
     let mut node = file;
     let mut has_own_keys = false;
     while let Some((key, rest)) = path.split_first() {
-        has_own_keys |= key == "config" && node["plugin"] != shorthands::REQUEST;
+        has_own_keys |= key == "config" && !request_config::names_generator(node);
         let parent = node;
         node = child(parent, key)?;
         let is_patch = !has_own_keys && matches!(key.as_str(), "body" | "patch" | "update");
@@ -97,9 +98,10 @@ fn generator_type(file: &Value, path: &[String]) -> Option<FieldType> {
     let entry = entry_path
         .iter()
         .try_fold(file, |node, key| child(node, key))?;
+    let is_request = request_config::names_generator(entry);
     match (entry["plugin"].as_str()?, rest.get(1..)?) {
-        (shorthands::REQUEST, [key, _, rest @ ..]) if key == "steps" => section_type("step", rest),
-        (shorthands::REQUEST, rest) => section_type("single-request", rest),
+        (_, [key, _, rest @ ..]) if is_request && key == "steps" => section_type("step", rest),
+        (_, rest) if is_request => section_type("single-request", rest),
         // A local file takes precedence over the built-in plugin.
         (name, _) if name.ends_with(".wasm") => None,
         (name, rest) => {

@@ -38,18 +38,16 @@ impl Parameters {
         ))
     }
 
-    /// Like [`Self::to_overrides`], for checks that follow it. A pipe cannot be read again.
+    /// Like [`Self::to_overrides`], for checks that follow it, and so have no errors to report.
     pub fn reread(&self) -> Vec<Override> {
-        let mut parameters = self.clone();
-        parameters.variable_files.retain(|path| path.is_file());
-        parameters.to_overrides().unwrap_or_default().0
+        self.to_overrides().unwrap_or_default().0
     }
 
-    /// Returns a warning for each empty value in the files of `--variables`.
-    pub fn empty_value_warnings(&self) -> Vec<Problem> {
-        (self.variable_files.iter().filter(|path| path.is_file()))
+    /// Returns the warnings about the values in the files of `--variables`.
+    pub fn variable_warnings(&self) -> Vec<Problem> {
+        (self.variable_files.iter())
             .filter_map(|path| Document::read_with_rules(path, Rules::Core).ok())
-            .flat_map(|document| document.empty_value_warnings(""))
+            .flat_map(|document| document.variable_warnings(""))
             .collect()
     }
 }
@@ -238,6 +236,13 @@ impl Override {
             | OverrideValue::Addition(value)
             | OverrideValue::Template(value) => into_parsed(value.clone()),
         };
+        let path = Vec::from_iter(self.path.iter().map(String::as_str));
+        // A check compares strings with the text, and other values with the parsed value.
+        if let [.., "requests", _, "steps", _, "check", _, condition] = path[..]
+            && condition != "exists"
+        {
+            return self.keep_text(parsed);
+        }
         let field = self
             .unquoted_text()
             .and_then(|_| field_types::find(schema, config, &self.path));

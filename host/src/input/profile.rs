@@ -17,7 +17,6 @@ mod run_scope;
 mod runner_group_spec;
 mod serialize;
 mod stages;
-mod unused_keys;
 
 use std::{
     path::{Path, PathBuf},
@@ -42,7 +41,6 @@ pub use run_scope::RunScope;
 pub use runner_group_spec::{GROUP_KEYS, GroupFile, MAX_RUNNERS, parse_group, read_group};
 use serde_json::Value;
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
-pub use unused_keys::{UNUSED_PAYLOAD, has_unused_payload, unused_key_warnings, uses_payload};
 
 pub use super::document::{KeyError, Problem, ProfileError, from_yaml, yaml_to_json};
 use super::{

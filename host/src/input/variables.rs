@@ -110,6 +110,10 @@ impl<'a> Format<'a> {
                 {
                     message = format!("{message}; to set the load, use --{flag}");
                 }
+                if item.source() == "--speed" {
+                    message =
+                        format!("--speed sets the pace of a replay; for this file, it {message}");
+                }
                 let problem = flag_problem(message);
                 if kperf_variables::validate_name(name).is_err() {
                     return Err(problem.into());

@@ -15,7 +15,7 @@ use crate::{
     input::{
         benchmark_file::{self, BenchmarkFile},
         file_types::file_types,
-        profile::{UNUSED_PAYLOAD, has_unused_payload},
+        request_config::{UNUSED_PAYLOAD, uses_payload},
     },
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{job::Job, setup::Setup},
@@ -68,7 +68,9 @@ impl Resolver<'_> {
         for key in opt_in.flat_map(|opt_in| &opt_in.templates) {
             let entries = file.config[key].as_array().into_iter().flatten();
             for (index, entry) in entries.enumerate() {
-                if has_unused_payload(entry, &file.config["variables"]) {
+                if entry["payload"].as_u64() > Some(0)
+                    && !uses_payload(&format!("{entry} {}", file.config["variables"]))
+                {
                     let path = format!("{key}[{index}]");
                     (self.warn)(Warning::AtKey(file.common.problem(&path, UNUSED_PAYLOAD)));
                 }
@@ -115,7 +117,27 @@ impl Resolver<'_> {
         }
         let setup =
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
-        Ok((self.job(&file.common, &files.for_host(), setup)?, file))
+        let job = self.job(&file.common, &files.for_host(), setup)?;
+        self.warn_about_unmeasured_results(plugin, &file.config, &job);
+        Ok((job, file))
+    }
+
+    fn warn_about_unmeasured_results(&mut self, plugin: &Plugin, config: &Value, job: &Job) {
+        // A query may have the name of a result.
+        if job.prometheus.is_some() {
+            return;
+        }
+        let declarations = &plugin.manifest().declarations;
+        for threshold in &job.thresholds {
+            let name = threshold.metric_name().unwrap_or_default();
+            let required = declarations.required_key(&name.replace('-', "_"));
+            if let Some(key) = required.filter(|key| config[key].is_null()) {
+                (self.warn)(Warning::General(format!(
+                    "the threshold `{}` can never pass: `{name}` is measured only with the key `{key}`; add the key, or remove the threshold",
+                    threshold.expression()
+                )));
+            }
+        }
     }
 
     pub(super) fn new_benchmark(

@@ -5,12 +5,11 @@
 use std::io;
 
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_variables::used_in;
 use serde_json::Value;
 
+use super::search;
 use crate::{
-    input::file_types::file_types,
-    plugins::shorthands,
+    input::{file_types::file_types, request_config},
     run::job::Job,
     workload::{benchmark::Benchmark, load::phases::PreparedPhase},
 };
@@ -44,8 +43,8 @@ impl Digest {
             for entry in &phase.generators {
                 let options = (entry.shares, &entry.user, &entry.name, &entry.expect);
                 let mut config = entry.config.clone();
-                if entry.is_builtin && entry.plugin.manifest().name == shorthands::REQUEST {
-                    remove_unused_variables(&mut config, &|path| {
+                if entry.is_builtin && request_config::is_generator(&entry.plugin.manifest().name) {
+                    request_config::remove_unused_variables(&mut config, &|path| {
                         io::read_to_string(entry.files.open(path).ok()?).ok()
                     });
                 }
@@ -75,18 +74,12 @@ impl Digest {
                 remove_keys(&mut config, "", &keys);
             }
         }
-        // A search sets these keys for each step.
-        if benchmark.is_builtin && manifest.name == shorthands::SEARCH && config["grow"].is_null() {
-            remove_keys(
-                &mut config,
-                "/profile/specs/0",
-                &["rate", "total", "duration"],
-            );
-            remove_keys(&mut config, "/operator", &["rate", "count"]);
+        for (pointer, keys) in search::replaced_keys(benchmark) {
+            remove_keys(&mut config, pointer, keys);
         }
         let files = benchmark.files.for_host();
-        for_each_request(&mut config, &|request| {
-            remove_unused_variables(request, &|path| files.read(path).ok());
+        request_config::for_each("", &mut config, &mut |_, request| {
+            request_config::remove_unused_variables(request, &|path| files.read(path).ok());
         });
         self.parts.push(config.to_string());
     }
@@ -103,51 +96,5 @@ impl Digest {
 fn remove_keys(config: &mut Value, pointer: &str, keys: &[&str]) {
     if let Some(Value::Object(entries)) = config.pointer_mut(pointer) {
         entries.retain(|key, _| !keys.contains(&key.as_str()));
-    }
-}
-
-/// Visits the configurations of the `request` generator in the loads of a benchmark.
-fn for_each_request(value: &mut Value, visit: &dyn Fn(&mut Value)) {
-    let entries = value.get_mut("requests").and_then(Value::as_array_mut);
-    for entry in entries.into_iter().flatten() {
-        let pointer = if entry["plugin"] == shorthands::REQUEST {
-            "/config"
-        } else if entry["steps"].is_array() {
-            ""
-        } else {
-            "/request"
-        };
-        if let Some(request) = entry.pointer_mut(pointer) {
-            visit(request);
-        }
-    }
-    let children: Vec<&mut Value> = match value {
-        Value::Array(items) => items.iter_mut().collect(),
-        Value::Object(entries) => entries.values_mut().collect(),
-        _ => Vec::new(),
-    };
-    for child in children {
-        for_each_request(child, visit);
-    }
-}
-
-/// A request with a `file` receives all variables, but only those that the request or the file uses take effect.
-fn remove_unused_variables(request: &mut Value, read: &dyn Fn(&str) -> Option<String>) {
-    let steps = request["steps"].as_array().into_iter().flatten();
-    let texts: Option<Vec<String>> = steps
-        .chain([&*request])
-        .filter_map(|step| step["file"].as_str())
-        .map(read)
-        .chain([Some(request.to_string())])
-        .collect();
-    if let Some(texts) = texts
-        && let Some(Value::Object(variables)) = request.get_mut("variables")
-    {
-        let text = texts.join("\n");
-        let used = used_in(&text, variables);
-        // `used_in` never returns the variables of the run's scope.
-        variables.retain(|name, _| {
-            used.contains(name.as_str()) || matches!(name.as_str(), "namespace" | "run")
-        });
     }
 }

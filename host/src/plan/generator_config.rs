@@ -12,8 +12,8 @@ use crate::{
     input::{
         document::{self, ProfileError},
         overrides::{Override, Overrides},
+        request_config,
     },
-    plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
@@ -23,7 +23,7 @@ pub fn read(
     file: Option<&Path>,
     overrides: &Overrides,
 ) -> Result<Option<Value>, ExitError> {
-    let is_request = plugin.manifest().name == shorthands::REQUEST;
+    let is_request = request_config::is_generator(&plugin.manifest().name);
     let parse = match is_request {
         true => document::request_to_json,
         false => document::config_to_json,
@@ -47,10 +47,12 @@ pub fn read(
     Ok(Some(config))
 }
 
-/// The schema of `request` accepts any scalar as a query parameter, header or variable, so parsing has changed `1.30`.
+/// The schema of `request` accepts any scalar as a query parameter, header, variable or operand, so parsing has changed `1.30`.
 fn restore_text(config: &mut Value, item: &Override) {
     let path: Vec<&str> = item.path.iter().map(String::as_str).collect();
-    let ([section, name] | ["steps", _, section, name]) = path[..] else {
+    let ([section, name] | ["steps", _, section, name] | ["steps", _, section @ "check", _, name]) =
+        path[..]
+    else {
         return;
     };
     let pointer = format!("/{}", path.join("/"));
@@ -64,7 +66,8 @@ fn restore_text(config: &mut Value, item: &Override) {
     match (section, written_text(&with_text)) {
         ("query", _) if is_typed_parameter(name) => {}
         ("query" | "headers", Some(text)) => *value = text.into(),
-        ("variables", _) => *value = with_text.clone(),
+        ("check", _) if name == "exists" => {}
+        ("variables" | "check", _) => *value = with_text.clone(),
         _ => {}
     }
 }
@@ -88,7 +91,7 @@ fn read_with(
 fn defaults(plugin: &Plugin, overrides: &Overrides) -> Value {
     let find = |key: &str| overrides.0.iter().find(|item| item.key() == key);
     // The keys `verb` and `steps` are alternatives to the default `path`.
-    if plugin.manifest().name == shorthands::REQUEST
+    if request_config::is_generator(&plugin.manifest().name)
         && (find("verb").is_some() || find("steps").is_some())
     {
         return Map::new().into();

@@ -15,6 +15,7 @@ use crate::{
     input::{
         overrides::Override,
         profile::{self, CountOrAuto, Profile},
+        request_config,
     },
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
@@ -136,9 +137,10 @@ impl Resolver<'_> {
         }
         overrides.0.extend(request.load.users.0.iter().cloned());
         let config = generator_config::read(plugin, input.config_file.as_deref(), &overrides)?;
-        if let Some(config) = config.as_ref().filter(|_| self.plugins.is_builtin(plugin)) {
-            let name = &plugin.manifest().name;
-            for message in profile::unused_key_warnings(name, config, &Value::Null) {
+        let name = &plugin.manifest().name;
+        let is_request = self.plugins.is_builtin(plugin) && request_config::is_generator(name);
+        if let Some(config) = config.as_ref().filter(|_| is_request) {
+            for message in request_config::unused_key_warnings(config, &input.files, |_| false) {
                 (self.warn)(Warning::General(format!("plugin {name}: {message}")));
             }
         }
@@ -275,7 +277,7 @@ impl Resolver<'_> {
         for warning in PlannedLoad::new(phases).abort_warnings(&job.thresholds) {
             warn(warning);
         }
-        for warning in object_hints::repetition_warnings(phases, false) {
+        for warning in object_hints::warnings(phases, false) {
             warn(warning);
         }
         // A third-party generator may read the label `namespace`.

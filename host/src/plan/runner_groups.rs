@@ -92,6 +92,13 @@ impl GroupRequest {
                 file.profile.set_files_directory(self.run.files.as_deref());
             }
             resolver.warn_all(&file.warnings);
+            let pod_keys = file.pod_keys();
+            if is_local && !pod_keys.is_empty() {
+                live.print_message(&format!(
+                    "runner group {name}: local runners have no pods, so these keys do not apply: {}",
+                    pod_keys.join(", ")
+                ));
+            }
             resolver
                 .warn_about_hidden_keys(local_path(uri), &keys_replaced_by_flags(&file, options));
             resolver.warn_all(&file.profile.resolve().or_exit(Exit::Usage)?.warnings);
@@ -120,12 +127,12 @@ impl GroupRequest {
             }
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
             let mut warnings = PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds);
-            warnings.extend(object_hints::repetition_warnings(group.phases(), false));
+            warnings.extend(object_hints::warnings(group.phases(), false));
             warnings.extend(group.setup.warnings());
             warnings.extend(used_features(&launcher).check_flags(&self.run.given_flags)?);
             // Another group may use the variable.
             let only_file = local_path(uri).filter(|_| uris.len() == 1);
-            warnings.extend(unused_overrides::unused_variables(&self.run, only_file));
+            warnings.extend(unused_overrides::unused_variables(&self.run, only_file).into_values());
             live.warn_all(&warnings);
             job.input_warnings.extend(warnings);
             live.warn_all(&group.warnings);

@@ -25,6 +25,7 @@ use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{job::Job, setup::Setup},
     workload::{
+        benchmark::Benchmark,
         load::{
             kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
         },
@@ -58,6 +59,39 @@ enum StepWorkload {
     Pods(Value),
     /// An operator file without its common keys.
     Operator(Box<BenchmarkFile>),
+}
+
+/// The keys of an operator file that a search sets for each step.
+const OPERATOR_KEYS: &[&str] = &["rate", "count"];
+
+/// Returns the keys of a spec that a search sets for each step.
+fn spec_keys(grows: bool) -> &'static [&'static str] {
+    match grows {
+        true => &["total", "duration"],
+        false => &["total", "duration", "rate"],
+    }
+}
+
+/// Returns `None` for any other benchmark.
+fn search_config(benchmark: &Benchmark) -> Option<&Value> {
+    let is_search = benchmark.is_builtin && benchmark.plugin.manifest().name == shorthands::SEARCH;
+    is_search.then_some(&benchmark.config)
+}
+
+/// Returns the keys whose values a search replaces, with the JSON pointer to their mapping in its configuration.
+pub(super) fn replaced_keys(benchmark: &Benchmark) -> Vec<(&'static str, &'static [&'static str])> {
+    search_config(benchmark).map_or_else(Vec::new, |config| {
+        vec![
+            ("/profile/specs/0", spec_keys(!config["grow"].is_null())),
+            ("/operator", OPERATOR_KEYS),
+        ]
+    })
+}
+
+/// Returns whether the steps of a search send a load, or `None` for any other benchmark.
+pub(super) fn sends_load(benchmark: &Benchmark) -> Option<bool> {
+    search_config(benchmark)
+        .map(|config| config["profile"].is_object() || config["grow"]["watchers"].is_object())
 }
 
 impl Resolver<'_> {
@@ -249,7 +283,9 @@ impl Resolver<'_> {
                 "{flag} does not apply to an operator file: the search varies the rate at which this process creates the objects"
             );
         }
-        self.warn_about_searched_keys(&["rate", "count"].map(str::to_owned));
+        self.warn_about_searched_keys(&Vec::from_iter(
+            OPERATOR_KEYS.iter().map(|&key| key.to_owned()),
+        ));
         let input = self.named_plugin(shorthands::SEARCH_OPERATOR, Some(path))?;
         let plugin = self.plugins.load(&input.name).or_exit(Exit::Plugin)?;
         let (job, file) = self.read_benchmark_file(&plugin, &input)?;
@@ -309,7 +345,7 @@ impl Resolver<'_> {
             load.check_thresholds(&job.thresholds)
                 .or_exit(Exit::Usage)?;
         }
-        for warning in object_hints::repetition_warnings(&phases, true) {
+        for warning in object_hints::warnings(&phases, true) {
             (self.warn)(Warning::General(warning));
         }
         if request.mode == Mode::Execute {
@@ -317,8 +353,8 @@ impl Resolver<'_> {
         }
         profile.flags = request.load.spec.clone();
         self.warn_about_load_flags(&profile);
-        let rate = options.grow.is_none().then_some("rate");
-        let searched: Vec<String> = (["total", "duration"].into_iter().chain(rate))
+        let searched: Vec<String> = spec_keys(options.grow.is_some())
+            .iter()
             .flat_map(|key| profile.specs.iter().map(move |spec| spec.setting_name(key)))
             .collect();
         self.warn_about_searched_keys(&searched);

@@ -7,9 +7,9 @@ use kperf_text::file::{self, Kind};
 
 use crate::input::profile::Problem;
 
-/// Returns `None` for a pipe, which cannot be read again.
+/// Leaves a pipe that the host has not read to the plugin.
 pub(super) fn warning(path: &Path) -> Option<Problem> {
-    if !path.is_file() {
+    if !file::can_reread(path) {
         return None;
     }
     find(path, &file::read(path, Kind::CONFIGURATION).ok()?)

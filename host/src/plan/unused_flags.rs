@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 
 use kperf_cluster::access::grant::Grant;
 
-use super::{Input, RunPlan, RunRequest, Workload};
+use super::{Input, RunPlan, RunRequest, Workload, search};
 use crate::{
     input::common_keys::experiment,
-    plugins::shorthands,
     process::exit_code::{ExitError, bail_usage},
     run::job::Job,
     workload::{benchmark::Benchmark, runner_group::Placement},
@@ -138,13 +137,8 @@ impl UsedFeatures {
     fn record_benchmark(&mut self, benchmark: &Benchmark, job: &Job) {
         let interfaces = &benchmark.plugin.inspection().interfaces;
         let imports = |name: &str| interfaces.iter().any(|interface| interface.name == name);
-        let config = &benchmark.config;
-        let is_search =
-            benchmark.is_builtin && benchmark.plugin.manifest().name == shorthands::SEARCH;
-        let sends_load = match is_search {
-            true => config["profile"].is_object() || config["grow"]["watchers"].is_object(),
-            false => imports("kperf:benchmark/load"),
-        };
+        let sends_load =
+            search::sends_load(benchmark).unwrap_or_else(|| imports("kperf:benchmark/load"));
         // Built-in plugins declare their grants, but share the code that imports the interface.
         let node_grant = Vec::from_iter("create:nodes".parse::<Grant>());
         let may_create_nodes =

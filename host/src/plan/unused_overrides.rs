@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use kperf_text::file::{self, Kind};
@@ -12,20 +12,23 @@ use serde_json::{Map, Value};
 use super::{Resolver, RunRequest, Warning, generator_config};
 use crate::{
     input::{format_detection::has_top_level_key, overrides::Override, profile::Profile},
-    plugins::opened_files,
+    plugins::{file_access::parent_dir, opened_files},
 };
 
 /// An input file before its variables are substituted. Empty if the file declares none.
 struct WrittenFile {
     content: Value,
     variables: Map<String, Value>,
+    has_literal_manifests: bool,
 }
 
 impl WrittenFile {
     fn read(path: Option<&Path>) -> Self {
-        // A pipe cannot be read again.
+        let may_have_variables = |path: &&Path| {
+            file::can_reread(path) && (!path.is_file() || has_top_level_key(path, "variables"))
+        };
         let content = path
-            .filter(|path| path.is_file() && has_top_level_key(path, "variables"))
+            .filter(may_have_variables)
             .and_then(|path| generator_config::read_file(path).ok())
             .unwrap_or_default();
         Self {
@@ -34,7 +37,31 @@ impl WrittenFile {
                 .cloned()
                 .unwrap_or_default(),
             content,
+            has_literal_manifests: false,
         }
+    }
+
+    /// Removes the inline manifests in which nothing is substituted. Returns the files that are used only in that way.
+    fn remove_literal_manifests(&mut self, directory: &Path) -> Vec<PathBuf> {
+        let text = self.content.to_string();
+        let mut files = Vec::new();
+        for pointer in ["/setup", "/loadProfile/setup"] {
+            let entries = self
+                .content
+                .pointer_mut(pointer)
+                .and_then(Value::as_array_mut);
+            for entry in entries.into_iter().flatten() {
+                if entry["literal"] != true {
+                    continue;
+                }
+                self.has_literal_manifests = true;
+                entry["manifest"] = Value::Null;
+                let is_only_use = |file: &&str| text.matches(file).count() == 1;
+                let file = entry["file"].as_str().filter(is_only_use);
+                files.extend(file.and_then(|file| directory.join(file).canonicalize().ok()));
+            }
+        }
+        files
     }
 
     /// Returns the name of the declared variable that an override sets.
@@ -147,30 +174,33 @@ impl Resolver<'_> {
     }
 }
 
-/// Returns a warning for each variable that `--set` or `--variables` sets and no file uses. Call this after the run's
-/// files were opened.
-pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec<String> {
+/// Returns a warning for each variable that `--set` or `--variables` sets and no file uses, by the variable's name. Call
+/// this after the run's files were opened.
+pub fn unused_variables(request: &RunRequest, path: Option<&Path>) -> BTreeMap<String, String> {
     let overrides = request.parameters.reread();
-    // The commands of an experiment get the variables in their environment.
-    if overrides.is_empty() || request.is_in_experiment {
-        return Vec::new();
+    if overrides.is_empty() {
+        return BTreeMap::new();
     }
-    let written = WrittenFile::read(path);
+    let mut written = WrittenFile::read(path);
+    let directory = path.map(parent_dir);
+    let literal_files = written.remove_literal_manifests(&directory.unwrap_or_default());
+    // A plugin's key may have the name of a variable.
     let mut unused: BTreeMap<&str, &str> = overrides
         .iter()
         .filter_map(|item| Some((written.variable(item)?, item.source())))
+        .filter(|(name, _)| written.content.get(*name).is_none())
         .collect();
-    // A benchmark opens the files of its loads only when it runs, and a plugin's key may have the name of a variable.
-    let opens_files_later =
-        written.content.get("version").is_none() && has_key(&written.content, "file");
-    unused.retain(|name, _| !opens_files_later && written.content.get(*name).is_none());
+    let is_template = |path: &PathBuf| {
+        let path = path.canonicalize().unwrap_or_default();
+        path.is_file() && !literal_files.iter().any(|file| path.starts_with(file))
+    };
     let mut texts = [written.remaining_content(&overrides).to_string()]
         .into_iter()
         .chain(overrides.iter().map(Override::text))
         .chain(
             opened_files::paths()
                 .into_iter()
-                .filter(|path| path.is_file())
+                .filter(is_template)
                 .filter_map(|path| file::read(&path, Kind::CONFIGURATION).ok()),
         );
     while !unused.is_empty()
@@ -182,24 +212,18 @@ pub(super) fn unused_variables(request: &RunRequest, path: Option<&Path>) -> Vec
     let content = written.content.to_string();
     let used_as_written = used_in(&content, &written.variables);
     let warning = |(name, source): (&str, &str)| {
-        let reason = match used_as_written.contains(name) {
-            true => format!("every value that uses `${name}` is overridden"),
-            false => format!("no file of the run uses `${name}`"),
+        let reason = if used_as_written.contains(name) {
+            format!("every value that uses `${name}` is overridden")
+        } else if written.has_literal_manifests {
+            format!("no file of the run uses `${name}` outside `literal` manifests")
+        } else {
+            format!("no file of the run uses `${name}`")
         };
-        match source {
+        let message = match source {
             "--variables" => format!("`{name}` of --variables has no effect: {reason}"),
             _ => format!("--set {name} has no effect: {reason}"),
-        }
+        };
+        (name.to_owned(), message)
     };
     unused.into_iter().map(warning).collect()
-}
-
-fn has_key(value: &Value, key: &str) -> bool {
-    match value {
-        Value::Object(entries) => {
-            entries.contains_key(key) || entries.values().any(|value| has_key(value, key))
-        }
-        Value::Array(items) => items.iter().any(|value| has_key(value, key)),
-        _ => false,
-    }
 }

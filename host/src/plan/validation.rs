@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use kperf_results::threshold::ThresholdSpec;
 
 pub use self::file_result::FileResult;
-use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, unused_overrides};
+use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, unused_variables};
 use crate::{
     input::{
         format_detection::{FileKind, with_article},
@@ -70,7 +70,7 @@ pub fn validate(
             Ok(with_article(&name))
         }
     }?;
-    for warning in unused_overrides::unused_variables(request, is_load.then_some(file)) {
+    for warning in unused_variables(request, is_load.then_some(file)).into_values() {
         result.warn(Warning::General(warning), live);
     }
     Ok(description)

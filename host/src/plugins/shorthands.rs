@@ -13,8 +13,6 @@ pub const TOP: &str = "replay";
 pub const WARMUP: &str = "warmup";
 /// The generator behind the profile keys `request` and `steps`.
 pub const REQUEST: &str = "request";
-/// The generator that holds watches open.
-pub const WATCH: &str = "watch";
 /// The exporter for the results of kperf's commands: `bench`, `runner run` and `runnergroup result`.
 pub const KPERF_RESULT: &str = "kperf_json";
 /// The exporter for reports that the host reads back, such as those of `runner pod`.

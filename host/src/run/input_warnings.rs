@@ -9,6 +9,8 @@ use kperf_results::names::code;
 /// The plan of a runner group stores the warnings in a ConfigMap.
 const MAX_WARNINGS: usize = 50;
 const MAX_MESSAGE_BYTES: usize = 1000;
+const OMITTED: &str =
+    "the report omits further warnings about the input, which were printed before the run";
 
 /// Distinct messages without secrets, in the order in which they were added.
 #[derive(Clone, Debug, Default)]
@@ -31,8 +33,10 @@ impl<W: Display> Extend<W> for InputWarnings {
         for warning in warnings {
             let message =
                 kperf_text::one_line(&redact_output(&warning.to_string()), MAX_MESSAGE_BYTES);
-            if self.0.len() < MAX_WARNINGS && !self.0.contains(&message) {
-                self.0.push(message);
+            if self.0.len() <= MAX_WARNINGS && !self.0.contains(&message) {
+                let is_full = self.0.len() == MAX_WARNINGS;
+                self.0
+                    .push(if is_full { OMITTED.to_owned() } else { message });
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Records the warnings that are printed, for a command that also lists them in a machine-readable output.
+//! Records the warnings and the errors in summaries that are printed, for a command that also lists them in a
+//! machine-readable output.
 
 use kperf_engine::request::redaction::redact_output;
 use kperf_report::{Report, Severity};
@@ -6,24 +7,40 @@ use kperf_results::names::code;
 use parking_lot::Mutex;
 
 /// `None` until a command starts the recording.
-static RECORDED: Mutex<Option<Vec<String>>> = Mutex::new(None);
+static RECORDED: Mutex<Option<Recorded>> = Mutex::new(None);
 
-/// Returns the warnings since the previous call. The first call starts the recording.
-pub fn take() -> Vec<String> {
-    RECORDED.lock().replace(Vec::new()).unwrap_or_default()
+#[derive(Default)]
+pub struct Recorded {
+    pub warnings: Vec<String>,
+    pub errors: Vec<String>,
 }
 
-pub(super) fn add(message: &str) {
+/// Returns the messages since the previous call. The first call starts the recording.
+pub fn take() -> Recorded {
+    let previous = RECORDED.lock().replace(Recorded::default());
+    previous.unwrap_or_default()
+}
+
+pub(super) fn add(warning: &str) {
     if let Some(recorded) = RECORDED.lock().as_mut() {
-        recorded.push(redact_output(message));
+        recorded.warnings.push(redact_output(warning));
     }
 }
 
-/// Adds the warnings of a summary, except those about the input, which were printed before the run.
+/// Adds the findings of a summary, except the warnings about the input, which were printed before the run.
 pub(super) fn add_findings(report: &Report) {
+    let mut recorded = RECORDED.lock();
+    let Some(recorded) = recorded.as_mut() else {
+        return;
+    };
     for finding in &report.findings {
-        if finding.severity() == Some(Severity::Warning) && finding.code != code::INPUT_WARNING {
-            add(&finding.message);
-        }
+        let messages = match finding.severity() {
+            Some(Severity::Warning) if finding.code != code::INPUT_WARNING => {
+                &mut recorded.warnings
+            }
+            Some(Severity::Error) => &mut recorded.errors,
+            _ => continue,
+        };
+        messages.push(redact_output(&finding.message));
     }
 }

@@ -2,9 +2,11 @@
 //! supports.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{BufRead as _, BufReader, Error as IoError, ErrorKind, Read, Result as IoResult},
     path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use flate2::bufread::MultiGzDecoder;
@@ -20,19 +22,21 @@ pub struct Kind {
     pub max_mib: u64,
     /// Whether an empty file is valid.
     may_be_empty: bool,
+    /// Whether a command reads the file several times, so that the text of a pipe must be cached.
+    is_reread: bool,
 }
 
 impl Kind {
     /// Used by `run`, `search` and runners.
-    pub const PROFILE: Self = Self::new("a load profile", 64);
+    pub const PROFILE: Self = Self::new("a load profile", 64).reread();
     /// Used by `rg run`.
-    pub const RUNNER_GROUP: Self = Self::new("a runner group", 64);
+    pub const RUNNER_GROUP: Self = Self::new("a runner group", 64).reread();
     /// Used for `--config`.
-    pub const CONFIGURATION: Self = Self::new("a configuration", 64).allow_empty();
+    pub const CONFIGURATION: Self = Self::new("a configuration", 64).allow_empty().reread();
     /// Files of ClusterLoader2, kube-burner and perfscale-load-generator, with their templates and variables.
     pub const WORKLOAD: Self = Self::new("a workload file", 4).allow_empty();
     /// Used for `--queries`.
-    pub const QUERIES: Self = Self::new("a query file", 16);
+    pub const QUERIES: Self = Self::new("a query file", 16).reread();
     /// Used by `merge` and `compare`.
     pub const REPORT: Self = Self::new("a report", 1024);
     /// Used by `net run`.
@@ -51,11 +55,17 @@ impl Kind {
             name,
             max_mib,
             may_be_empty: false,
+            is_reread: false,
         }
     }
 
     const fn allow_empty(mut self) -> Self {
         self.may_be_empty = true;
+        self
+    }
+
+    const fn reread(mut self) -> Self {
+        self.is_reread = true;
         self
     }
 
@@ -97,14 +107,38 @@ pub struct FileError {
     pub problem: FileErrorKind,
 }
 
+/// The text of each pipe that was read, because a pipe can be read only once.
+fn pipe_cache() -> MutexGuard<'static, BTreeMap<PathBuf, String>> {
+    static CACHE: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
+    CACHE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns the text of a pipe that [`read`] has cached.
+pub fn cached_pipe(path: &Path) -> Option<String> {
+    pipe_cache().get(path).cloned()
+}
+
+/// Returns whether `path` is a regular file or a cached pipe.
+pub fn can_reread(path: &Path) -> bool {
+    path.is_file() || pipe_cache().contains_key(path)
+}
+
 pub fn read(path: &Path, kind: Kind) -> Result<String, FileError> {
+    let uses_cache = kind.is_reread && !path.is_file();
+    if uses_cache && let Some(text) = cached_pipe(path) {
+        return Ok(text);
+    }
     let text = File::open(path)
         .map_err(FileErrorKind::from)
-        .and_then(|file| read_from(file, kind));
-    text.map_err(|problem| FileError {
-        path: path.to_owned(),
-        problem,
-    })
+        .and_then(|file| read_from(file, kind))
+        .map_err(|problem| FileError {
+            path: path.to_owned(),
+            problem,
+        })?;
+    if uses_cache {
+        pipe_cache().insert(path.to_owned(), text.clone());
+    }
+    Ok(text)
 }
 
 /// Reads the text of an open file, or of standard input.

@@ -3,15 +3,15 @@
 use kperf_tests::{Kperf, kperf, metrics_endpoint::MetricsEndpoint};
 use serde_json::{Value, json};
 
-const GET: &str = "{request: {path: /api/v1/nodes/node-1}}";
+pub(super) const GET: &str = "{request: {path: /api/v1/nodes/node-1}}";
 
-fn profile(spec_keys: &str) -> String {
+pub(super) fn profile(spec_keys: &str) -> String {
     format!("{{version: 1, specs: [{{{spec_keys}, requests: [{GET}]}}]}}")
 }
 
 /// Returns the input warnings in the report of a command, and checks that the command has printed them.
 #[track_caller]
-fn warnings(kperf: &Kperf, command: &str, exit_code: i32) -> Vec<String> {
+pub(super) fn warnings(kperf: &Kperf, command: &str, exit_code: i32) -> Vec<String> {
     let command = format!("{command} --sim=pods=0 --server-metrics=off --output json=report.json");
     // A dry run does not replace a report.
     std::fs::remove_file(kperf.path("report.json")).ok();
@@ -35,7 +35,7 @@ fn warnings(kperf: &Kperf, command: &str, exit_code: i32) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_warnings(actual: &[String], expected: &[&str]) {
+pub(super) fn assert_warnings(actual: &[String], expected: &[&str]) {
     let mut pairs = actual.iter().zip(expected);
     assert!(
         actual.len() == expected.len() && pairs.all(|(message, part)| message.contains(part)),
@@ -44,7 +44,7 @@ fn assert_warnings(actual: &[String], expected: &[&str]) {
 }
 
 /// Returns the keys about which `validate` warns.
-fn warned_keys(kperf: &Kperf, file: &str) -> Value {
+pub(super) fn warned_keys(kperf: &Kperf, file: &str) -> Value {
     let output = kperf.run(&["validate", file, "-o", "json"]);
     let results: Value = serde_json::from_str(&output.assert_exit_code(0).stdout).unwrap();
     let warnings = results[0]["warnings"].as_array().unwrap().iter();
@@ -127,25 +127,6 @@ fn observe_file_applies_thresholds_and_reports_other_keys() {
         );
         let command = "run load.yaml --observe components.yaml";
         assert_warnings(&warnings(&kperf, command, exit_code), expected);
-    }
-}
-
-#[test]
-fn second_document_of_a_variables_file_is_reported() {
-    let kperf = kperf!();
-    let load = profile("total: $n").replace("version: 1", "version: 1, variables: {n: 1}");
-    kperf.write("load.yaml", &load);
-    for (text, expected) in [
-        ("---\nn: 2\n---\n", &[][..]),
-        (
-            "n: 2\n---\nn: 3\n",
-            &["values.yaml:2:1: a second YAML document"],
-        ),
-    ] {
-        kperf.write("values.yaml", text);
-        let command = "run load.yaml --variables values.yaml";
-        assert_warnings(&warnings(&kperf, command, 0), expected);
-        assert_eq!(kperf.json("report.json")["overall"]["sent"], 2);
     }
 }
 
@@ -279,6 +260,10 @@ fn experiment_reports_hidden_and_replaced_values() {
 #[test]
 fn unused_keys_of_a_generator_are_reported() {
     let kperf = kperf!();
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a$a, namespace: default}}",
+    );
     let watch = "version: v1, resource: nodes, holdSeconds: 1, resumed: 1";
     for (plugin, config, expected) in [
         ("request", "path: '/version?$a', variables: {a: 1}", &[][..]),
@@ -286,6 +271,21 @@ fn unused_keys_of_a_generator_are_reported() {
             "request",
             "path: '/version?$a', variables: {a: 1, b: 2}",
             &["`variables.b` has no effect"],
+        ),
+        (
+            "request",
+            "verb: create, file: map.yaml, variables: {a: 1}",
+            &[],
+        ),
+        (
+            "request",
+            "verb: create, file: map.yaml, variables: {a: 1, b: 2}, payload: 5",
+            &["`payload` has no effect", "`variables.b` has no effect"],
+        ),
+        (
+            "request",
+            "verb: deletecollection, file: map.yaml, variables: {a: 1}, query: {labelSelector: a=b}",
+            &["ignores the manifest's `metadata.name`"],
         ),
         ("watch", watch, &["`resumed` has no effect"]),
         ("watch", &format!("{watch}, resourceVersion: 1"), &[]),
@@ -296,22 +296,12 @@ fn unused_keys_of_a_generator_are_reported() {
         kperf.write("load.yaml", &profile("total: 1").replace(GET, &entry));
         let command = format!("run --plugin {plugin} --config config.yaml --total 1");
         assert_warnings(&warnings(&kperf, &command, 0), expected);
-        let keys = vec!["specs[0].requests[0].config"; expected.len()];
-        assert_eq!(warned_keys(&kperf, "load.yaml"), json!(keys));
+        let messages = warnings(&kperf, "run load.yaml", 0);
+        assert_warnings(&messages, expected);
+        assert_warnings(&messages, &vec!["specs[0].requests[0]"; expected.len()]);
+        let keys = warned_keys(&kperf, "load.yaml");
+        assert_eq!(keys.as_array().unwrap().len(), expected.len());
     }
-}
-
-#[test]
-fn unused_value_of_a_variables_file_is_reported() {
-    let kperf = kperf!();
-    let variables = "version: 1, variables: {n: 1, spare: 1}";
-    kperf.write(
-        "load.yaml",
-        &profile("total: $n").replace("version: 1", variables),
-    );
-    kperf.write("values.yaml", "{n: 2, spare: 2}");
-    let messages = warnings(&kperf, "run load.yaml --variables values.yaml", 0);
-    assert_warnings(&messages, &["`spare` of --variables has no effect"]);
 }
 
 #[test]
@@ -345,104 +335,6 @@ fn second_document_of_a_clusterloader2_file_is_reported_once() {
         assert_warnings(&messages, &["test.yaml:3:1: a second YAML document"]);
         let findings = kperf.json("report.json")["findings"].to_string();
         assert!(!findings.contains("multiple documents"), "{findings}");
-    }
-}
-
-#[test]
-fn varied_variable_is_reported_unless_the_file_of_a_request_uses_it() {
-    let kperf = kperf!();
-    kperf.write(
-        "map.yaml",
-        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: x-$tag}}",
-    );
-    kperf.write(
-        "load.yaml",
-        "version: 1\nvariables: {r: 5, tag: a}
-specs: [{rate: $r, total: 1, requests: [request: {verb: create, file: map.yaml}]}]",
-    );
-    for command in ["run --set=specs.0.rate=30", "search"] {
-        let command =
-            format!("{command} load.yaml --sim=pods=0 --dry-run --vary=r=1,2 --vary=tag=a,b");
-        let output = kperf.run(&Vec::from_iter(command.split(' ')));
-        let stderr = output.assert_exit_code(0).stderr;
-        assert!(stderr.contains("`r` changes nothing"), "{stderr}");
-        assert!(!stderr.contains("`tag` changes nothing"), "{stderr}");
-    }
-}
-
-#[test]
-fn variable_is_reported_if_other_values_replace_all_its_uses() {
-    let kperf = kperf!();
-    kperf.write("values.yaml", "r: 50");
-    let overridden = "--set r=50 --set specs.0.rate=30";
-    for (spec_keys, vary, flags, expected) in [
-        (
-            "total: 1",
-            "",
-            overridden,
-            &["every value that uses `$r` is overridden"][..],
-        ),
-        ("total: 1, name: a$r", "", overridden, &[]),
-        (
-            "total: 1",
-            "[60]",
-            "--variables values.yaml",
-            &["`experiment.vary` replaces its value"],
-        ),
-        ("total: 1", "[$r]", "--variables values.yaml", &[]),
-    ] {
-        let experiment = match vary {
-            "" => String::new(),
-            levels => format!("experiment: {{vary: {{r: {levels}}}}}"),
-        };
-        let specs = format!("specs: [{{rate: $r, {spec_keys}, requests: [{GET}]}}]");
-        kperf.write(
-            "load.yaml",
-            &format!("version: 1\nvariables: {{r: 5}}\n{specs}\n{experiment}"),
-        );
-        let command = format!("run load.yaml --sim=pods=0 --dry-run {flags}");
-        let output = kperf.run(&Vec::from_iter(command.split(' ')));
-        let stderr = output.assert_exit_code(0).stderr;
-        let lines = stderr.lines().filter(|line| line.contains("has no effect"));
-        assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
-    }
-}
-
-#[test]
-fn misspelt_variable_is_reported_outside_scripts() {
-    let kperf = kperf!();
-    let list = "staleList: {version: v1, resource: pods";
-    let patch = "patch: {version: v1, resource: pods, namespace: a, name: a, keySpaceSize: 1, patchType: merge";
-    for (request, expected) in [
-        (
-            format!("{list}, namespace: $namepsace}}"),
-            Some("namespace"),
-        ),
-        (format!("{list}, selector: a=$ap}}"), Some("selector")),
-        (
-            format!("{list}, namespace: $namespace, selector: a=$app$$ap$APP$other}}"),
-            None,
-        ),
-        (
-            format!(r#"{patch}, body: '{{"$patch": "replace"}}'}}"#),
-            None,
-        ),
-        (
-            format!(r#"{patch}, body: '{{"a": "for ap in 1; do ls $ap; done"}}'}}"#),
-            None,
-        ),
-    ] {
-        let specs = format!("specs: [{{requests: [{{shares: 1, {request}}}]}}]");
-        kperf.write(
-            "load.yaml",
-            &format!("version: 1\nvariables: {{app: a, path: b}}\n{specs}"),
-        );
-        let expected = expected.map(|key| format!("specs[0].requests[0].staleList.{key}"));
-        assert_eq!(
-            warned_keys(&kperf, "load.yaml"),
-            json!(Vec::from_iter(expected)),
-            "{request}"
-        );
     }
 }
 
@@ -494,39 +386,71 @@ fn errors_about_overrides_name_the_fix() {
 }
 
 #[test]
-fn reports_hidden_and_empty_values_of_a_variables_file() {
+fn threshold_on_an_unmeasured_operator_result_is_reported() {
     let kperf = kperf!();
-    let load = profile("rate: $qps, total: 1");
-    let load = load.replacen(
-        '{',
-        "{variables: {qps: 5, note: a}, description: $note, ",
-        1,
-    );
-    kperf.write("load.yaml", &load);
-    kperf.write("rate.yaml", "qps: 7\n");
-    kperf.write("empty.yaml", "note:\n");
-    for (flags, expected) in [
-        ("--variables rate.yaml --set qps=8", &[][..]),
-        ("--variables rate.yaml --rate 9", &["`qps` of --variables"]),
-        ("--variables empty.yaml", &["an empty value is `null`"]),
+    let operator = "operator: a
+manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a-$index}}
+ready: {field: /metadata/uid}
+thresholds: [update_to_reconciled p99 < 1s, controller_peak_memory < 1GiB]
+";
+    let measured = "update: {data: {a: b}}\nmetrics: {url: 'http://127.0.0.1:1/metrics'}";
+    for (keys, expected) in [
+        ("", &["key `update`", "key `metrics`"][..]),
+        (measured, &[]),
     ] {
-        let command = format!("run load.yaml {flags}");
-        assert_warnings(&warnings(&kperf, &command, 0), expected);
+        kperf.write("operator.yaml", &format!("{operator}{keys}"));
+        assert_warnings(
+            &warnings(&kperf, "run operator.yaml --dry-run", 0),
+            expected,
+        );
     }
+
+    let output = kperf.run(&[
+        "validate",
+        "operator.yaml",
+        "--set=timeout=30",
+        "-o",
+        "json",
+    ]);
+    let results: Value = serde_json::from_str(&output.assert_exit_code(2).stdout).unwrap();
+    let error = results[0]["errors"][0]["message"].as_str().unwrap();
+    assert!(
+        error.contains("timeout: expected a positive duration"),
+        "{error}"
+    );
 }
 
 #[test]
-fn experiment_rejects_a_pipe_that_only_one_run_could_read() {
+fn validation_of_an_experiment_has_the_warnings_of_its_plugin() {
     let kperf = kperf!();
-    kperf.write("load.yaml", &profile("total: 1"));
-    let mkfifo = std::process::Command::new("mkfifo")
-        .arg(kperf.path("pipe"))
-        .status();
-    assert!(mkfifo.unwrap().success());
-    let run = |flag| kperf.run(&["run", "load.yaml", "--sim=pods=0", "--repeat=2", flag]);
-    for flag in ["--variables=pipe", "--observe=pipe"] {
-        let output = run(flag).assert_exit_code(2);
-        output.assert_stderr_contains(&["pipe is not a regular file"]);
+    let job = "name: a, namespace: a, jobIterations: 1, objects: [{objectTemplate: map.yaml, replicas: 1}]";
+    let measurements = "global: {measurements: [name: unknown]}";
+    kperf.write("test.yaml", &format!("{measurements}\njobs: [{{{job}}}]"));
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+    );
+    kperf.write("experiment.yaml", "experiment: {repeat: 2}");
+    let validate = |flags: &[&str]| {
+        let output = kperf.run(&[&["validate", "test.yaml", "-o", "json"], flags].concat());
+        let results: Value = serde_json::from_str(&output.assert_exit_code(0).stdout).unwrap();
+        results[0]["warnings"].clone()
+    };
+    let expected = validate(&[]);
+    assert_ne!(expected, json!([]));
+    assert_eq!(validate(&["--experiment", "experiment.yaml"]), expected);
+}
+
+#[test]
+fn local_runners_list_the_keys_of_pods() {
+    let kperf = kperf!();
+    for (keys, is_listed) in [("", false), ("serviceAccount: a, image: b,", true)] {
+        let group = format!("{{count: 1, {keys} loadProfile: {}}}", profile("total: 1"));
+        kperf.write("group.yaml", &group);
+        let command = "rg run --local --runnergroup group.yaml --sim=pods=0 --dry-run";
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        let note = "these keys do not apply: serviceAccount, image";
+        assert_eq!(stderr.contains(note), is_listed, "{stderr}");
     }
-    let _ = run("--variables=/dev/null").assert_exit_code(0);
 }

@@ -244,6 +244,10 @@ specs:
           manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {v: $v, short: "1.3", image: "app:$alias"}}
           capture: {map: "", long: /data/v, short: /data/short}
           check: {long: {equals: $v, contains: $alias}, short: {notEquals: $v}}
+        - name: get
+          verb: get
+          manifest: $map
+          check: {long: {equals: 1.30, contains: 1.30}, short: {notEquals: 1.30}}
         - name: update
           verb: update
           manifest: $map
@@ -259,6 +263,9 @@ specs:
     let shown = run(&kperf, "validate --show test.yaml").assert_exit_code(0);
     assert!(!shown.stdout.contains("asWritten"), "{shown:?}");
     kperf.write("shown.yaml", &shown.stdout);
+    let set = "--set specs.0.requests.0.steps.1.check.short.notEquals=1.300";
+    let shown = run(&kperf, &format!("validate --show test.yaml {set}")).assert_exit_code(0);
+    assert!(shown.stdout.contains("notEquals: 1.300"), "{shown:?}");
     for file in ["test.yaml", "shown.yaml"] {
         let audit_log = format!("{file}.log");
         let sim = kperf.start_sim(&["--audit-log", &audit_log]);

@@ -433,7 +433,12 @@ fn substitution_in_a_credential_is_reported_without_the_value() {
 variables: {n: 5, password: x, note: $n}
 specs: [{total: 1, requests: [{request: {method: POST, path: /x, body: {a: $password, b: $note}}}]}]",
     );
-    for (value, count) in [("hidden$$n-$n", 1), ("hidden$$m-$m", 0)] {
+    for (value, count) in [
+        ("hidden$$n-$n", 1),
+        ("hidden$$m-$m", 0),
+        ("hidden${n}", 0),
+        ("$n-hidden", 0),
+    ] {
         let set = format!("--set=password={value}");
         let text = kperf
             .run(&["validate", "load.yaml", &set])

@@ -21,6 +21,8 @@ pub struct Declarations {
     pub grants: Option<Result<Vec<String>, String>>,
     /// `x-results`: the names of all metrics and distributions that a benchmark reports. Empty if undeclared.
     pub results: Vec<String>,
+    /// `x-result-keys`: results, each with the configuration key without which the benchmark does not report it.
+    result_keys: BTreeMap<String, String>,
     /// `x-live-results`: the distributions that a benchmark passes to `tracker.monitor-latency`.
     pub live_results: Vec<String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
@@ -141,6 +143,8 @@ impl Declarations {
             order: schema["x-order"].as_u64(),
             grants: schema.get("x-grants").map(grant_patterns),
             results: strings(&schema["x-results"]).unwrap_or_default(),
+            result_keys: serde_json::from_value(schema["x-result-keys"].clone())
+                .unwrap_or_default(),
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
             exports_experiments: schema["x-experiments"] == true,
@@ -152,6 +156,22 @@ impl Declarations {
             },
             file_types: file_types.cloned(),
         }
+    }
+
+    /// Returns the configuration key that a result needs, if any.
+    #[must_use]
+    pub fn required_key(&self, result: &str) -> Option<&str> {
+        let mut entries = self.result_keys.iter();
+        let (_, key) = entries.find(|(pattern, _)| Self::matches_result(pattern, result))?;
+        Some(key)
+    }
+
+    /// A final `*` in `pattern` stands for any text.
+    #[must_use]
+    pub fn matches_result(pattern: &str, result: &str) -> bool {
+        pattern
+            .strip_suffix('*')
+            .map_or(pattern == result, |prefix| result.starts_with(prefix))
     }
 }
 

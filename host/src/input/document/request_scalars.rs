@@ -1,4 +1,4 @@
-//! Keeps the text of unquoted scalars such as `1.30` in the `query`, `headers` and `variables` of a request.
+//! Keeps the text of unquoted scalars such as `1.30` in the `query`, `headers`, `variables` and `check` of a request.
 
 use kperf_variables::{is_typed_parameter, null_with_text, with_text, written_text};
 use yaml::{Content, Entry, Node, ScalarValue};
@@ -41,6 +41,9 @@ pub(super) fn keep_text_in_request(node: &mut Node) {
                             }
                         }
                     }
+                    ("check", Content::Map(checks)) => {
+                        checks.iter_mut().for_each(keep_text_in_check);
+                    }
                     _ => {}
                 }
             }
@@ -48,20 +51,29 @@ pub(super) fn keep_text_in_request(node: &mut Node) {
     }
 }
 
-fn keep_scalar(node: &mut Node, is_variable: bool) {
+fn keep_text_in_check(check: &mut Entry) {
+    if let Content::Map(conditions) = &mut check.value.content {
+        for operand in conditions.iter_mut().filter(|entry| entry.key != "exists") {
+            keep_scalar(&mut operand.value, true);
+        }
+    }
+}
+
+/// With `keeps_type`, the node gets both the text and the parsed value. Otherwise it becomes a string.
+fn keep_scalar(node: &mut Node, keeps_type: bool) {
     let parsed = node.to_json().unwrap_or_default();
     let Content::Scalar(scalar) = &mut node.content else {
         return;
     };
     // A runner receives the varied value `null` as `!!null null`.
-    let value = if is_variable && scalar.has_tag && parsed.is_null() {
+    let value = if keeps_type && scalar.has_tag && parsed.is_null() {
         null_with_text()
     } else {
         with_text(parsed, &scalar.text)
     };
     match written_text(&value) {
         None => {}
-        Some(_) if is_variable => node.content = Node::from(&value).content,
+        Some(_) if keeps_type => node.content = Node::from(&value).content,
         Some(_) => scalar.resolved = ScalarValue::String,
     }
 }

@@ -10,7 +10,6 @@ use serde_yaml::{Mapping, Value as Yaml};
 use super::{
     EntryForm, PluginRef, RequestSpec,
     request_kind::{REQUEST_KINDS, RequestKind},
-    unused_key_warnings,
 };
 use crate::{
     input::{
@@ -161,7 +160,6 @@ impl FieldReader<'_> {
                 );
             }
         }
-        self.warn_about_unused_keys(&entry);
         Some(RequestSpec {
             shares,
             // The name of a workflow is part of its configuration.
@@ -169,23 +167,6 @@ impl FieldReader<'_> {
             expect,
             ..entry
         })
-    }
-
-    fn warn_about_unused_keys(&mut self, entry: &RequestSpec) {
-        let (PluginRef::Name(plugin), Some(config)) = (&entry.plugin, &entry.config) else {
-            return;
-        };
-        // Converting the variables for every entry of a long profile would be slow.
-        let variables = match config.get("payload") {
-            Some(_) => {
-                serde_json::to_value(self.document.value.get("variables")).unwrap_or_default()
-            }
-            None => Value::Null,
-        };
-        for message in unused_key_warnings(plugin, config, &variables) {
-            self.warnings
-                .push(self.document.problem(&entry.config_path, message));
-        }
     }
 
     fn entry_name(&mut self, path: &str, map: &Mapping) -> Option<String> {

@@ -86,6 +86,23 @@ pub struct GroupFile {
 }
 
 impl GroupFile {
+    /// Returns the keys of the file that configure only the runners' pods.
+    pub fn pod_keys(&self) -> Vec<&'static str> {
+        [
+            ("nodeAffinity", !self.affinity.is_empty()),
+            ("serviceAccount", self.service_account.is_some()),
+            ("ownerReference", self.owner.is_some()),
+            ("image", self.image.is_some()),
+            ("imagePullPolicy", !self.image_pull_policy.is_empty()),
+            ("tolerations", !self.tolerations.is_empty()),
+            ("resources", !self.resources.is_null()),
+            ("labels", !self.labels.is_empty()),
+        ]
+        .into_iter()
+        .filter_map(|(key, is_set)| is_set.then_some(key))
+        .collect()
+    }
+
     /// Creates a group that has no file.
     pub fn for_profile(profile: Profile, count: u32) -> Self {
         Self {

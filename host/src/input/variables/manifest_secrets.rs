@@ -4,7 +4,7 @@ use kperf_variables::Variables;
 use serde_json::{Map, Value};
 
 use super::report_facts::{Sensitivity, variable_uses};
-use crate::plugins::{file_access::FileAccess, shorthands};
+use crate::{input::request_config, plugins::file_access::FileAccess};
 
 /// Returns `file` with those variables under the additional key `stringData`, as if the Secrets were inline.
 pub fn inline_into(file: &Value, values: &Map<String, Value>, files: &FileAccess) -> Value {
@@ -44,7 +44,7 @@ fn manifest_paths(value: &Value) -> Vec<&str> {
             .flat_map(|(key, child)| match key.as_str() {
                 "file" => Vec::from_iter(child.as_str()),
                 "manifest" | "body" | "variables" => Vec::new(),
-                "config" if value["plugin"] != shorthands::REQUEST => Vec::new(),
+                "config" if !request_config::names_generator(value) => Vec::new(),
                 _ => manifest_paths(child),
             })
             .collect(),

@@ -10,8 +10,8 @@ use crate::{
             Problem,
             source_map::{item_path, key_path},
         },
+        request_config,
     },
-    plugins::shorthands,
     terminal::did_you_mean::closest_match,
 };
 
@@ -71,7 +71,7 @@ impl CommonKeys {
 
 fn is_skipped(key: &str, parent: &Value) -> bool {
     match key {
-        "config" => parent["plugin"] == shorthands::REQUEST,
+        "config" => request_config::names_generator(parent),
         "body" => parent["placeholder"].is_string(),
         _ => SKIPPED_KEYS.split(' ').any(|skipped| skipped == key),
     }
@@ -93,7 +93,8 @@ fn misspelling(name: &str, variables: &Map<String, Value>) -> Option<String> {
         true => ", which needs `request`, `steps` or a manifest",
         false => "",
     };
+    // The text may be a part of a secret.
     Some(format!(
-        "`${name}` is not a variable, and is used as literal text; did you mean `${closest}`{restriction}?"
+        "a name after `$` is not a variable, and is used as literal text; did you mean `${closest}`{restriction}?"
     ))
 }

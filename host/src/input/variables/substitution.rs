@@ -6,7 +6,7 @@ use kperf_variables::{Variables, referenced_value};
 use serde_json::{Map, Value};
 
 use super::Format;
-use crate::{input::common_keys::experiment, plugins::shorthands};
+use crate::input::{common_keys::experiment, request_config};
 
 /// How much larger a file may become by substitution.
 const MAX_GROWTH_BYTES: usize = 32 << 20;
@@ -118,12 +118,10 @@ fn keep_text_of_levels(levels: &Value, results: &mut [Value], values: &Map<Strin
 
 /// The generator of `request` and `steps` has variables of its own.
 fn substitute_request(entry: &Value, result: &mut Value, variables: &Variables) {
-    let parts = if entry.get("steps").is_some() {
-        Some((entry, result))
-    } else if result["plugin"] == shorthands::REQUEST {
-        zip_key(entry, result, "config")
-    } else {
-        zip_key(entry, result, "request")
+    // The name of the plugin may have been a variable.
+    let parts = match request_config::config_key(result) {
+        None => Some((entry, result)),
+        Some(key) => zip_key(entry, result, key),
     };
     if let Some((config, result)) = parts.filter(|(config, _)| config.is_object()) {
         *result = variables.substitute_for_generator(config);

@@ -20,7 +20,7 @@ pub(super) fn type_warning(item: &Override, file_type: &FileType) -> Option<Stri
     if loses_digits(text) {
         return Some(format!(
             "--set {name}: the value is parsed as a number, and is written with other digits (1.30 becomes 1.3); \
-             to keep its text, quote it: --set '{name}=\"VALUE\"'"
+             write the shortest form of a number, or quote text: --set '{name}=\"VALUE\"'"
         ));
     }
     let is_false_word =

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use kperf_engine::request::redaction::redact_output;
 use serde::Serialize;
 
 use crate::{
@@ -82,23 +83,33 @@ impl FileResult {
 
     /// Prints and records a warning.
     pub fn warn(&mut self, warning: Warning, live: &LiveView) {
-        self.add_recorded_warnings();
+        self.add_recorded();
         live.warn(&warning);
         // The recorded text has no separate location.
         recorded_warnings::take();
+        let is_in_this_file = |problem: &Problem| {
+            problem
+                .file
+                .as_ref()
+                .is_none_or(|file| *file == Path::new(&self.file))
+        };
         self.add_warning(match warning {
-            Warning::AtKey(problem) => Diagnostic::from(&problem),
+            Warning::AtKey(problem) if is_in_this_file(&problem) => Diagnostic::from(&problem),
             other => Diagnostic::without_location(other.to_string()),
         });
     }
 
-    fn add_recorded_warnings(&mut self) {
-        for message in recorded_warnings::take() {
+    fn add_recorded(&mut self) {
+        let recorded = recorded_warnings::take();
+        for message in recorded.warnings {
             self.add_warning(Diagnostic::without_location(message));
         }
+        let errors = recorded.errors.into_iter();
+        self.errors.extend(errors.map(Diagnostic::without_location));
     }
 
-    fn add_warning(&mut self, diagnostic: Diagnostic) {
+    fn add_warning(&mut self, mut diagnostic: Diagnostic) {
+        diagnostic.message = redact_output(&diagnostic.message);
         // Each variant of an experiment repeats the warnings about its file.
         if !self.warnings.contains(&diagnostic) {
             self.warnings.push(diagnostic);
@@ -107,17 +118,20 @@ impl FileResult {
 
     #[must_use]
     pub fn finish(mut self, outcome: &Result<String, ExitError>) -> Self {
-        self.add_recorded_warnings();
+        self.add_recorded();
         match outcome {
             Ok(description) => {
                 self.valid = true;
+                self.errors.clear();
                 self.description = Some(description.clone());
             }
+            // The errors of a failed dry run precede the error of the command.
             Err(ExitError { error, .. }) => {
-                self.errors = match error.downcast_ref::<ProfileError>() {
-                    Some(error) => error.problems.iter().map(Diagnostic::from).collect(),
-                    None => vec![Diagnostic::without_location(format!("{error:#}"))],
-                };
+                self.errors
+                    .extend(match error.downcast_ref::<ProfileError>() {
+                        Some(error) => error.problems.iter().map(Diagnostic::from).collect(),
+                        None => vec![Diagnostic::without_location(format!("{error:#}"))],
+                    });
             }
         }
         self

@@ -15,6 +15,9 @@ pub(super) fn check(readiness: &Readiness, object: &Value) -> Result<(), String>
             // The field's value is not printed, because it may be a secret.
             match (found, equals) {
                 (None | Some(Value::Null), _) => Err(format!("{pointer} does not exist")),
+                (Some(Value::String(_)), Some(Value::Number(_) | Value::Bool(_))) => Err(format!(
+                    "{pointer} is a string, so put the value of `equals` in quotes"
+                )),
                 (Some(found), Some(expected)) if found != expected => {
                     Err(format!("{pointer} has another value"))
                 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::Setup;
-use crate::input::profile::{UNUSED_PAYLOAD, uses_payload};
+use crate::input::request_config::{UNUSED_PAYLOAD, uses_payload};
 
 impl Setup {
     pub fn warnings(&self) -> Vec<String> {
@@ -15,14 +15,14 @@ impl Setup {
     }
 
     fn unused_payload_warnings(&self) -> Vec<String> {
-        let is_in_variables = uses_payload(&Value::from(self.variables.clone()));
+        let is_in_variables = uses_payload(&Value::from(self.variables.clone()).to_string());
         let mut is_used_by_entry = BTreeMap::<&str, bool>::new();
         for (entry, manifest) in self
             .manifests()
             .filter(|(entry, _)| entry.payload_bytes > 0)
         {
             *is_used_by_entry.entry(&entry.path).or_default() |=
-                !entry.is_literal && (is_in_variables || uses_payload(manifest));
+                !entry.is_literal && (is_in_variables || uses_payload(&manifest.to_string()));
         }
         is_used_by_entry
             .into_iter()

@@ -77,7 +77,7 @@ impl LoadHost for Host {
     async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
         let request = self.parse_load_request(name, profile, runners.max(1))?;
         let (specs, config) = self.loads.prepare(&request)?;
-        for warning in object_hints::repetition_warnings(&specs, false) {
+        for warning in object_hints::warnings(&specs, false) {
             self.warn_about_profile(warning);
         }
         self.check_load_grants(&request.name, &request.profile, &specs)?;

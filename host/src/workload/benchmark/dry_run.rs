@@ -93,6 +93,8 @@ pub(super) struct Declarations {
     /// The error of a plugin that rejected its configuration in a silent dry run.
     config_error: Option<String>,
     rendered_digest: Option<Value>,
+    /// The warnings among the findings of the dry run.
+    warnings: Vec<String>,
 }
 
 impl Host {
@@ -150,6 +152,7 @@ impl Host {
     pub(super) fn take_declared(&self) -> Declarations {
         let mut declared = std::mem::take(&mut *self.declared.lock());
         declared.rendered_digest = self.recorder.rendered_digest();
+        declared.warnings = self.recorder.warnings();
         declared.can_abort = self.thresholds.can_abort.load(Relaxed);
         declared
     }
@@ -192,6 +195,10 @@ pub fn validate_silently(
     }
     for warning in benchmark.profile_warnings.lock().iter() {
         warn(warning.clone());
+    }
+    // A run or its preview prints these warnings itself, for its own target.
+    if benchmark.mode == Mode::Validate {
+        declared.warnings.into_iter().for_each(&mut *warn);
     }
     // The benchmark may need objects that only the real target has. It need not support dry runs.
     if !declared.has_passed && !declared.has_ended_at_write {

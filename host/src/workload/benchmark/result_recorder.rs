@@ -210,6 +210,14 @@ impl Recorder {
         state.add_finding(truncated_finding(severity, code, message), subject);
     }
 
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let state = self.state.lock();
+        (state.results.findings.iter())
+            .filter(|finding| finding.severity() == Some(Severity::Warning))
+            .map(|finding| finding.message.clone())
+            .collect()
+    }
+
     /// Returns the message of the first threshold that the plugin has reported as not evaluated.
     pub(crate) fn unevaluated_threshold(&self) -> Option<String> {
         let state = self.state.lock();

@@ -9,7 +9,7 @@ use kperf_results::{
     names::metric,
     threshold::{SERVER_METRICS, ThresholdSpec},
 };
-use kperf_runtime::Plugin;
+use kperf_runtime::{Declarations, Plugin};
 
 use crate::{
     run::job::Job,
@@ -92,11 +92,7 @@ impl PlannedBenchmark {
     }
 
     fn metric_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
-        let matches = |known: &str| {
-            known
-                .strip_suffix('*')
-                .map_or(known == name, |prefix| name.starts_with(prefix))
-        };
+        let matches = |known: &str| Declarations::matches_result(known, name);
         // The plugin or a query may report any name, including one of the host's, with any labels and unit.
         let may_be_foreign = !name.is_empty()
             && (self.results.is_empty()

@@ -1,5 +1,4 @@
-//! Derives from a generator's templates whether it creates objects, and whether its requests fail when the load is
-//! repeated.
+//! Derives from a generator's templates whether it creates objects, and its warnings about the load.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +9,8 @@ use super::{phases::PreparedPhase, run_labelling::may_create};
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
 const REPEAT_WARNING_HINT: &str = "repeat-warning";
+/// The value is a warning about the generator's configuration.
+const CONFIG_WARNING_HINT: &str = "config-warning";
 const MAX_WARNING_BYTES: usize = 500;
 const MAX_WARNINGS: usize = 10;
 
@@ -18,6 +19,7 @@ pub struct ObjectHints {
     pub may_create: bool,
     /// The path of a template, and its warning.
     repeat_warnings: BTreeSet<(String, String)>,
+    config_warnings: BTreeSet<String>,
 }
 
 impl ObjectHints {
@@ -41,16 +43,31 @@ impl ObjectHints {
                 let warning = kperf_text::one_line(warning, MAX_WARNING_BYTES);
                 (template.path.path().to_owned(), warning)
             });
+        let config_warnings = generator
+            .templates_with_hint(CONFIG_WARNING_HINT)
+            .into_iter()
+            .map(|(_, warning)| kperf_text::one_line(warning, MAX_WARNING_BYTES))
+            .take(MAX_WARNINGS);
         Self {
             may_create: creates,
+            config_warnings: config_warnings.collect(),
             repeat_warnings: repeat_warnings.collect(),
         }
     }
 }
 
-/// Returns the warnings of the templates that are sent in more than one phase. `is_repeated` is true if the whole load
-/// runs more than once.
-pub fn repetition_warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
+/// Returns the warnings of all generators. `is_repeated` is true if the whole load runs more than once.
+pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
+    let mut warnings = repetition_warnings(phases, is_repeated);
+    for entry in phases.iter().flat_map(|phase| &phase.generators) {
+        let messages = entry.object_hints.config_warnings.iter();
+        warnings.extend(messages.map(|message| format!("{}: {message}", entry.location)));
+    }
+    warnings
+}
+
+/// Returns the warnings of the templates that are sent in more than one phase.
+fn repetition_warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
     let mut counts = BTreeMap::new();
     for phase in phases {
         let entries = phase.generators.iter();

@@ -19,7 +19,10 @@ use super::{
     service_account::{expand_run_scope, service_account_grants},
 };
 use crate::{
-    input::profile::{GroupFile, Profile},
+    input::{
+        profile::{GroupFile, Profile},
+        request_config,
+    },
     plugins::{self, Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{run_id, setup::Setup, target::TargetChoice},
@@ -166,11 +169,13 @@ pub fn prepare(
             .extend(ThresholdSpec::parse(API_SLOS_PRESET));
     }
     profile.common.grants.clear();
+    // The runners' profile is stored in a ConfigMap, and an unused variable may be a secret of the set-up.
     for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
-        if entry.plugin.name() == plugins::shorthands::REQUEST
+        if request_config::is_generator(&entry.plugin.name())
             && let Some(config) = &mut entry.config
         {
-            remove_unused_variables(config, &file.profile.files());
+            let files = file.profile.files();
+            request_config::remove_unused_variables(config, &|path| files.read(path).ok());
         }
     }
     let profile = profile
@@ -240,26 +245,6 @@ pub fn prepare(
         file,
         options,
     })
-}
-
-/// A request with a `file` has all variables, which may include the secrets of the set-up. The runners' profile is
-/// stored in a ConfigMap, so it gets only the variables that the request uses.
-fn remove_unused_variables(config: &mut serde_json::Value, files: &FileAccess) {
-    let steps = config["steps"].as_array().into_iter().flatten();
-    let texts: Result<Vec<String>, _> = steps
-        .chain([&*config])
-        .filter_map(|request| request["file"].as_str())
-        .map(|path| files.read(path))
-        .chain([Ok(config.to_string())])
-        .collect();
-    // The generator reports an unreadable file.
-    if let (Ok(texts), Some(serde_json::Value::Object(variables))) =
-        (texts, config.get_mut("variables"))
-    {
-        let text = texts.join("\n");
-        let used = kperf_variables::used_in(&text, variables);
-        variables.retain(|name, _| used.contains(name.as_str()));
-    }
 }
 
 /// Collects the files that the generators have read, and records their paths in the plan.

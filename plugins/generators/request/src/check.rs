@@ -1,6 +1,7 @@
 //! Conditions on captured variables.
 
 use kperf_sdk::generator::prelude::*;
+use kperf_variables::{into_parsed, written_text};
 
 use crate::{
     body::compile_json,
@@ -27,15 +28,17 @@ enum Condition {
 
 struct Operand {
     pattern: Pattern,
-    /// The text of a variable such as `1.30`. Strings are compared with this text, and other values with the pattern.
+    /// The text of a scalar such as `1.30`. Strings are compared with this text, and other values with the pattern.
     written_text: Option<String>,
 }
 
 impl Operand {
     fn compile(value: &Value, scope: &Scope) -> Result<Self, Failure> {
         Ok(Self {
-            pattern: compile_json(value, scope)?,
-            written_text: scope.written_text(value).map(str::to_owned),
+            pattern: compile_json(&into_parsed(value.clone()), scope)?,
+            written_text: written_text(value)
+                .or_else(|| scope.written_text(value))
+                .map(str::to_owned),
         })
     }
 }

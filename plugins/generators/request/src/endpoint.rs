@@ -16,6 +16,8 @@ pub(crate) struct Endpoint<'a> {
     pub(crate) body: Option<Document>,
     /// For a `verb` on one named object: the `apiVersion`, `kind` and `metadata` that identify the object.
     pub(crate) object: Option<Value>,
+    /// Names the keys that have no effect.
+    pub(crate) warning: Option<String>,
 }
 
 impl<'a> Endpoint<'a> {
@@ -95,6 +97,7 @@ impl<'a> Endpoint<'a> {
             url: Url::parse(path, scope).map_err(|message| invalid("path", message))?,
             body,
             object: None,
+            warning: None,
         })
     }
 
@@ -123,9 +126,12 @@ impl<'a> Endpoint<'a> {
             url.push_name(subresource)
                 .map_err(|message| invalid("subresource", message))?;
         }
-        if verb == Verb::DeleteCollection {
-            selectors::push(&mut url, &object["metadata"], config, scope).map_err(locate)?;
-        }
+        let warning = match verb {
+            Verb::DeleteCollection => {
+                selectors::push(&mut url, &object["metadata"], config).map_err(locate)?
+            }
+            _ => None,
+        };
         let is_named = object.pointer("/metadata/name").is_some();
         let object = (is_named
             && !on_collection
@@ -159,6 +165,7 @@ impl<'a> Endpoint<'a> {
             url,
             body,
             object,
+            warning,
         })
     }
 }

@@ -57,6 +57,7 @@ impl Request {
             url,
             body,
             object,
+            warning,
         } = endpoint;
         if body.is_some() {
             let content_type = headers.constant.entry("content-type".to_owned());
@@ -94,6 +95,9 @@ impl Request {
             .any(|(name, _)| name == IMPERSONATE_USER)
         {
             template = template.hint("user-per-request", "true");
+        }
+        if let Some(warning) = warning {
+            template = template.hint("config-warning", warning);
         }
         if let Some(body) = body.as_ref().and_then(Body::as_constant) {
             template = template.body(body);

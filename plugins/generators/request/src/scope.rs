@@ -25,8 +25,6 @@ pub(crate) struct Scope {
     pub(crate) created: CreatedObjects,
     pub(crate) run: String,
     pub(crate) namespace: Option<String>,
-    /// True for the one instance that logs warnings.
-    pub(crate) is_preflight: bool,
     payload_bytes: usize,
 }
 
@@ -76,7 +74,6 @@ impl Scope {
                 .label("namespace")
                 .or(placeholder)
                 .map(str::to_owned),
-            is_preflight: placeholder.is_some(),
             payload_bytes: payload as usize,
         };
         for (name, value) in &scope.variables {

@@ -5,18 +5,16 @@ use kperf_sdk::generator::prelude::*;
 use crate::{
     config::{RequestConfig, invalid},
     headers::scalar_text,
-    scope::Scope,
     url::Url,
 };
 
 /// Appends selectors for the labels and the name in `metadata`. A selector in `query` takes precedence, so that the
-/// manifest from which a load creates many objects can also delete them.
+/// manifest from which a load creates many objects can also delete them. Returns a warning in that case.
 pub(crate) fn push(
     url: &mut Url<'_>,
     metadata: &Value,
     config: &RequestConfig,
-    scope: &Scope,
-) -> Result<(), Failure> {
+) -> Result<Option<String>, Failure> {
     let in_query = |parameter: &str| {
         config
             .query
@@ -34,6 +32,7 @@ pub(crate) fn push(
         let message = "`deletecollection` cannot select objects by a prefix; add labels, or remove this key to delete all objects";
         return Err(invalid("metadata.generateName", message));
     }
+    let mut ignored = Vec::new();
     for (key, parameter, selector, is_overridden) in [
         (
             "metadata.labels",
@@ -46,16 +45,19 @@ pub(crate) fn push(
         if selector.is_empty() {
             continue;
         }
-        if !is_overridden {
+        if is_overridden {
+            ignored.push(key);
+        } else {
             url.push_parameter(parameter, &selector)
                 .map_err(|message| invalid(key, message))?;
-        } else if scope.is_preflight {
-            kperf_sdk::warn!(
-                "`deletecollection` uses the selector in `query`, and ignores the manifest's `{key}`"
-            );
         }
     }
-    Ok(())
+    Ok((!ignored.is_empty()).then(|| {
+        format!(
+            "`deletecollection` uses the selector in `query`, and ignores the manifest's `{}`",
+            ignored.join("` and `")
+        )
+    }))
 }
 
 fn label_selector(labels: &Value) -> Result<String, Failure> {

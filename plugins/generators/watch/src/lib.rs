@@ -52,9 +52,16 @@ impl Generator for Watch {
             0 => (Duration::from_secs(config.hold_seconds.into()), None),
             total => (MAX_WATCH_DURATION, Some(share(total))),
         };
+        let cannot_resume = config.resumed > 0 && version.is_empty();
         let mut add = |query: &Query| {
             let base = template("WATCH", "GET", &path, query);
-            let watch = Template::watch(base.series, base.path, hold);
+            let mut watch = Template::watch(base.series, base.path, hold);
+            if cannot_resume {
+                watch = watch.hint(
+                    "config-warning",
+                    "`resumed` has no effect without `resourceVersion`; set `resourceVersion`, or remove the key",
+                );
+            }
             templates.add(with_read_rate_limit(watch, config.bytes_per_second))
         };
         let later = (config.resumed > 0).then(|| add(&query));

@@ -1,4 +1,4 @@
-//! Writes YAML in which each variable has its written text, such as `1.30`. Earlier releases read the parsed value.
+//! Writes YAML in which each variable and each operand of a check has its written text, such as `1.30`. Earlier releases read the parsed value.
 
 use kperf_cluster::api::chunked_payload::sha256;
 use kperf_variables::{into_parsed, written_text};
@@ -33,12 +33,16 @@ fn mark_written_texts(node: &mut Yaml, marker: &str) {
         }
         Yaml::Mapping(entries) => {
             for (key, child) in entries {
-                if let Some(variables) = child.as_mapping_mut().filter(|_| key == "variables") {
-                    for value in variables.values_mut() {
-                        mark_variable(value, marker);
+                match (key.as_str(), child) {
+                    (Some("variables"), Yaml::Mapping(variables)) => {
+                        for value in variables.values_mut() {
+                            mark_scalar(value, marker);
+                        }
                     }
-                } else {
-                    mark_written_texts(child, marker);
+                    (Some("equals" | "notEquals" | "contains"), operand) => {
+                        mark_scalar(operand, marker);
+                    }
+                    (_, child) => mark_written_texts(child, marker),
                 }
             }
         }
@@ -46,10 +50,10 @@ fn mark_written_texts(node: &mut Yaml, marker: &str) {
     }
 }
 
-fn mark_variable(variable: &mut Yaml, marker: &str) {
-    let value = serde_json::to_value(&*variable).unwrap_or_default();
+fn mark_scalar(scalar: &mut Yaml, marker: &str) {
+    let value = serde_json::to_value(&*scalar).unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "+-.".contains(c);
-    *variable = match written_text(&value) {
+    *scalar = match written_text(&value) {
         None => return,
         // The tag distinguishes the word from a missing value.
         Some("null") => format!("{marker}!!null null{marker}").into(),

@@ -1,0 +1,154 @@
+//! The profile keys `request` and `steps`. They are short for a built-in generator, whose configuration has variables
+//! and files of its own.
+
+use kperf_variables::used_in;
+use serde_json::Value;
+
+use super::{
+    common_keys::CommonKeys,
+    document::{
+        Problem,
+        source_map::{item_path, key_path},
+    },
+};
+use crate::plugins::{file_access::FileAccess, shorthands};
+
+pub const UNUSED_PAYLOAD: &str = "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key";
+
+/// Returns the text of a request's `file`. The generator reports an unreadable file.
+type ReadFile<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// Returns whether `name` is that of the generator.
+pub fn is_generator(name: &str) -> bool {
+    name == shorthands::REQUEST
+}
+
+/// Returns whether an entry of `requests` has the long form, with `plugin` and `config`.
+pub(super) fn names_generator(entry: &Value) -> bool {
+    entry["plugin"].as_str().is_some_and(is_generator)
+}
+
+/// Returns the key of an entry that has the generator's configuration. An entry with `steps` is that configuration itself.
+pub(super) fn config_key(entry: &Value) -> Option<&'static str> {
+    match entry.get("steps") {
+        Some(_) => None,
+        None if names_generator(entry) => Some("config"),
+        None => Some("request"),
+    }
+}
+
+/// Visits each configuration in a file or in the configuration of a benchmark, with its path.
+pub fn for_each(path: &str, value: &mut Value, visit: &mut dyn FnMut(&str, &mut Value)) {
+    match value {
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                for_each(&item_path(path, index), item, visit);
+            }
+        }
+        Value::Object(entries) => {
+            for (key, child) in entries {
+                match key.as_str() {
+                    "requests" => for_each_entry(&key_path(path, key), child, visit),
+                    "manifest" | "variables" => {}
+                    _ => for_each(&key_path(path, key), child, visit),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+fn for_each_entry(path: &str, requests: &mut Value, visit: &mut dyn FnMut(&str, &mut Value)) {
+    for (index, entry) in requests.as_array_mut().into_iter().flatten().enumerate() {
+        let path = item_path(path, index);
+        match config_key(entry) {
+            None => visit(&path, entry),
+            Some(key) => {
+                if let Some(config) = entry.get_mut(key) {
+                    visit(&key_path(&path, key), config);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the text of a configuration and of its files.
+fn template_text(config: &Value, read: ReadFile<'_>) -> Option<String> {
+    let steps = config["steps"].as_array().into_iter().flatten();
+    let texts: Option<Vec<String>> = steps
+        .chain([config])
+        .filter_map(|request| request["file"].as_str())
+        .map(read)
+        .chain([Some(config.to_string())])
+        .collect();
+    Some(texts?.join("\n"))
+}
+
+/// Returns the names in `variables` to which `text` does not refer.
+fn unused_variables(config: &Value, text: &str) -> Vec<String> {
+    let Some(variables) = config["variables"].as_object() else {
+        return Vec::new();
+    };
+    let used = used_in(text, variables);
+    // The generator rejects the names of the run's scope, which `used_in` never returns.
+    let is_unused = |name: &str| !used.contains(name) && !matches!(name, "namespace" | "run");
+    let names = variables.keys().filter(|name| is_unused(name));
+    names.cloned().collect()
+}
+
+/// A request with a `file` receives all variables of the profile, but only those that it uses take effect.
+pub fn remove_unused_variables(config: &mut Value, read: ReadFile<'_>) {
+    let Some(text) = template_text(config, read) else {
+        return;
+    };
+    let unused = unused_variables(config, &text);
+    if let Some(Value::Object(variables)) = config.get_mut("variables") {
+        variables.retain(|name, _| !unused.contains(name));
+    }
+}
+
+/// Returns whether a template refers to the built-in variable `payload`.
+pub fn uses_payload(template: &str) -> bool {
+    template.contains("$payload") || template.contains("${payload")
+}
+
+/// Returns a warning for each key without an effect. `is_inherited` identifies the variables of the profile.
+pub fn unused_key_warnings(
+    config: &Value,
+    files: &FileAccess,
+    is_inherited: impl Fn(&str) -> bool,
+) -> Vec<String> {
+    let has_payload = config["payload"].as_u64() > Some(0);
+    if !has_payload && config["variables"].is_null() {
+        return Vec::new();
+    }
+    let Some(text) = template_text(config, &|path| files.read(path).ok()) else {
+        return Vec::new();
+    };
+    let payload = (has_payload && !uses_payload(&text)).then(|| UNUSED_PAYLOAD.to_owned());
+    let variables = unused_variables(config, &text)
+        .into_iter()
+        .filter(|name| !is_inherited(name))
+        .map(|name| {
+            format!(
+                "`variables.{name}` has no effect, because nothing refers to `${name}`; write `${name}` into a value, or remove the variable"
+            )
+        });
+    payload.into_iter().chain(variables).collect()
+}
+
+impl CommonKeys {
+    /// Checks all requests of the file.
+    pub fn unused_request_key_warnings(&self, files: &FileAccess) -> Vec<Problem> {
+        let Some(mut file) = self.document.as_ref().and_then(|file| file.to_json().ok()) else {
+            return Vec::new();
+        };
+        let mut warnings = Vec::new();
+        for_each("", &mut file, &mut |path, config| {
+            let messages =
+                unused_key_warnings(config, files, |name| self.variables.contains_key(name));
+            warnings.extend(messages.into_iter().map(|text| self.problem(path, text)));
+        });
+        warnings
+    }
+}

@@ -1,0 +1,271 @@
+//! Variables that have no effect, or another value than the user has typed, cause a warning.
+
+use kperf_tests::kperf;
+use serde_json::json;
+
+use super::unused_input::{GET, assert_warnings, profile, warned_keys, warnings};
+
+#[test]
+fn unused_value_of_a_variables_file_is_reported() {
+    let kperf = kperf!();
+    let variables = "version: 1, variables: {n: 1, spare: 1}";
+    kperf.write(
+        "load.yaml",
+        &profile("total: $n").replace("version: 1", variables),
+    );
+    kperf.write("values.yaml", "{n: 2, spare: 2}");
+    let messages = warnings(&kperf, "run load.yaml --variables values.yaml", 0);
+    assert_warnings(&messages, &["`spare` of --variables has no effect"]);
+}
+
+#[test]
+fn varied_variable_is_reported_unless_the_file_of_a_request_uses_it() {
+    let kperf = kperf!();
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: x-$tag}}",
+    );
+    kperf.write(
+        "load.yaml",
+        "version: 1\nvariables: {r: 5, tag: a}
+specs: [{rate: $r, total: 1, requests: [request: {verb: create, file: map.yaml}]}]",
+    );
+    for command in ["run --set=specs.0.rate=30", "search"] {
+        let command =
+            format!("{command} load.yaml --sim=pods=0 --dry-run --vary=r=1,2 --vary=tag=a,b");
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        assert!(stderr.contains("`r` changes nothing"), "{stderr}");
+        assert!(!stderr.contains("`tag` changes nothing"), "{stderr}");
+    }
+}
+
+#[test]
+fn variable_is_reported_if_other_values_replace_all_its_uses() {
+    let kperf = kperf!();
+    kperf.write("values.yaml", "r: 50");
+    let overridden = "--set r=50 --set specs.0.rate=30";
+    for (spec_keys, vary, flags, expected) in [
+        (
+            "total: 1",
+            "",
+            overridden,
+            &["every value that uses `$r` is overridden"][..],
+        ),
+        ("total: 1, name: a$r", "", overridden, &[]),
+        (
+            "total: 1",
+            "[60]",
+            "--variables values.yaml",
+            &["`experiment.vary` replaces its value"],
+        ),
+        ("total: 1", "[$r]", "--variables values.yaml", &[]),
+    ] {
+        let experiment = match vary {
+            "" => String::new(),
+            levels => format!("experiment: {{vary: {{r: {levels}}}}}"),
+        };
+        let specs = format!("specs: [{{rate: $r, {spec_keys}, requests: [{GET}]}}]");
+        kperf.write(
+            "load.yaml",
+            &format!("version: 1\nvariables: {{r: 5}}\n{specs}\n{experiment}"),
+        );
+        let command = format!("run load.yaml --sim=pods=0 --dry-run {flags}");
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        let lines = stderr.lines().filter(|line| line.contains("has no effect"));
+        assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
+    }
+}
+
+#[test]
+fn misspelt_variable_is_reported_outside_scripts() {
+    let kperf = kperf!();
+    let list = "staleList: {version: v1, resource: pods";
+    let patch = "patch: {version: v1, resource: pods, namespace: a, name: a, keySpaceSize: 1, patchType: merge";
+    for (request, expected) in [
+        (
+            format!("{list}, namespace: $namepsace}}"),
+            Some("namespace"),
+        ),
+        (format!("{list}, selector: a=$ap}}"), Some("selector")),
+        (
+            format!("{list}, namespace: $namespace, selector: a=$app$$ap$APP$other}}"),
+            None,
+        ),
+        (
+            format!(r#"{patch}, body: '{{"$patch": "replace"}}'}}"#),
+            None,
+        ),
+        (
+            format!(r#"{patch}, body: '{{"a": "for ap in 1; do ls $ap; done"}}'}}"#),
+            None,
+        ),
+    ] {
+        let specs = format!("specs: [{{requests: [{{shares: 1, {request}}}]}}]");
+        kperf.write(
+            "load.yaml",
+            &format!("version: 1\nvariables: {{app: a, path: b}}\n{specs}"),
+        );
+        let expected = expected.map(|key| format!("specs[0].requests[0].staleList.{key}"));
+        assert_eq!(
+            warned_keys(&kperf, "load.yaml"),
+            json!(Vec::from_iter(expected)),
+            "{request}"
+        );
+    }
+}
+
+#[test]
+fn reports_hidden_and_empty_values_of_a_variables_file() {
+    let kperf = kperf!();
+    let load = profile("rate: $qps, total: 1");
+    let load = load.replacen(
+        '{',
+        "{variables: {qps: 5, note: a}, description: $note, ",
+        1,
+    );
+    kperf.write("load.yaml", &load);
+    kperf.write("rate.yaml", "qps: 7\n");
+    kperf.write("empty.yaml", "note:\n");
+    for (flags, expected) in [
+        ("--variables rate.yaml --set qps=8", &[][..]),
+        ("--variables rate.yaml --rate 9", &["`qps` of --variables"]),
+        ("--variables empty.yaml", &["an empty value is `null`"]),
+    ] {
+        let command = format!("run load.yaml {flags}");
+        assert_warnings(&warnings(&kperf, &command, 0), expected);
+    }
+}
+
+#[test]
+fn second_document_of_a_variables_file_is_reported() {
+    let kperf = kperf!();
+    let load = profile("total: $n").replace("version: 1", "version: 1, variables: {n: 1}");
+    kperf.write("load.yaml", &load);
+    for (text, expected) in [
+        ("---\nn: 2\n---\n", &[][..]),
+        (
+            "n: 2\n---\nn: 3\n",
+            &["values.yaml:2:1: a second YAML document"],
+        ),
+    ] {
+        kperf.write("values.yaml", text);
+        let command = "run load.yaml --variables values.yaml";
+        assert_warnings(&warnings(&kperf, command, 0), expected);
+        assert_eq!(kperf.json("report.json")["overall"]["sent"], 2);
+    }
+}
+
+#[test]
+fn experiment_reports_variables_that_no_variant_or_command_uses() {
+    let kperf = kperf!();
+    let load = profile("rate: $r, total: 1").replacen('{', "{variables: {r: 5, tag: a}, ", 1);
+    kperf.write("load.yaml", &load);
+    kperf.write("script.sh", "echo $KPERF_VAR_tag");
+    let overridden = &["every value that uses `$r` is overridden"][..];
+    for (flags, expected) in [
+        (&["--set=r=50"][..], &[][..]),
+        (&["--set=r=50", "--set=specs.0.rate=30"], overridden),
+        (&["--set=r=50", "--vary=specs.0.rate=30,40"], overridden),
+        (&["--set=tag=b"], &["no file of the run uses `$tag`"]),
+        (&["--set=tag=b", "--before=echo $tag"], &[]),
+        (&["--set=tag=b", "--before=sh script.sh"], &[]),
+    ] {
+        let command = [
+            "run",
+            "load.yaml",
+            "--sim=pods=0",
+            "--dry-run",
+            "--repeat=2",
+        ];
+        let output = kperf.run(&[&command, flags].concat());
+        let stderr = output.assert_exit_code(0).stderr;
+        let lines = stderr.lines().filter(|line| line.contains("has no effect"));
+        assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
+    }
+}
+
+#[test]
+fn variable_of_a_literal_manifest_is_reported() {
+    let kperf = kperf!();
+    let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: x$k}}";
+    kperf.write("map.yaml", manifest);
+    for source in ["file: map.yaml".to_owned(), format!("manifest: {manifest}")] {
+        for (literal, expected) in [(true, &["outside `literal` manifests"][..]), (false, &[])] {
+            let keys =
+                format!("{{variables: {{k: 1}}, setup: [{{{source}, literal: {literal}}}], ");
+            kperf.write("load.yaml", &profile("total: 1").replacen('{', &keys, 1));
+            assert_warnings(&warnings(&kperf, "run load.yaml --set k=3", 0), expected);
+        }
+    }
+}
+
+#[test]
+fn changed_digits_inside_a_variable_are_reported() {
+    let kperf = kperf!();
+    let variables = "{variables: {a: 1.30, b: [1.3, '1.30', 1.30], c: {d: {e: 1e3}, f: 2}}, ";
+    kperf.write(
+        "load.yaml",
+        &profile("total: 1").replacen('{', variables, 1),
+    );
+    assert_eq!(
+        warned_keys(&kperf, "load.yaml"),
+        json!(["variables.b[2]", "variables.c.d.e"])
+    );
+}
+
+#[test]
+fn variables_from_a_pipe_are_checked_like_those_of_a_file() {
+    let kperf = kperf!();
+    let load = profile("total: $n").replacen('{', "{variables: {n: invalid, spare: 1}, ", 1);
+    kperf.write("load.yaml", &load);
+    let pipe = kperf.path("pipe");
+    let mkfifo = std::process::Command::new("mkfifo").arg(&pipe).status();
+    assert!(mkfifo.unwrap().success());
+    for flags in ["", "--repeat 2"] {
+        let pipe = pipe.clone();
+        let writer = std::thread::spawn(|| std::fs::write(pipe, "{n: 2, spare: 2}").unwrap());
+        let command = format!("run load.yaml --variables pipe {flags}");
+        let messages = warnings(&kperf, &command, 0);
+        writer.join().unwrap();
+        assert_warnings(&messages, &["`spare` of --variables has no effect"]);
+    }
+}
+
+#[test]
+fn own_variables_of_a_plugin_are_not_checked_as_the_common_key() {
+    let kperf = kperf!();
+    let objects = "objects: [{objectTemplate: map.yaml, replicas: 1}]";
+    kperf.write(
+        "test.yaml",
+        &format!("jobs:\n- name: a\n  namespace: a\n  jobIterations: {{{{.N}}}}\n  {objects}"),
+    );
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+    );
+    kperf.write("config.yaml", "{config: test.yaml, variables: {N: 1}}");
+    kperf.write("values.yaml", "N: 3");
+    let command = "run --plugin kube_burner --config config.yaml --variables values.yaml --dry-run";
+    assert_warnings(&warnings(&kperf, command, 0), &[]);
+}
+
+#[test]
+fn report_states_that_it_omits_warnings() {
+    let kperf = kperf!();
+    let names = Vec::from_iter((0..60).map(|index| format!("v{index}: 1"))).join(", ");
+    kperf.write("values.yaml", &format!("{{{names}}}"));
+    let variables = format!("{{variables: {{{names}}}, ");
+    kperf.write(
+        "load.yaml",
+        &profile("total: 1").replacen('{', &variables, 1),
+    );
+    let command = "run load.yaml --sim=pods=0 --variables values.yaml -o report.json";
+    let _ = kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(0);
+    let findings = kperf.json("report.json")["findings"].to_string();
+    assert_eq!(findings.matches("has no effect").count(), 50);
+    assert!(findings.contains("omits further warnings"), "{findings}");
+}
