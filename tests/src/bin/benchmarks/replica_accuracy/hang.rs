@@ -11,8 +11,8 @@ use super::testbed::{OBJECT_PATH, SERVERS, Testbed};
 
 /// Both programs have these flags. The load lasts 70 s, and each server has two connections.
 const LOAD: &str = "--conns=6 --rate=30 --total=2100 --deadline=2s";
-/// The requests of all running loads after which a new load counts as running.
-const STARTUP_REQUESTS: usize = 120;
+/// The number of its own requests after which a load counts as running.
+const STARTUP_REQUESTS: usize = 60;
 /// client-go leaves a dead connection after 45 s, or once the requests that timed out occupy all its streams.
 const HANG: Duration = Duration::from_secs(60);
 /// HAProxy's next health check finds the server healthy again.
@@ -64,12 +64,14 @@ fn count_failures(
         .arg(testbed.plane.kubeconfig(route)?)
         .args(LOAD.split(' '));
     // The programs start one after the other, so that the connections of each are divided evenly.
-    let mut client_go = start_load(testbed, || Ok(ChildProcess::start(command)))?;
+    let mut client_go = start_load(testbed, "openloop", || Ok(ChildProcess::start(command)))?;
     let (run, request) = (
         format!("run --client=100 {LOAD}"),
         json!({"path": OBJECT_PATH}),
     );
-    let kperf = start_load(testbed, || testbed.start_kperf(route, &run, &request))?;
+    let kperf = start_load(testbed, "kperf-host", || {
+        testbed.start_kperf(route, &run, &request)
+    })?;
     hang_last_server(testbed);
 
     let report = testbed.report(kperf, &format!("hang-{route:?}-{index}"))?;
@@ -89,14 +91,19 @@ fn count_failures(
     Ok(failures)
 }
 
-/// Returns once the load is running.
+/// Returns once the load is running. `program` is the start of its user agent.
 fn start_load(
     testbed: &Testbed,
+    program: &str,
     start: impl FnOnce() -> anyhow::Result<ChildProcess>,
 ) -> anyhow::Result<ChildProcess> {
+    let user_agent = format!(r#""userAgent":"{program}"#);
     let served = || {
         let logs = testbed.plane.audit_logs().unwrap_or_default();
-        logs.iter().map(|log| log.lines().count()).sum::<usize>()
+        let events = logs.iter().flat_map(|log| log.lines());
+        events
+            .filter(|event| event.contains(&user_agent) && event.contains(OBJECT_PATH))
+            .count()
     };
     let due = served() + STARTUP_REQUESTS;
     let process = start()?;
