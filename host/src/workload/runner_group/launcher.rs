@@ -176,6 +176,9 @@ impl Launcher {
             }
             plans.push((job, GroupWorkload::new(Rc::clone(&launcher), group)));
         }
-        driver::run(plans, launcher.mode, live)
+        let mode = launcher.mode;
+        // A group recognises other groups by their references to the launcher.
+        drop(launcher);
+        driver::run(plans, mode, live)
     }
 }
