@@ -38,8 +38,8 @@
   inputs: {--seed: {}}
 - exempt: needs an outage during the measurement; `run::time_limits` and `run::load_interruptions` plant one
   inputs: {--max-outage: {}}
-- exempt: a step drops its backlog when it ends, so the counts are the same with any limit
-  kinds: [Search]
+- exempt: a step or a period drops its backlog when it ends, so the counts are the same with any limit
+  kinds: [Search, incident]
   inputs: {--max-backlog: {}}
 
 # Input
@@ -149,9 +149,13 @@
 
 # Engine
 # Their first request is scheduled after the start, so all requests wait for the same tick.
-- kinds: [LocalRunners, Replay]
+- kinds: [LocalRunners, IncidentWithRunners, Replay]
   inputs:
     --tick: {value: 5s, given: {--threshold: response p50 < 2s}, effect: {more: exit 3}}
+# The last response must arrive after the end of its period.
+- kinds: [incident]
+  inputs:
+    --drain: {value: 1ms, given: {/faults: latency=600ms}, effect: {more: report/overall/errors}}
 - kinds: [KubeBurner]
   inputs:
     --seed: {value: 2, given: {/files/object.yaml/metadata/name: "seed-{{randInt 0 1000000}}"}, effect: &random {differs: request verb=create seed-}}
@@ -347,6 +351,9 @@
   inputs:
     --runners: {value: 3, effect: {more: request load=}}
     --local: {value: 3, effect: {more: request load=}}
+- kinds: [foreign, operator]
+  inputs:
+    --runners: {value: 2, given: {--local: true}}
 - inputs:
     --local: {given: {--local: null, --runners: null}, effect: {more: report/metrics name=runner}}
     --runners: {value: 2, given: {--local: true, --runners: 1}, effect: {more: report/metrics name=runner_sent}}

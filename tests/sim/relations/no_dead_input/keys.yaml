@@ -172,6 +172,9 @@
 - kinds: [Search]
   inputs:
     spec.client: {at: spec, value: 2000, effect: {more: connection}}
+- kinds: [Disruption]
+  inputs:
+    spec.thresholds: {at: spec, value: [sent < 1], effect: {more: report/thresholds sent passed=false}}
 - kinds: [incident]
   inputs:
     spec.arrivals: {at: spec, value: poisson, effect: &poisson {differs: report/phases/counters intended=}}
@@ -201,6 +204,10 @@
     spec.maxRetries: {value: 1, given: {/faults: "respond=429:get:configmaps"}, effect: {differs: report/phases/counters retries=}}
     spec.requests: {value: *markedRequests, effect: *marker}
     spec.stages: {value: [{duration: 1, rate: 100}], change: {length: null}, effect: {more: request load=}}
+- case: with total
+  kinds: [LaterSpec]
+  inputs:
+    spec.duration: {at: spec, value: 100ms, given: {length: 20}, effect: {fewer: request load=}}
 - case: with total
   inputs:
     spec.duration: {at: spec, value: 1, effect: {more: request load=}}
