@@ -88,6 +88,9 @@ fn find_program() -> anyhow::Result<PathBuf> {
 }
 
 /// A server that fails two health checks gets no new connections or requests. Its open connections stay.
+///
+/// The requests of the peer program `openloop` have their own rotation. In a shared rotation, the order of two loads'
+/// requests would decide which load gets more of a hung server.
 fn config(files: &Files, tcp_port: &Port, http_port: &Port, backends: &[u16]) -> String {
     let (tcp_port, http_port) = (tcp_port.number(), http_port.number());
     let (mut tcp_servers, mut http_servers) = (String::new(), String::new());
@@ -110,6 +113,12 @@ listen connections
 listen requests
   mode http
   bind 127.0.0.1:{http_port} ssl crt {IDENTITY_FILE} alpn h2,http/1.1
+  http-reuse always
+  option http-no-delay
+  use_backend peer-requests if {{ hdr_beg(user-agent) openloop }}
+{http_servers}\
+backend peer-requests
+  mode http
   http-reuse always
   option http-no-delay
 {http_servers}"

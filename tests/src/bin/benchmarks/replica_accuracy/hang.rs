@@ -1,13 +1,13 @@
 //! Compares the failures while one server hangs with those of client-go clients.
 
-use std::{path::Path, process::Command, thread, time::Duration};
+use std::{process::Command, thread, time::Duration};
 
 use anyhow::Context as _;
-use kperf_control_plane::{GoModule, Route};
+use kperf_control_plane::GoModule;
 use kperf_tests::{ChildProcess, eventually, repo_root, send_signal};
 use serde_json::json;
 
-use super::testbed::{OBJECT_PATH, SERVERS, Testbed};
+use super::testbed::{BALANCED_ROUTES, OBJECT_PATH, SERVERS, Testbed};
 
 /// Both programs have these flags. The load lasts 70 s, and each server has two connections.
 const LOAD: &str = "--conns=6 --rate=30 --total=2100 --deadline=2s";
@@ -18,22 +18,35 @@ const HANG: Duration = Duration::from_secs(60);
 /// HAProxy's next health check finds the server healthy again.
 const RECOVERY: Duration = Duration::from_secs(5);
 const TOLERANCE: f64 = 0.2;
-/// In HTTP mode, the requests of both programs share one rotation of the servers, so the difference between their
-/// failures in one hang has a standard deviation of up to 16%. The sum of five hangs has 7%.
-const HANGS: [(Route, usize); 2] = [(Route::Tcp, 1), (Route::Http, 5)];
 
 pub(super) fn check(testbed: &Testbed) -> anyhow::Result<()> {
     let module = GoModule::from_directory(&repo_root().join("tests/control-plane/go"), "client-go");
     let peer = module
         .map_err(anyhow::Error::msg)?
         .programs(&[("openloop", "./openloop")])?;
-    for (route, hangs) in HANGS {
-        let (mut failed, mut expected) = (0.0, 0.0);
-        for index in 0..hangs {
-            let failures = count_failures(testbed, route, &peer[0], index)?;
-            failed += failures.kperf;
-            expected += failures.client_go;
-        }
+    for route in BALANCED_ROUTES {
+        let mut command = Command::new(&peer[0]);
+        command
+            .arg("--kubeconfig")
+            .arg(testbed.plane.kubeconfig(route)?)
+            .args(LOAD.split(' '));
+        // Both programs meet the same hang, because the phase of HAProxy's health checks changes the failures by a quarter.
+        // They start one after the other, so that the connections of each are divided evenly.
+        let mut client_go = start_load(testbed, "openloop", || Ok(ChildProcess::start(command)))?;
+        let (run, request) = (
+            format!("run --client=100 {LOAD}"),
+            json!({"path": OBJECT_PATH}),
+        );
+        let kperf = start_load(testbed, "kperf-host", || {
+            testbed.start_kperf(route, &run, &request)
+        })?;
+        hang_last_server(testbed);
+
+        let expected: f64 = client_go.wait().assert_exit_code(0).stdout.trim().parse()?;
+        let report = testbed.report(kperf, &format!("hang-{route:?}"))?;
+        let failed = report["overall"]["failed"]
+            .as_f64()
+            .context("the report has no count of failures")?;
         let error = failed / expected - 1.0;
         testbed.record(
             error.abs() <= TOLERANCE,
@@ -42,53 +55,9 @@ pub(super) fn check(testbed: &Testbed) -> anyhow::Result<()> {
                 error * 100.0
             ),
         );
+        thread::sleep(RECOVERY);
     }
     Ok(())
-}
-
-struct Failures {
-    kperf: f64,
-    client_go: f64,
-}
-
-/// Both programs meet the same hang, because the phase of HAProxy's health checks changes the failures by a quarter.
-fn count_failures(
-    testbed: &Testbed,
-    route: Route,
-    peer: &Path,
-    index: usize,
-) -> anyhow::Result<Failures> {
-    let mut command = Command::new(peer);
-    command
-        .arg("--kubeconfig")
-        .arg(testbed.plane.kubeconfig(route)?)
-        .args(LOAD.split(' '));
-    // The programs start one after the other, so that the connections of each are divided evenly.
-    let mut client_go = start_load(testbed, "openloop", || Ok(ChildProcess::start(command)))?;
-    let (run, request) = (
-        format!("run --client=100 {LOAD}"),
-        json!({"path": OBJECT_PATH}),
-    );
-    let kperf = start_load(testbed, "kperf-host", || {
-        testbed.start_kperf(route, &run, &request)
-    })?;
-    hang_last_server(testbed);
-
-    let report = testbed.report(kperf, &format!("hang-{route:?}-{index}"))?;
-    let failures = Failures {
-        kperf: report["overall"]["failed"]
-            .as_f64()
-            .context("the report has no count of failures")?,
-        client_go: client_go.wait().assert_exit_code(0).stdout.trim().parse()?,
-    };
-    println!(
-        "  {route:?}, hang {}: {} failed; client-go: {}",
-        index + 1,
-        failures.kperf,
-        failures.client_go
-    );
-    thread::sleep(RECOVERY);
-    Ok(failures)
 }
 
 /// Returns once the load is running. `program` is the start of its user agent.
