@@ -36,7 +36,8 @@ struct Config {
     /// Namespace of the pods.
     #[serde(default)]
     namespace: String,
-    /// Fraction of requests that are deletes, as long as there are pods to delete.
+    /// Fraction of requests that are deletes, as long as there are pods to delete. Each thread prepares its first 16 requests
+    /// before it has a response, so those are creates.
     #[serde(default)]
     #[schemars(range(min = 0.0, max = 0.5))]
     delete_ratio: f64,

@@ -151,7 +151,10 @@
 # Their first request is scheduled after the start, so all requests wait for the same tick.
 - kinds: [LocalRunners, IncidentWithRunners, Replay]
   inputs:
-    --tick: {value: 5s, given: {--threshold: response p50 < 2s}, effect: {more: exit 3}}
+    --tick: {value: 5s, given: {--threshold: response p90 < 2s}, effect: {more: exit 3}}
+- kinds: [Search]
+  inputs:
+    --tick: {value: 3s, given: {--step: 4s, --timeout: 32s}, effect: {delay: [request load=0, request load=3]}}
 # The last response must arrive after the end of its period.
 - kinds: [incident]
   inputs:
@@ -367,7 +370,7 @@
 # Search
 - kinds: [OperatorSearch]
   inputs:
-    --precision: {value: 100, given: {--to: 40, --threshold: sent < 65, --timeout: 16s}, effect: {fewer: report/metrics name=search_step}}
+    --precision: {value: 50, given: {--precision: 100, --to: 40, --threshold: sent < 65, --timeout: 16s}, effect: {more: stderr 28.3}}
 - inputs:
     --from: {value: 10, effect: {more: report/phases name=10/s}}
     --to: {value: 40, effect: {more: report/phases name=40/s}}

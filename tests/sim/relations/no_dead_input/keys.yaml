@@ -385,6 +385,11 @@
     quorumList.fieldSelector: {value: metadata.name=marker, effect: *marker}
     quorumList.limit: {value: 77, effect: {more: request limit=77}}
     quorumList.allPages: {effect: {more: request continue=}}
+- kinds: [RunnerGroup]
+  at: request/watchList
+  given: {request: {shares: 1, watchList: {version: v1, resource: configmaps}}, length: 1, common/thresholds: [response max < 2s]}
+  inputs:
+    watchList.bytesPerSecond: {value: 100, effect: {more: exit 3}}
 - at: request/watchList
   given: {request: {shares: 1, watchList: &watchList {version: v1, resource: configmaps}}}
   inputs:
@@ -450,7 +455,7 @@
     postDel.namespace: {value: marker, effect: *marker}
     postDel.resource: {value: secrets}
     postDel.version: {value: v2, effect: {more: request /v2/}}
-    postDel.deleteRatio: {value: 0.5, given: {length: 20}, effect: {more: request verb=delete /pods/}}
+    postDel.deleteRatio: {value: 0.5, given: {length: 80}, effect: {more: request verb=delete /pods/}}
     postDel.payloadSize: {value: 77, effect: {differs: 'request verb=create /pods "value":'}}
 - at: request
   inputs:
