@@ -181,6 +181,8 @@ pub struct Resolver<'a> {
     request: &'a RunRequest,
     plugins: Plugins,
     warn: &'a mut dyn FnMut(Warning),
+    /// Whether the format of the file accepts several key paths in one `--set`.
+    splits_assignments: bool,
 }
 
 impl<'a> Resolver<'a> {
@@ -193,6 +195,7 @@ impl<'a> Resolver<'a> {
             request,
             plugins,
             warn,
+            splits_assignments: false,
         }
     }
 
@@ -279,7 +282,7 @@ impl<'a> Resolver<'a> {
         }
         for text in &request.observe {
             components
-                .add_flag(text, request.files.as_deref())
+                .add_flag(text, request.files.as_deref(), &request.parameters.reread())
                 .or_exit(Exit::Usage)?;
         }
         for (token, problem) in std::mem::take(&mut components.external_tokens) {
@@ -328,6 +331,12 @@ impl<'a> Resolver<'a> {
             self.warn_all(&document.variable_warnings("variables"));
         }
         self.warn_all(&request.parameters.variable_warnings());
+        for item in &request.parameters.sets.0 {
+            if let Some(message) = item.likely_mistake(self.splits_assignments) {
+                (self.warn)(Warning::General(message));
+            }
+        }
+        self.warn_all(&common.untyped_field_warnings(files));
         self.warn_all(&common.expanded_credential_warnings());
         self.warn_all(&common.misspelt_variable_warnings());
         self.warn_all(&common.unused_request_key_warnings(files));

@@ -7,10 +7,10 @@ use kperf_variables::used_in;
 use super::{
     Experiment,
     journal::Factor,
-    variants::{ENVIRONMENT_PREFIX, Variant, origin},
+    variants::{ENVIRONMENT_PREFIX, Variant, is_load_flag, origin},
 };
 use crate::input::{
-    common_keys::experiment::CommandSpec,
+    common_keys::experiment::{CommandSpec, FactorSpec},
     overrides::{Override, unqualified},
 };
 
@@ -25,6 +25,7 @@ impl Experiment<'_> {
                 r#"--vary {name}: the empty value after the last comma is ignored; to run it, use a JSON list such as ["a", ""]"#
             ));
         }
+        warnings.extend(self.further_assignments());
         warnings.extend(self.replaced_flags());
         warnings.extend(self.replaced_variables());
         let commands = self.variants.iter().flat_map(Variant::commands);
@@ -42,6 +43,29 @@ impl Experiment<'_> {
             .filter_map(|(spec, factor)| {
                 split_number(factor).map(|message| format!("{}: {message}", origin(spec)))
             })
+            .collect()
+    }
+
+    /// Finds `--vary a=1,b=2`, in which `b=2` is a value of `a`.
+    fn further_assignments(&self) -> Vec<String> {
+        let warning = |factor: &FactorSpec| {
+            let (first, others) = factor.levels.split_first()?;
+            let (name, _) = others
+                .iter()
+                .find_map(|level| level.label.split_once('='))?;
+            let is_known = self.variables.contains_key(name) || is_load_flag(name);
+            (is_known && !first.label.contains('=')).then(|| {
+                format!(
+                    "{}: `{name}=…` is one of its values; use one --vary for each name",
+                    origin(factor)
+                )
+            })
+        };
+        self.options
+            .spec
+            .factors
+            .iter()
+            .filter_map(warning)
             .collect()
     }
 

@@ -20,7 +20,7 @@ use serde_yaml::{
     Value as Yaml,
     value::{Tag, TaggedValue},
 };
-use yaml::{Content, DuplicateKey, Node, Position, Rules, ScalarValue, YamlError};
+use yaml::{Content, DuplicateKey, Entry, Node, Position, Rules, ScalarValue, YamlError};
 
 pub use self::diagnostic::{KeyError, Problem, ProfileError};
 pub(super) use self::field_reader::{FieldReader, get_non_null};
@@ -72,6 +72,7 @@ impl Document {
         }
         if let Some(root) = &mut root {
             inline_manifests::resolve_typed_fields(root);
+            keep_names_of_levels(root);
             edit(root);
         }
         let value = root.as_ref().map(|root| node_to_yaml(root, lenient));
@@ -185,15 +186,16 @@ impl Document {
         let mut warnings = Vec::new();
         for (path, value) in children(parent, variables) {
             warnings.extend(self.empty_value_warning(&path));
-            self.find_changed_digits(&path, value, &mut warnings);
+            warnings.extend(self.changed_digits(&path, value));
         }
         warnings
     }
 
     /// Only a scalar variable keeps its text. The message does not quote the value, which may be a secret.
-    fn find_changed_digits(&self, path: &str, container: &Yaml, warnings: &mut Vec<Problem>) {
-        let message = "inside a list or mapping, this number is written with other digits (1.30 becomes 1.3); \
+    pub(super) fn changed_digits(&self, path: &str, container: &Yaml) -> Vec<Problem> {
+        let message = "inside a list or mapping, a number is written with other digits (1.30 becomes 1.3); \
                        write the shortest form of a number, or put text in quotes";
+        let mut warnings = Vec::new();
         for (path, value) in children(path, container) {
             if let Yaml::Number(number) = value
                 && self
@@ -202,8 +204,16 @@ impl Document {
             {
                 warnings.push(self.problem(&path, message));
             }
-            self.find_changed_digits(&path, value, warnings);
+            warnings.extend(self.changed_digits(&path, value));
         }
+        warnings
+    }
+
+    /// Whether the file has a boolean at `path`, even if an override has replaced it.
+    pub(super) fn is_written_as_boolean(&self, path: &str) -> bool {
+        self.find_node(path).is_some_and(|(_, node)| {
+            matches!(&node.content, Content::Scalar(scalar) if matches!(scalar.resolved, ScalarValue::Bool(_)))
+        })
     }
 
     /// Adds the source text of the scalar at `path`, if there is one, to its `parsed` value.
@@ -259,6 +269,27 @@ fn children<'a>(path: &str, value: &'a Yaml) -> Vec<(String, &'a Yaml)> {
             .filter_map(|(key, child)| Some((source_map::key_path(path, key.as_str()?), child)))
             .collect(),
         _ => Vec::new(),
+    }
+}
+
+/// Makes the names of an experiment's named values strings, because they are often versions such as `1.10`.
+fn keep_names_of_levels(root: &mut Node) {
+    fn entries(node: &mut Node) -> &mut [Entry] {
+        match &mut node.content {
+            Content::Map(entries) => entries,
+            _ => &mut [],
+        }
+    }
+    let vary = ["experiment", "vary"]
+        .into_iter()
+        .try_fold(root, |node, key| {
+            let entry = entries(node).iter_mut().find(|entry| entry.key == key)?;
+            Some(&mut entry.value)
+        });
+    for factor in vary.into_iter().flat_map(entries) {
+        for level in entries(&mut factor.value) {
+            level.resolved_key = ScalarValue::String;
+        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Finds the type of the field that a variable or an override fills: in a plugin's schema, in a manifest, or in the
 //! host's key tables.
 
-use kperf_formats::json_pointer;
 use kperf_variables::{Field, FieldType, is_typed_parameter, manifest_fields};
 use serde_json::Value;
 
@@ -57,24 +56,23 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
     None
 }
 
-/// In `ready` and `updated`, `equals` is a string if `field` points to a known string field.
+/// In `ready` and `updated`, `equals` keeps its text, which is compared with a field of any type.
 fn awaited_field(file: &Value, path: &[String]) -> Option<Field> {
     let [entry_path @ .., goal_key, key] = path else {
         return None;
     };
-    if key != "equals" || !matches!(goal_key.as_str(), "ready" | "updated") {
-        return None;
-    }
-    let entry = entry_path
-        .iter()
-        .try_fold(file, |node, key| child(node, key))?;
-    let goal = &entry[goal_key];
-    let source = entry.get("manifest").or(entry.get("file"))?;
-    let manifest = goal.get("child").unwrap_or(source);
-    let segments = json_pointer::parse(goal["field"].as_str()?).ok()?;
-    let tokens = Vec::from_iter(segments.iter().map(|segment| segment.token.as_str()));
-    manifest_fields::find_below_pointer(manifest, &tokens, &Value::Null, &[])
-        .filter(|field| field.field_type == FieldType::String)
+    let entry = value_at(file, entry_path)?;
+    let is_awaited = key == "equals"
+        && matches!(goal_key.as_str(), "ready" | "updated")
+        && entry.get("manifest").or(entry.get("file")).is_some();
+    is_awaited.then_some(Field {
+        field_type: FieldType::String,
+        is_in_manifest: false,
+    })
+}
+
+pub(super) fn value_at<'a>(file: &'a Value, path: &[String]) -> Option<&'a Value> {
+    path.iter().try_fold(file, |node, key| child(node, key))
 }
 
 fn child<'a>(node: &'a Value, key: &str) -> Option<&'a Value> {
@@ -95,9 +93,7 @@ fn with_kind(patch: &Value, manifest: &Value) -> Option<Value> {
 fn generator_type(file: &Value, path: &[String]) -> Option<FieldType> {
     let is_entry = |keys: &[String]| keys[0] == "requests" && keys[2] == "config";
     let (entry_path, rest) = path.split_at(path.windows(3).position(is_entry)? + 2);
-    let entry = entry_path
-        .iter()
-        .try_fold(file, |node, key| child(node, key))?;
+    let entry = value_at(file, entry_path)?;
     let is_request = request_config::names_generator(entry);
     match (entry["plugin"].as_str()?, rest.get(1..)?) {
         (_, [key, _, rest @ ..]) if is_request && key == "steps" => section_type("step", rest),

@@ -1,5 +1,6 @@
 //! Values that override those of a file: `--set`, `--variables`, and the flags that stand for a key.
 
+mod likely_mistakes;
 pub mod load_flags;
 
 use std::path::PathBuf;
@@ -253,11 +254,7 @@ impl Override {
 
     /// Returns the string that this override replaces, if `schema` has no declaration and the string is no quantity.
     fn replaced_text<'a>(&self, config: &'a Value, schema: &Value) -> Option<&'a str> {
-        let current = self.path.iter().try_fold(config, |value, key| {
-            value
-                .get(key)
-                .or_else(|| value.get(key.parse::<usize>().ok()?))
-        });
+        let current = field_types::value_at(config, &self.path);
         let is_undeclared = field_types::declared_types(schema, &self.path).is_empty();
         (current?.as_str()).filter(|text| is_undeclared && is_plain_text(text))
     }
@@ -291,6 +288,9 @@ impl Override {
         for key in &self.path {
             if current.is_null() {
                 *current = Map::new().into();
+            }
+            if let Some((list, index)) = split_index(key).filter(|_| current.get(key).is_none()) {
+                bail!("write the index of a list after a dot: `{list}.{index}` instead of `{key}`");
             }
             current = match (current, key.parse::<usize>()) {
                 (Value::Object(entries), _) => entries.entry(key).or_insert(Value::Null),
@@ -381,6 +381,12 @@ pub fn key_aliases(schema: &Value) -> impl Iterator<Item = (&str, &str)> {
     let properties = schema["properties"].as_object().into_iter().flatten();
     properties
         .filter_map(|(alias, property)| Some((alias.as_str(), property["x-alias-of"].as_str()?)))
+}
+
+/// Splits Helm's `containers[0]`.
+fn split_index(key: &str) -> Option<(&str, usize)> {
+    let (list, index) = key.strip_suffix(']')?.split_once('[')?;
+    Some((list, index.parse().ok()?))
 }
 
 /// Returns false for a string that stands for a number: `20s`, `600/m`, `5%`, `auto` or `$rate`.

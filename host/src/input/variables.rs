@@ -1,10 +1,12 @@
 //! The common key `variables`: applies `--set` to a file, and substitutes the variables before any other key is read.
 
+mod manifest_files;
 pub mod manifest_secrets;
 mod misspellings;
 pub mod nested;
 pub mod report_facts;
 mod substitution;
+mod untyped_fields;
 
 use serde_json::{Map, Value};
 

@@ -138,6 +138,7 @@ impl Resolver<'_> {
             working_directory =
                 (root.is_none() && directory.parent().is_some()).then_some(directory);
         }
+        self.splits_assignments = file_type.paths.is_some();
         let user_overrides = self.user_overrides(&file_type, &plugin)?;
         overrides.extend(set_values::explicit_variables(&user_overrides, &file_type));
         for item in user_overrides {

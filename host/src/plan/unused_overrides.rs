@@ -6,12 +6,14 @@ use std::{
 };
 
 use kperf_text::file::{self, Kind};
-use kperf_variables::used_in;
+use kperf_variables::{local_names, used_in};
 use serde_json::{Map, Value};
 
 use super::{Resolver, RunRequest, Warning, generator_config};
 use crate::{
-    input::{format_detection::has_top_level_key, overrides::Override, profile::Profile},
+    input::{
+        format_detection::has_top_level_key, overrides::Override, profile::Profile, request_config,
+    },
     plugins::{file_access::parent_dir, opened_files},
 };
 
@@ -70,7 +72,7 @@ impl WrittenFile {
         self.variables.contains_key(name).then_some(name.as_str())
     }
 
-    /// Returns the content without the values that the overrides replace.
+    /// Returns the content without the values that the overrides replace, for finding the variables that it uses.
     fn remaining_content(&self, overrides: &[Override]) -> Value {
         let mut content = self.content.clone();
         for item in overrides {
@@ -80,6 +82,18 @@ impl WrittenFile {
                 *value = Value::Null;
             }
         }
+        // A request's own variables and captures take precedence over the variables of the file.
+        request_config::for_each("", &mut content, &mut |_, config| {
+            let text = config.to_string();
+            let mut used = used_in(&text, &self.variables);
+            for name in local_names(config) {
+                used.remove(name);
+            }
+            *config = used
+                .into_iter()
+                .map(|name| format!("${{{name}}}"))
+                .collect();
+        });
         content
     }
 
@@ -191,8 +205,8 @@ pub fn unused_variables(request: &RunRequest, path: Option<&Path>) -> BTreeMap<S
         .filter(|(name, _)| written.content.get(*name).is_none())
         .collect();
     let is_template = |path: &PathBuf| {
-        let path = path.canonicalize().unwrap_or_default();
-        path.is_file() && !literal_files.iter().any(|file| path.starts_with(file))
+        let canonical = path.canonicalize().unwrap_or_default();
+        file::can_reread(path) && !literal_files.iter().any(|file| canonical.starts_with(file))
     };
     let mut texts = [written.remaining_content(&overrides).to_string()]
         .into_iter()
@@ -200,6 +214,7 @@ pub fn unused_variables(request: &RunRequest, path: Option<&Path>) -> BTreeMap<S
         .chain(
             opened_files::paths()
                 .into_iter()
+                .chain(request.observe.iter().map(PathBuf::from))
                 .filter(is_template)
                 .filter_map(|path| file::read(&path, Kind::CONFIGURATION).ok()),
         );

@@ -54,6 +54,19 @@ impl Field {
     }
 }
 
+/// Returns the values that equal `expected` in a field of any type: `1.30` equals the string "1.30" and the number 1.3.
+pub fn equal_values(expected: &Value) -> Vec<Value> {
+    let mut values = vec![expected.clone()];
+    for field_type in [FieldType::String, FieldType::Number, FieldType::Boolean] {
+        let field = Field {
+            field_type,
+            is_in_manifest: false,
+        };
+        values.extend(field.convert(expected).filter(|value| value != expected));
+    }
+    values
+}
+
 /// Returns the value of the variable of which `text` consists.
 pub fn referenced_value<'a>(text: &str, values: &'a Map<String, Value>) -> Option<&'a Value> {
     let reference = parse_reference(text, &|name| values.contains_key(name))?;

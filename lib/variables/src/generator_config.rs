@@ -76,7 +76,7 @@ impl Variables {
 }
 
 /// Returns the names that a request or a workflow declares or captures.
-pub(crate) fn local_names(config: &Value) -> impl Iterator<Item = &str> {
+pub fn local_names(config: &Value) -> impl Iterator<Item = &str> {
     let steps = config["steps"].as_array().into_iter().flatten();
     steps
         .map(|step| &step["capture"])

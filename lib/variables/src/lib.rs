@@ -25,7 +25,8 @@ mod written_text;
 
 pub use built_in::{BuiltIn, MAX_PADDING_BYTES, derive_seed, first_position, random, unique};
 pub use embedded_text::is_typed_parameter;
-pub use field_types::{Field, FieldType, fill_typed_fields, referenced_value};
+pub use field_types::{Field, FieldType, equal_values, fill_typed_fields, referenced_value};
+pub use generator_config::local_names;
 pub use substitution::{ObjectValues, Variables, undefined, used_in};
 pub use tokenizer::{Reference, Token, tokens, validate_name};
 pub use written_text::{

@@ -1,6 +1,6 @@
 //! Variables that have no effect, or another value than the user has typed, cause a warning.
 
-use kperf_tests::kperf;
+use kperf_tests::{kperf, metrics_endpoint::MetricsEndpoint};
 use serde_json::json;
 
 use super::unused_input::{GET, assert_warnings, profile, warned_keys, warnings};
@@ -268,4 +268,113 @@ fn report_states_that_it_omits_warnings() {
     let findings = kperf.json("report.json")["findings"].to_string();
     assert_eq!(findings.matches("has no effect").count(), 50);
     assert!(findings.contains("omits further warnings"), "{findings}");
+}
+
+#[test]
+fn changed_value_in_a_field_of_unknown_type_is_reported() {
+    let kperf = kperf!();
+    let manifest = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a, labels: {a: $label}}, spec: {a: $v, b: $flag}}";
+    kperf.write("widget.yaml", manifest);
+    for source in [
+        "file: widget.yaml".to_owned(),
+        format!("manifest: {manifest}"),
+    ] {
+        for (default, flags, expected) in [
+            ("1.29", "--set=flag=true", None),
+            ("'1.29'", "--set=v=1.30", None),
+            ("1.29", "--set=v=1.30", Some("variables.v")),
+            ("1.29", "--set=flag=off", Some("variables.flag")),
+        ] {
+            let keys = format!(
+                "{{variables: {{label: 1.30, v: {default}, flag: false}}, setup: [{{{source}}}], "
+            );
+            kperf.write("load.yaml", &profile("total: 1").replacen('{', &keys, 1));
+            let output = kperf.run(&["validate", "load.yaml", flags]);
+            let stderr = output.assert_exit_code(0).stderr;
+            let lines = stderr
+                .lines()
+                .filter(|line| line.contains("is unknown, so that field"));
+            assert_warnings(
+                &Vec::from_iter(lines.map(str::to_owned)),
+                expected.as_slice(),
+            );
+        }
+    }
+}
+
+#[test]
+fn syntax_of_helm_is_reported() {
+    let kperf = kperf!();
+    let keys = "{variables: {a: 1, b: 2}, description: $a $b, ";
+    kperf.write("load.yaml", &profile("total: 1").replacen('{', keys, 1));
+    for (flag, expected) in [
+        ("--set a=1,b=3", &["use one --set for each key"][..]),
+        ("--set a=app=web,b=3", &[]),
+        (r#"--set a="1,b=3""#, &[]),
+        ("--set a=[1.30]", &["1.30 becomes 1.3"]),
+        (r#"--set a=[1.3,"1.30"]"#, &[]),
+        ("--vary a=1,b=3", &["use one --vary for each name"]),
+    ] {
+        let command = format!("run load.yaml --sim=pods=0 --dry-run {flag}");
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        let lines = stderr
+            .lines()
+            .filter(|line| line.starts_with("warning:") && !line.contains("changes nothing"));
+        assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
+    }
+    kperf
+        .run(&[
+            "validate",
+            "load.yaml",
+            "--set",
+            "specs.0.requests[0].shares=2",
+        ])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["`requests.0` instead of `requests[0]`"]);
+}
+
+#[test]
+fn variable_that_a_request_redefines_is_reported() {
+    let kperf = kperf!();
+    for (own, expected) in [("", &[][..]), ("variables: {a: 2}", &["is overridden"])] {
+        let request = format!("{{request: {{path: '/version?$a', {own}}}}}");
+        let load = profile("total: 1").replace(GET, &request);
+        kperf.write("load.yaml", &load.replacen('{', "{variables: {a: 1}, ", 1));
+        assert_warnings(&warnings(&kperf, "run load.yaml --set a=3", 0), expected);
+    }
+}
+
+#[test]
+fn override_applies_to_the_file_of_observe() {
+    let kperf = kperf!();
+    let endpoint = MetricsEndpoint::planted(0.5, 100 << 20);
+    let variables = "variables: {limit: 200MiB}";
+    kperf.write(
+        "load.yaml",
+        &profile("total: 2").replacen('{', &format!("{{{variables}, "), 1),
+    );
+    let observe = format!("observe: [{{name: app, url: '{}'}}]", endpoint.url());
+    kperf.write(
+        "components.yaml",
+        &format!("{variables}\n{observe}\nthresholds: [component_memory max < $limit]"),
+    );
+    for (flags, exit_code) in [("", 0), ("--set limit=50MiB", 3)] {
+        let command = format!("run load.yaml --observe components.yaml {flags}");
+        assert_warnings(&warnings(&kperf, &command, exit_code), &[]);
+    }
+}
+
+#[test]
+fn named_values_may_be_versions() {
+    let kperf = kperf!();
+    let experiment = "{experiment: {vary: {release: {1.9: {total: 1}, 1.10: {total: 2}}}}, ";
+    kperf.write(
+        "load.yaml",
+        &profile("total: 1").replacen('{', experiment, 1),
+    );
+    kperf
+        .run(&["run", "load.yaml", "--sim=pods=0", "--dry-run"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["variant release=1.9", "variant release=1.10"]);
 }

@@ -287,7 +287,7 @@ specs:
 }
 
 #[test]
-fn ready_equals_has_the_type_of_its_field() {
+fn ready_equals_matches_a_field_of_any_type() {
     let kperf = kperf!();
     kperf.write(
         "test.yaml",
@@ -303,11 +303,20 @@ setup:
   - manifest: {apiVersion: v1, kind: Service, metadata: {name: a}, spec: {ports: [port: $n]}}
     ready: {field: /spec/ports/0/port, equals: $n}
     timeout: 20s
+  - manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: b}, data: {v: 'True'}}
+    ready: {field: /data/v, equals: True}
+    timeout: 20s
 manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, labels: {v: $v}}}
 ready: {field: /metadata/labels/v, equals: $v}
+update: {data: {v: '1.10'}}
+updated: {field: /data/v, equals: 1.10}
 ",
     );
-    for flags in ["", "--set v=1.29"] {
-        let _ = run(&kperf, &format!("run test.yaml --sim {flags}")).assert_exit_code(0);
+    for (flags, exit_code) in [
+        ("", 0),
+        ("--set v=1.29", 0),
+        ("--set ready.equals=1.3 --set timeout=1s", 3),
+    ] {
+        let _ = run(&kperf, &format!("run test.yaml --sim {flags}")).assert_exit_code(exit_code);
     }
 }

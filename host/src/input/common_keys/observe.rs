@@ -17,7 +17,7 @@ use super::COMMON_KEYS;
 use crate::{
     input::{
         document::{Document, FieldReader, Problem, ProfileError, source_map::item_path},
-        overrides::Overrides,
+        overrides::{Override, Overrides},
         variables,
     },
     plugins::file_access::FileAccess,
@@ -76,7 +76,12 @@ impl Components {
     }
 
     /// Reads a value of `--observe`. `directory` is the value of `--files`.
-    pub fn add_flag(&mut self, text: &str, directory: Option<&Path>) -> Result<(), ProfileError> {
+    pub fn add_flag(
+        &mut self,
+        text: &str,
+        directory: Option<&Path>,
+        overrides: &[Override],
+    ) -> Result<(), ProfileError> {
         let path = Path::new(text);
         let document = if text.trim_start().starts_with('{') {
             Document::parse(text, Path::new(FLAG), false)?
@@ -84,7 +89,11 @@ impl Components {
             Document::from_json(&json!(text), Path::new(FLAG))
         } else if path.exists() || !text.contains(['=', ':']) {
             let document = Document::parse(&file::read(path, Kind::CONFIGURATION)?, path, false)?;
-            return self.add_file(document, &FileAccess::new(directory, Some(path), true));
+            return self.add_file(
+                document,
+                &FileAccess::new(directory, Some(path), true),
+                overrides,
+            );
         } else {
             let entry =
                 expand_shorthand(text).ok_or_else(|| Problem::without_file(FLAG, FLAG_SYNTAX))?;
@@ -97,12 +106,17 @@ impl Components {
         Ok(())
     }
 
-    /// Reads the file of `--observe`.
-    fn add_file(&mut self, mut document: Document, files: &FileAccess) -> Result<(), ProfileError> {
+    /// Reads the file of `--observe`. Of the run's `overrides`, those of the variables that the file declares apply.
+    fn add_file(
+        &mut self,
+        mut document: Document,
+        files: &FileAccess,
+        overrides: &[Override],
+    ) -> Result<(), ProfileError> {
+        let is_declared = |item: &&Override| document.value["variables"].get(item.name()).is_some();
+        let overrides = Overrides(overrides.iter().filter(is_declared).cloned().collect());
         // The components may need no variable.
-        if let Err(error) =
-            variables::resolve_load(&mut document, &Overrides::default(), Vec::new())
-        {
+        if let Err(error) = variables::resolve_load(&mut document, &overrides, Vec::new()) {
             self.warnings.extend(error.problems);
         }
         self.add_list(&document, files, false)?;

@@ -1,4 +1,5 @@
-//! Keeps the text of unquoted scalars such as `1.30` in the `query`, `headers`, `variables` and `check` of a request.
+//! Keeps the text of unquoted scalars such as `1.30` in the `query`, `headers`, `variables` and `check` of a request,
+//! and in the value that `ready` or `updated` awaits.
 
 use kperf_variables::{is_typed_parameter, null_with_text, with_text, written_text};
 use yaml::{Content, Entry, Node, ScalarValue};
@@ -14,7 +15,8 @@ pub(super) fn keep_text(node: &mut Node) {
             for Entry { key, value, .. } in entries {
                 match key.as_str() {
                     "requests" => keep_text_in_request(value),
-                    "manifest" => {}
+                    "ready" | "updated" => keep_text_of_awaited_value(value),
+                    "manifest" | "update" => {}
                     _ => keep_text(value),
                 }
             }
@@ -48,6 +50,14 @@ pub(super) fn keep_text_in_request(node: &mut Node) {
                 }
             }
         }
+    }
+}
+
+fn keep_text_of_awaited_value(goal: &mut Node) {
+    if let Content::Map(entries) = &mut goal.content
+        && let Some(equals) = entries.iter_mut().find(|entry| entry.key == "equals")
+    {
+        keep_scalar(&mut equals.value, false);
     }
 }
 

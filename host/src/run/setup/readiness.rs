@@ -1,6 +1,7 @@
 //! Decides whether an object of the set-up is ready.
 
 use kperf_formats::json_pointer;
+use kperf_variables::equal_values;
 use serde_json::Value;
 
 use crate::input::common_keys::Readiness;
@@ -15,10 +16,7 @@ pub(super) fn check(readiness: &Readiness, object: &Value) -> Result<(), String>
             // The field's value is not printed, because it may be a secret.
             match (found, equals) {
                 (None | Some(Value::Null), _) => Err(format!("{pointer} does not exist")),
-                (Some(Value::String(_)), Some(Value::Number(_) | Value::Bool(_))) => Err(format!(
-                    "{pointer} is a string, so put the value of `equals` in quotes"
-                )),
-                (Some(found), Some(expected)) if found != expected => {
+                (Some(found), Some(expected)) if !equal_values(expected).contains(found) => {
                     Err(format!("{pointer} has another value"))
                 }
                 _ => Ok(()),

@@ -4,6 +4,7 @@ use std::fmt;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
+use kperf_variables::equal_values;
 use serde_json::Map;
 
 /// The plugin keeps a few hundred bytes per object.
@@ -222,7 +223,7 @@ impl Readiness {
             Self::Field {
                 path,
                 value: Some(value),
-            } => Check::equals(path, value.clone()),
+            } => Check::one_of(path, equal_values(value)),
         }
     }
 
