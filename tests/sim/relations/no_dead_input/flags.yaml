@@ -154,7 +154,7 @@
     --tick: {value: 5s, given: {--threshold: response p90 < 2s}, effect: {more: exit 3}}
 - kinds: [Search]
   inputs:
-    --tick: {value: 3s, given: {--step: 4s, --timeout: 32s}, effect: {delay: [request load=0, request load=3]}}
+    --tick: {value: 3s, given: {--step: 4s, --timeout: 32s, --threshold: response p90 < 2s}, effect: {more: report/metrics lowest_rate_missed}}
 # The last response must arrive after the end of its period.
 - kinds: [incident]
   inputs:

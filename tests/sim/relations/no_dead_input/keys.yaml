@@ -455,7 +455,7 @@
     postDel.namespace: {value: marker, effect: *marker}
     postDel.resource: {value: secrets}
     postDel.version: {value: v2, effect: {more: request /v2/}}
-    postDel.deleteRatio: {value: 0.5, given: {length: 80}, effect: {more: request verb=delete /pods/}}
+    postDel.deleteRatio: {value: 0.5, given: {length: 80}, effect: {more: request verb=delete /pods/ timeout=}}
     postDel.payloadSize: {value: 77, effect: {differs: 'request verb=create /pods "value":'}}
 - at: request
   inputs:
