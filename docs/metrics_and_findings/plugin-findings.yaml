@@ -275,3 +275,11 @@
     - code: workload
       severity: [info, warning]
       meaning: "A setting of the workload is ignored, or [behaves differently](../migrating/perfscale.md#differences-in-workloads)."
+
+- title: kperf scenarios
+  by: [kperf-scenarios]
+  findings:
+    - code: input/ignored
+      severity: [warning]
+      meaning: "A scenario has both `total` and `duration`, and uses only `total`, as kperf does."
+      fix: "Remove one of them."

@@ -41,6 +41,7 @@ impl ParameterArgs {
         Ok(Parameters {
             sets: Overrides::parse(&self.sets).or_exit(Exit::Usage)?,
             variable_files: self.variables.clone(),
+            ..Parameters::default()
         })
     }
 }

@@ -16,6 +16,7 @@ use super::{
     server_metrics_flags::ServerArgs,
 };
 use crate::{
+    input::{common_keys::Components, overrides::Parameters},
     plan::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     workload::benchmark::PoolPlacement,
@@ -67,7 +68,10 @@ impl CommonArgs {
         engine.raw = self.output.raw_data;
         Ok(RunRequest {
             input,
-            parameters: self.parameters.parse()?,
+            parameters: Parameters {
+                observe_variables: Components::declared_variables(&self.server.observe),
+                ..self.parameters.parse()?
+            },
             mode: if self.dry_run {
                 Mode::Preview
             } else {

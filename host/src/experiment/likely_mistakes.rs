@@ -111,6 +111,18 @@ impl Experiment<'_> {
             .0
             .iter()
             .filter(|_| !self.outline.is_load);
+        for item in &self.base.parameters.sets.0 {
+            let name = item.name();
+            let flag = match name.strip_prefix("experiment.") {
+                Some("columns") => "column",
+                Some("commandTimeout") => "command-timeout",
+                Some(key) if key != "vary" => key,
+                _ => continue,
+            };
+            if given.contains_key(flag) {
+                warnings.insert(format!("--set {name} has no effect: --{flag} overrides it"));
+            }
+        }
         for item in self.base.parameters.sets.0.iter().chain(load_flags) {
             let (name, mut factors) = (item.name(), self.options.spec.factors.iter());
             if factors.any(|factor| unqualified(&factor.name) == name) {

@@ -3,7 +3,7 @@
 mod likely_mistakes;
 pub mod load_flags;
 
-use std::path::PathBuf;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use kperf_text::flag;
@@ -25,6 +25,8 @@ use super::{
 pub struct Parameters {
     pub sets: Overrides,
     pub variable_files: Vec<PathBuf>,
+    /// The variables that the files of `--observe` declare.
+    pub observe_variables: BTreeSet<String>,
 }
 
 impl Parameters {
@@ -34,9 +36,11 @@ impl Parameters {
             .0
             .into_iter()
             .map(|item| item.below("variables"));
-        Ok(Overrides(
-            variables.chain(self.sets.0.iter().cloned()).collect(),
-        ))
+        let mut overrides = Vec::from_iter(variables.chain(self.sets.0.iter().cloned()));
+        for item in &mut overrides {
+            item.is_declared_elsewhere = self.observe_variables.contains(&item.name());
+        }
+        Ok(Overrides(overrides))
     }
 
     /// Like [`Self::to_overrides`], for checks that follow it, and so have no errors to report.
@@ -66,6 +70,8 @@ pub struct Override {
     pub origin: String,
     /// Whether the override is a value of an experiment.
     pub is_varied: bool,
+    /// Whether the override sets a variable of another file of the run.
+    pub(super) is_declared_elsewhere: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -111,6 +117,7 @@ impl Override {
             value: OverrideValue::Json(value.into()),
             origin: origin.into(),
             is_varied: false,
+            is_declared_elsewhere: false,
         }
     }
 
@@ -127,6 +134,19 @@ impl Override {
             value: OverrideValue::Template(value),
             ..Self::new(path, Value::Null, "")
         }
+    }
+
+    /// Whether this addition to a mapping has a key that `earlier` has set.
+    pub fn replaces_entry_of(&self, earlier: &Self) -> bool {
+        let OverrideValue::Addition(Value::Object(added)) = &self.value else {
+            return false;
+        };
+        let mut config = Value::Null;
+        earlier
+            .assign(&mut config, earlier.value(&Value::Null, &Value::Null))
+            .ok();
+        let entries = field_types::value_at(&config, &self.path).unwrap_or(&Value::Null);
+        added.keys().any(|key| entries.get(key).is_some())
     }
 
     pub fn is_template(&self) -> bool {

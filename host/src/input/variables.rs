@@ -102,7 +102,7 @@ impl<'a> Format<'a> {
             if let Some(name) = item
                 .path
                 .get(1)
-                .filter(|name| !declared.contains_key(*name))
+                .filter(|name| !declared.contains_key(*name) && !item.is_declared_elsewhere)
             {
                 let mut message = self.unknown_name(name, &declared);
                 // An experiment suggests the flags that can vary itself.

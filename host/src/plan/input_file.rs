@@ -148,6 +148,17 @@ impl Resolver<'_> {
             let item = set_values::keep_varied_digits(item, &file_type);
             overrides.extend(environment::type_varied(item, &file_type, self.warn));
         }
+        if let Some(item) = overrides
+            .iter()
+            .find(|item| file_type.file.as_deref() == Some(item.key()))
+        {
+            (self.warn)(Warning::Hidden {
+                name: item.name(),
+                origin: item.source().to_owned(),
+                key: item.name(),
+                winner: origin.clone(),
+            });
+        }
         match &file_type.file {
             Some(key) if workload.is_builtin || root.is_some() => {
                 let root = root.get_or_insert_with(|| default_root(file, plugin.world()));

@@ -25,7 +25,7 @@ use crate::{
     workload::{
         load::{
             self, Role, object_hints,
-            phases::{PreparedPhase, planned_seconds},
+            phases::{PreparedPhase, planned_seconds, shards_warning},
             prepare_phases::prepare_phases,
             required_grants,
         },
@@ -134,6 +134,16 @@ impl Resolver<'_> {
             overrides
                 .0
                 .insert(0, Override::new("namespace", "$namespace", "--namespace"));
+        }
+        for flag in &request.load.users.0 {
+            if let Some(item) = overrides.0.iter().find(|item| flag.replaces_entry_of(item)) {
+                (self.warn)(Warning::General(format!(
+                    "{} replaces an entry of `{}` from {}; remove one of them",
+                    flag.source(),
+                    item.name(),
+                    item.source()
+                )));
+            }
         }
         overrides.0.extend(request.load.users.0.iter().cloned());
         let config = generator_config::read(plugin, input.config_file.as_deref(), &overrides)?;
@@ -278,6 +288,9 @@ impl Resolver<'_> {
             warn(warning);
         }
         for warning in object_hints::warnings(phases, false) {
+            warn(warning);
+        }
+        if let Some(warning) = shards_warning(job.load.shards, job.load.conns, phases) {
             warn(warning);
         }
         // A third-party generator may read the label `namespace`.

@@ -247,6 +247,7 @@ fn used_features(launcher: &Launcher) -> UsedFeatures {
     let mut used = UsedFeatures::default();
     used.record(Feature::Profile, true);
     used.record(Feature::Load, true);
+    used.record(Feature::DefaultUserAgent, true);
     used.record(Feature::RunnerPods, has_pods);
     used.record(Feature::Namespace, has_pods);
     used.record(

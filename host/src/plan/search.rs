@@ -111,6 +111,10 @@ impl Resolver<'_> {
             let message = "--timeout is shorter than --step; the first step still runs to its end";
             (self.warn)(Warning::General(message.to_owned()));
         }
+        if options.from > options.to && request.given_flags.contains("from") {
+            let message = "--from has no effect, because it is above --to; the search tries only the value of --to";
+            (self.warn)(Warning::General(message.to_owned()));
+        }
         let step_seconds = options.step.as_secs().max(1);
         if options.step != Duration::from_secs(step_seconds) {
             let message = format!("--step takes whole seconds, so it is {step_seconds} s");

@@ -22,6 +22,8 @@ pub(super) enum Feature {
     NamedPlugin,
     Load,
     OpenLoop,
+    /// Some requests have no user agent of their own.
+    DefaultUserAgent,
     /// The plugins run in this process.
     LocalPlugins,
     RunnerPods,
@@ -59,6 +61,11 @@ const FLAGS: &[(Feature, &str, &str)] = &[
         Feature::OpenLoop,
         "tick max-backlog",
         "it applies only to an open loop; set a rate",
+    ),
+    (
+        Feature::DefaultUserAgent,
+        "user-agent",
+        "every request has its own header `User-Agent`",
     ),
     (
         Feature::LocalPlugins,
@@ -119,6 +126,10 @@ impl UsedFeatures {
                     for entry in &phase.generators {
                         used.record(Feature::OpenLoop, entry.plugin.inspection().arrivals);
                         used.record(Feature::Profile, entry.is_from_file);
+                        used.record(
+                            Feature::DefaultUserAgent,
+                            !entry.object_hints.sets_user_agent,
+                        );
                     }
                 }
             }
@@ -148,6 +159,7 @@ impl UsedFeatures {
         self.record(Feature::Profile, benchmark.has_user_profile);
         self.record(Feature::Load, sends_load);
         self.record(Feature::OpenLoop, sends_load);
+        self.record(Feature::DefaultUserAgent, true);
         self.record(
             Feature::VirtualNodes,
             imports("kperf:benchmark/nodes") && may_create_nodes,

@@ -454,3 +454,114 @@ fn local_runners_list_the_keys_of_pods() {
         assert_eq!(stderr.contains(note), is_listed, "{stderr}");
     }
 }
+
+#[test]
+fn settings_that_a_replay_does_not_use_are_reported() {
+    let kperf = kperf!();
+    let event = json!({
+        "kind": "Event", "apiVersion": "audit.k8s.io/v1", "stage": "ResponseComplete", "verb": "list",
+        "requestURI": "/api/v1/namespaces/prod/pods", "user": {"username": "alice"},
+        "requestReceivedTimestamp": "2026-06-01T12:00:00.000000Z", "stageTimestamp": "2026-06-01T12:00:00.000000Z",
+    });
+    kperf.write("a.log", &format!("{event}\n"));
+    let replay = "{shares: 1, plugin: replay, config: {log: a.log}}";
+    kperf.write("paced.yaml", &profile("rate: 3").replace(GET, replay));
+    kperf.write("unpaced.yaml", &profile("total: 1").replace(GET, replay));
+    for (arguments, expected) in [
+        (
+            "a.log --set namespaces.prod=copy --scale-user alice=2",
+            None,
+        ),
+        (
+            "a.log --set namespaces.prd=copy",
+            Some("`prd` of `namespaces` renames nothing"),
+        ),
+        ("a.log --exclude-user bob", Some("`bob` matches no user")),
+        ("a.log --set log=b.log", Some("a.log overrides `log`")),
+        (
+            "a.log --set scale_users.alice=3 --scale-user alice=2",
+            Some("replaces an entry"),
+        ),
+        ("paced.yaml", Some("`rate` has no effect")),
+        ("unpaced.yaml", None),
+    ] {
+        assert_warnings(
+            &warnings(&kperf, &format!("run {arguments}"), 0),
+            expected.as_slice(),
+        );
+    }
+}
+
+#[test]
+fn value_that_another_setting_limits_is_reported() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    let header = r#"--set specs.0.requests.0.request.headers={"User-Agent":"a"}"#;
+    for (command, expected) in [
+        (
+            "run load.yaml --shards 2 --conns 2 --client 2 --user-agent b",
+            None,
+        ),
+        ("run load.yaml --shards 2", Some("less than --shards")),
+        (
+            &format!("run load.yaml {header} --user-agent b"),
+            Some("--user-agent has no effect"),
+        ),
+        (
+            "run load.yaml --set specs.0.as=",
+            Some("the user name is empty"),
+        ),
+        (
+            "run load.yaml --set experiment.repeat=3 --repeat 2",
+            Some("--repeat overrides it"),
+        ),
+        ("search load.yaml --to 20 --dry-run", None),
+        (
+            "search load.yaml --from 50 --to 20 --dry-run",
+            Some("--from has no effect"),
+        ),
+    ] {
+        assert_warnings(&warnings(&kperf, command, 0), expected.as_slice());
+    }
+}
+
+#[test]
+fn scenario_reports_a_duration_next_to_a_total() {
+    let kperf = kperf!();
+    for (flags, is_reported) in [("--total=4", true), ("--total=0", false)] {
+        let output = kperf.run(&[
+            "bench",
+            "list_configmaps",
+            "--sim",
+            "--dry-run",
+            "--duration=60",
+            flags,
+        ]);
+        let text = output.assert_exit_code(0).text();
+        assert_eq!(
+            text.contains("`duration` has no effect"),
+            is_reported,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn disruption_without_a_rate_limit_creates_an_object() {
+    let kperf = kperf!();
+    let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a-$index}}";
+    for (rate, expected) in [(0, "1 x ConfigMap"), (2, "16 x ConfigMap")] {
+        kperf.write(
+            "incident.yaml",
+            &format!(
+                "incident: test\nperiods: {{during: 8}}\nloads: [{{name: a, rate: 5, requests: [{GET}]}}]\n\
+                 disruptions: [{{name: b, rate: {rate}, manifest: {manifest}}}]"
+            ),
+        );
+        let text = kperf
+            .run(&["validate", "incident.yaml"])
+            .assert_exit_code(0)
+            .text();
+        assert!(text.contains(expected), "{text}");
+    }
+}

@@ -350,8 +350,9 @@ fn override_applies_to_the_file_of_observe() {
     let kperf = kperf!();
     let endpoint = MetricsEndpoint::planted(0.5, 100 << 20);
     let variables = "variables: {limit: 200MiB}";
+    kperf.write("load.yaml", &profile("total: 2"));
     kperf.write(
-        "load.yaml",
+        "both.yaml",
         &profile("total: 2").replacen('{', &format!("{{{variables}, "), 1),
     );
     let observe = format!("observe: [{{name: app, url: '{}'}}]", endpoint.url());
@@ -359,8 +360,13 @@ fn override_applies_to_the_file_of_observe() {
         "components.yaml",
         &format!("{variables}\n{observe}\nthresholds: [component_memory max < $limit]"),
     );
-    for (flags, exit_code) in [("", 0), ("--set limit=50MiB", 3)] {
-        let command = format!("run load.yaml --observe components.yaml {flags}");
+    for (flags, exit_code) in [
+        ("load.yaml", 0),
+        ("load.yaml --set limit=50MiB", 3),
+        ("load.yaml --vary limit=50MiB,1GiB", 3),
+        ("both.yaml --set limit=50MiB", 3),
+    ] {
+        let command = format!("run {flags} --observe components.yaml");
         assert_warnings(&warnings(&kperf, &command, exit_code), &[]);
     }
 }

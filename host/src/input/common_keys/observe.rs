@@ -4,7 +4,7 @@ mod address;
 mod control_plane;
 mod entry;
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use kperf_cluster::observe::ComponentSpec;
 use kperf_results::threshold::ThresholdSpec;
@@ -104,6 +104,20 @@ impl Components {
         self.add_entry(&document, &FileAccess::new(directory, None, true))?;
         self.external_tokens.truncate(tokens_of_files);
         Ok(())
+    }
+
+    /// Returns the variables of the files among the values of `--observe`. [`Self::add_flag`] reports an invalid file.
+    pub fn declared_variables(flags: &[String]) -> BTreeSet<String> {
+        let declared = |path: &Path| {
+            let text = file::read(path, Kind::CONFIGURATION).ok()?;
+            let document = Document::parse(&text, path, false).ok()?;
+            let names = document.value["variables"].as_mapping()?.keys();
+            Some(Vec::from_iter(
+                names.filter_map(|name| Some(name.as_str()?.to_owned())),
+            ))
+        };
+        let paths = flags.iter().map(Path::new);
+        paths.filter_map(declared).flatten().collect()
     }
 
     /// Reads the file of `--observe`. Of the run's `overrides`, those of the variables that the file declares apply.

@@ -272,6 +272,10 @@ impl FieldReader<'_> {
     fn user(&mut self, path: &str, map: &Mapping) -> Option<String> {
         let user = self.string(path, map, "as")?;
         let path = source_map::key_path(path, "as");
+        if user.trim().is_empty() {
+            let message = "the user name is empty, so the requests are sent as your own user; set a name, or `null` to confirm";
+            self.warnings.push(self.document.problem(&path, message));
+        }
         if user.trim_end_matches('$').contains('$') {
             let message = "the user name is sent literally, including `$`; declare the variable in `variables`, or use the \
                            request header `Impersonate-User` for built-in variables such as `$random(3)`";

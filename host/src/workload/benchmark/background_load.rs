@@ -47,7 +47,7 @@ use crate::{
     workload::{
         load::{
             object_hints,
-            phases::{LoadSettings, PreparedPhase},
+            phases::{LoadSettings, PreparedPhase, shards_warning},
             prepare_phases::prepare_phases,
         },
         runner_group::check_split,
@@ -77,7 +77,11 @@ impl LoadHost for Host {
     async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
         let request = self.parse_load_request(name, profile, runners.max(1))?;
         let (specs, config) = self.loads.prepare(&request)?;
-        for warning in object_hints::warnings(&specs, false) {
+        let fewer_threads = shards_warning(config.shards, config.conns, &specs);
+        for warning in object_hints::warnings(&specs, false)
+            .into_iter()
+            .chain(fewer_threads)
+        {
             self.warn_about_profile(warning);
         }
         self.check_load_grants(&request.name, &request.profile, &specs)?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use http::Method;
+use http::{Method, header::USER_AGENT};
 use kperf_generator::Generator;
 
 use super::{phases::PreparedPhase, run_labelling::may_create};
@@ -17,6 +17,8 @@ const MAX_WARNINGS: usize = 10;
 #[derive(Clone, Debug, Default)]
 pub struct ObjectHints {
     pub may_create: bool,
+    /// Whether all templates have their own `User-Agent`.
+    pub sets_user_agent: bool,
     /// The path of a template, and its warning.
     repeat_warnings: BTreeSet<(String, String)>,
     config_warnings: BTreeSet<String>,
@@ -50,6 +52,8 @@ impl ObjectHints {
             .take(MAX_WARNINGS);
         Self {
             may_create: creates,
+            sets_user_agent: (generator.templates().iter())
+                .all(|template| template.headers.contains_key(USER_AGENT)),
             config_warnings: config_warnings.collect(),
             repeat_warnings: repeat_warnings.collect(),
         }
@@ -59,9 +63,17 @@ impl ObjectHints {
 /// Returns the warnings of all generators. `is_repeated` is true if the whole load runs more than once.
 pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
     let mut warnings = repetition_warnings(phases, is_repeated);
-    for entry in phases.iter().flat_map(|phase| &phase.generators) {
-        let messages = entry.object_hints.config_warnings.iter();
-        warnings.extend(messages.map(|message| format!("{}: {message}", entry.location)));
+    for phase in phases {
+        for entry in &phase.generators {
+            let messages = entry.object_hints.config_warnings.iter();
+            warnings.extend(messages.map(|message| format!("{}: {message}", entry.location)));
+            if entry.plugin.inspection().arrivals && phase.config.pacing.is_open_loop() {
+                warnings.insert(format!(
+                    "{}: `rate` has no effect, because the plugin schedules its own requests; remove the rate",
+                    entry.location
+                ));
+            }
+        }
     }
     warnings
 }

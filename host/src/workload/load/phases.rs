@@ -33,7 +33,7 @@ mod watch_stream_usage;
 
 use held_watches::HeldWatches;
 use shard_count::choose_shards;
-pub use shard_count::{check_instances, check_shards, supports_sharding};
+pub use shard_count::{check_instances, check_shards, shards_warning, supports_sharding};
 
 /// A phase that is ready to run: its configuration and its loaded generators.
 #[derive(Clone, Debug)]

@@ -269,7 +269,7 @@ impl Incident {
             .iter()
             .filter_map(|disruption| match &disruption.kind {
                 DisruptionKind::Objects(objects) => {
-                    let rate = objects.rate.filter(|rate| *rate > 0.0)?;
+                    let rate = objects.rate?;
                     Some(objects.count(self.periods.during).saturating_sub(1) as f64 / rate)
                 }
                 _ => None,

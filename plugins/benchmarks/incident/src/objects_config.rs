@@ -71,7 +71,7 @@ impl Objects {
         let mut objects = Self {
             manifest: Value::Null,
             count: fields.count,
-            rate: fields.rate,
+            rate: fields.rate.filter(|rate| *rate > 0.0),
             payload_bytes,
             seed: derive_seed(0, key),
             template: template.clone(),

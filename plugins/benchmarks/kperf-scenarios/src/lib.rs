@@ -69,6 +69,10 @@ impl ContentType {
 impl LoadConfig {
     /// Validates the load, which also compiles its generators. This precedes any change to the cluster.
     pub fn prepare(&self, profile: &Value, default_runners: u32) -> Result<PreparedLoad, Failure> {
+        if self.total > Some(0) && self.duration > Some(0) {
+            let message = "`duration` has no effect, because `total` is set; remove one of them";
+            findings::warning(code::INPUT_IGNORED, message);
+        }
         let (profile, runners) = (profile.to_string(), self.runners.unwrap_or(default_runners));
         load::validate(LOAD_NAME, &profile, runners)?;
         Ok(PreparedLoad { profile, runners })

@@ -90,8 +90,9 @@ impl Benchmark for Search {
             (Some(profile), None, None) => {
                 let load = request_rate_step::RequestWorkload::new(profile, &config)?;
                 register_thresholds(load.thresholds())?;
-                load.validate(config.from)?;
-                warn_before_start(load.short_step_warning(config.from));
+                let first_rate = config.from.min(config.to);
+                load.validate(first_rate)?;
+                warn_before_start(load.short_step_warning(first_rate));
                 if context.dry_run {
                     load.declare_highest_step(config.to);
                     findings::info(code::DRY_RUN, &load.describe_plan());

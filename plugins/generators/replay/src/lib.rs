@@ -59,7 +59,7 @@ pub struct Config {
     #[serde(default = "default_speed")]
     #[schemars(range(min = 0.001, max = 1000.0))]
     speed: f64,
-    /// Namespace renames, in which `*` matches any text: `{"team-*": "copy-of-team-*"}`.
+    /// Namespace renames, in which `*` matches any text: `{"team-*": "copy-of-team-*"}`. The longest pattern wins.
     #[serde(default)]
     namespaces: BTreeMap<String, String>,
     /// Also replay writes, if the log contains their bodies (audit level `Request`).
@@ -166,9 +166,11 @@ impl Generator for Replay {
         if let Some(limit) = context.label(TRAFFIC_SUMMARY) {
             return Self::summarise_traffic(&rules, limit, templates);
         }
+        let mut warnings = Vec::new();
         // Without a run ID, the host is opening the plugin for validation before the run: summarise the log.
         let log = if context.label("run-id").is_none() {
-            traffic_analysis::check_selection(&rules)?;
+            warnings = rules.check_renames()?;
+            warnings.extend(traffic_analysis::check_selection(&rules)?);
             let log = Log::open_for_summary(rules)?;
             kperf_sdk::warn!("{}", log.summary());
             log
@@ -181,7 +183,7 @@ impl Generator for Replay {
                 format!("no requests to replay: {}", log.summary()),
             ));
         }
-        let template_table = TemplateTable::declare(&log, templates)?;
+        let template_table = TemplateTable::declare(&log, &warnings, templates)?;
         let is_streaming = !log.is_fully_read();
         let needs_resource_version = log.needs_resource_version();
         let fetch_template = (is_streaming || needs_resource_version).then(|| {

@@ -1,12 +1,21 @@
 //! Renames namespaces, so that one cluster's log can be replayed against copies of its namespaces.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{borrow::Cow, cell::Cell, cmp::Reverse, collections::BTreeMap};
 
 use kperf_sdk::Failure;
 
-/// Patterns and their replacements. The first matching pattern wins.
+/// The rule with the longest matching pattern wins.
 #[derive(Debug, Default)]
-pub(crate) struct NamespaceRenamer(Vec<(Pattern, Pattern)>);
+pub(crate) struct NamespaceRenamer(Vec<Rule>);
+
+#[derive(Debug)]
+struct Rule {
+    /// The pattern as written.
+    text: String,
+    from: Pattern,
+    to: Pattern,
+    is_used: Cell<bool>,
+}
 
 /// A name with at most one `*`, which matches any text.
 #[derive(Debug)]
@@ -51,20 +60,41 @@ impl NamespaceRenamer {
                 ),
             ));
         }
-        let patterns = patterns
-            .iter()
-            .map(|(from, to)| (Pattern::new(from), Pattern::new(to)));
-        Ok(Self(patterns.collect()))
+        let mut rules = Vec::from_iter(patterns.into_iter().map(|(text, to)| Rule {
+            from: Pattern::new(&text),
+            to: Pattern::new(&to),
+            text,
+            is_used: Cell::new(false),
+        }));
+        rules.sort_by_key(|rule| {
+            let has_wildcard = rule.from.suffix.is_some();
+            (
+                Reverse(rule.text.len() - usize::from(has_wildcard)),
+                has_wildcard,
+            )
+        });
+        Ok(Self(rules))
+    }
+
+    /// Returns the patterns that have renamed nothing so far.
+    pub(crate) fn unused_patterns(&self) -> impl Iterator<Item = &str> {
+        let unused = self.0.iter().filter(|rule| !rule.is_used.get());
+        unused.map(|rule| rule.text.as_str())
     }
 
     pub(crate) fn namespace<'a>(&self, name: &'a str) -> Cow<'a, str> {
-        let renamed = self.0.iter().find_map(|(from, to)| {
-            let captured = from.capture(name)?;
-            Some(match &to.suffix {
-                Some(suffix) => format!("{}{captured}{suffix}", to.prefix),
-                None => to.prefix.clone(),
-            })
-        });
+        let renamed = self.0.iter().find_map(
+            |Rule {
+                 from, to, is_used, ..
+             }| {
+                let captured = from.capture(name)?;
+                is_used.set(true);
+                Some(match &to.suffix {
+                    Some(suffix) => format!("{}{captured}{suffix}", to.prefix),
+                    None => to.prefix.clone(),
+                })
+            },
+        );
         renamed.map_or(Cow::Borrowed(name), Cow::Owned)
     }
 

@@ -47,6 +47,25 @@ impl ReplayRules {
         Ok(request)
     }
 
+    /// Returns a warning for each pattern of `namespaces` that renames nothing. Stops reading once all have matched.
+    pub(crate) fn check_renames(&self) -> Result<Vec<String>, Failure> {
+        let mut lines = LineReader::open(&self.log)?;
+        while self.rename.unused_patterns().next().is_some()
+            && let Some(line) = lines.next()?
+        {
+            if let Ok(Some(mut record)) = line.into_record() {
+                self.build_request(&mut record).ok();
+            }
+        }
+        let warning = |pattern| {
+            format!(
+                "`{pattern}` of `namespaces` renames nothing in {}; check its spelling, or requests go to their recorded namespaces",
+                self.log
+            )
+        };
+        Ok(self.rename.unused_patterns().map(warning).collect())
+    }
+
     /// Returns the request shapes of the whole log, stopping once `limit` is exceeded. This is slow, because it reads
     /// the entire log.
     pub(crate) fn all_shapes(&self, limit: usize) -> Result<BTreeSet<RequestShape>, Failure> {

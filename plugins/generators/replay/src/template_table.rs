@@ -39,9 +39,17 @@ pub(crate) struct TemplateTable {
 }
 
 impl TemplateTable {
-    pub(crate) fn declare(log: &Log, templates: &mut Templates) -> Result<Self, Failure> {
+    /// The first template carries the `warnings` about the configuration.
+    pub(crate) fn declare(
+        log: &Log,
+        warnings: &[String],
+        templates: &mut Templates,
+    ) -> Result<Self, Failure> {
         let mut declared = BTreeMap::new();
-        let mut table = Self::declare_shapes(log, |template| {
+        let mut table = Self::declare_shapes(log, |mut template| {
+            if declared.is_empty() && !warnings.is_empty() {
+                template = template.hint("config-warning", warnings.join("; "));
+            }
             let id = templates.add(template.clone());
             declared.insert(id, template);
             id

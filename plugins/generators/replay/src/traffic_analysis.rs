@@ -26,16 +26,19 @@ const LISTED_USERS: usize = 5;
 /// The other event of a long-running request is recognised until at least this many further requests are unpaired.
 const MAX_UNPAIRED_EVENTS: usize = 500_000;
 
-/// Fails if a pattern that selects or scales users matches no replayable request, and warns if an exclusion matches no
-/// user. Stops reading as soon as all patterns have matched.
-pub(crate) fn check_selection(rules: &ReplayRules) -> Result<(), Failure> {
-    Analysis::read(rules, Purpose::ReplayCheck).map(drop)
+/// Fails if a pattern that selects or scales users matches no replayable request, and returns a warning for each exclusion
+/// that matches no user. Stops reading as soon as all patterns have matched.
+pub(crate) fn check_selection(rules: &ReplayRules) -> Result<Vec<String>, Failure> {
+    Ok(Analysis::read(rules, Purpose::ReplayCheck)?.warnings)
 }
 
 /// Returns the totals of the selected users, and the first `limit` rows of each ranking.
 pub(crate) fn summarise(rules: &ReplayRules, limit: usize) -> Result<Value, Failure> {
     let (log, selection) = (&rules.log, &rules.users);
     let analysis = Analysis::read(rules, Purpose::Summary)?;
+    for warning in &analysis.warnings {
+        kperf_sdk::warn!("{warning}");
+    }
     if analysis.total.requests == 0 {
         let message = if selection.is_filtering() {
             format!("all users of {log} are excluded")
@@ -89,6 +92,7 @@ struct Analysis {
     /// When the first and the last event of any user were written.
     period_ns: Option<(u64, u64)>,
     skipped: BTreeMap<SkipReason, u64>,
+    warnings: Vec<String>,
 }
 
 impl Analysis {
@@ -144,9 +148,10 @@ impl Analysis {
             let message = format!("{problem}; {}", describe_users(&all_users));
             return Err(Failure::invalid_config(key, message));
         }
-        for pattern in unmatched.exclusions() {
-            kperf_sdk::warn!("the exclusion `{pattern}` matches no user in {log}");
-        }
+        analysis.warnings = unmatched
+            .exclusions()
+            .map(|pattern| format!("the exclusion `{pattern}` matches no user in {log}"))
+            .collect();
         Ok(analysis)
     }
 

@@ -92,6 +92,22 @@ pub fn check_shards(
     })
 }
 
+/// Returns a warning if a load gets fewer threads than `--shards` requests.
+pub fn shards_warning(
+    requested: Option<u32>,
+    conns: u32,
+    phases: &[PreparedPhase],
+) -> Option<String> {
+    split_into_loads(phases).find_map(|load| {
+        let conns = own_connections(load).map_or(conns, |connections| connections.count);
+        let (shards, reason) = choose_shards(requested, conns, load, false);
+        (shards < requested?).then(|| {
+            let threads = kperf_text::count(shards, "thread");
+            format!("a load has {threads}, which is less than --shards: {reason}")
+        })
+    })
+}
+
 /// Returns false if every thread would send all requests of the plugin. That is the case if the plugin has its own
 /// schedule and its schema does not declare that it splits the schedule across shards.
 #[must_use]

@@ -38,3 +38,25 @@ fn wildcard_renames_namespaces_in_paths_and_service_accounts() {
     }
     assert!(renamer(&[("a*b*", "c")]).is_err());
 }
+
+#[test]
+fn longest_pattern_wins() {
+    let pairs = [
+        ("*", "rest"),
+        ("ns-*", "some"),
+        ("ns-0*", "few"),
+        ("ns-0", "one"),
+        ("other", "none"),
+    ];
+    let pairs = pairs.map(|(from, to)| (from.to_owned(), to.to_owned()));
+    let rename = NamespaceRenamer::new(pairs.into()).unwrap();
+    for (from, to) in [
+        ("ns-0", "one"),
+        ("ns-01", "few"),
+        ("ns-1", "some"),
+        ("a", "rest"),
+    ] {
+        assert_eq!(rename.namespace(from), to);
+    }
+    assert_eq!(Vec::from_iter(rename.unused_patterns()), ["other"]);
+}
