@@ -16,6 +16,8 @@ use crate::{
     process::exit_code::{Exit, ExitError},
 };
 
+const DEFAULT_FROM: f64 = 100.0;
+
 pub fn run(args: &SearchArgs, live: LiveView) -> Result<Exit, ExitError> {
     let command_line = CommandLine {
         args,
@@ -38,6 +40,9 @@ fn to_request(args: &SearchArgs) -> Result<RunRequest, ExitError> {
     // Clap ignores `requires = "plugin"` if FILE is present, because FILE conflicts with --plugin.
     if args.config.is_some() {
         request.given_flags.insert("config".to_owned());
+    }
+    if args.from != DEFAULT_FROM {
+        request.given_flags.insert("from".to_owned());
     }
     request.search = Some(SearchOptions {
         from: args.from,
@@ -108,7 +113,7 @@ pub struct SearchArgs {
     /// Starting rate or count.
     ///
     /// The rate is in requests or objects per second; with --grow, this is the starting count.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, value_parser = parse_rate, help_heading = "Search")]
+    #[arg(long, value_name = "PER_SECOND", default_value_t = DEFAULT_FROM, value_parser = parse_rate, help_heading = "Search")]
     pub from: f64,
     /// Highest rate or count to try.
     #[arg(

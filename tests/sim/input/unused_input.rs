@@ -459,7 +459,7 @@ fn local_runners_list_the_keys_of_pods() {
 fn settings_that_a_replay_does_not_use_are_reported() {
     let kperf = kperf!();
     let event = json!({
-        "kind": "Event", "apiVersion": "audit.k8s.io/v1", "stage": "ResponseComplete", "verb": "list",
+        "kind": "Event", "apiVersion": "audit.k8s.io/v1", "auditID": "1", "stage": "ResponseComplete", "verb": "list",
         "requestURI": "/api/v1/namespaces/prod/pods", "user": {"username": "alice"},
         "requestReceivedTimestamp": "2026-06-01T12:00:00.000000Z", "stageTimestamp": "2026-06-01T12:00:00.000000Z",
     });
@@ -550,7 +550,7 @@ fn scenario_reports_a_duration_next_to_a_total() {
 fn disruption_without_a_rate_limit_creates_an_object() {
     let kperf = kperf!();
     let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a-$index}}";
-    for (rate, expected) in [(0, "1 x ConfigMap"), (2, "16 x ConfigMap")] {
+    for (rate, expected) in [(0, "1 × ConfigMap"), (2, "16 × ConfigMap")] {
         kperf.write(
             "incident.yaml",
             &format!(
