@@ -282,7 +282,12 @@ impl<'a> Resolver<'a> {
         }
         for text in &request.observe {
             components
-                .add_flag(text, request.files.as_deref(), &request.parameters.reread())
+                .add_flag(
+                    text,
+                    request.files.as_deref(),
+                    &request.parameters.reread(),
+                    common,
+                )
                 .or_exit(Exit::Usage)?;
         }
         for (token, problem) in std::mem::take(&mut components.external_tokens) {
@@ -332,7 +337,7 @@ impl<'a> Resolver<'a> {
         }
         self.warn_all(&request.parameters.variable_warnings());
         for item in &request.parameters.sets.0 {
-            if let Some(message) = item.likely_mistake(self.splits_assignments) {
+            if let Some(message) = item.likely_mistake(self.splits_assignments, &common.variables) {
                 (self.warn)(Warning::General(message));
             }
         }

@@ -200,7 +200,7 @@ impl Generator {
         }
     }
 
-    /// Returns the templates that have the hint `key`, with its value. The value is untrusted text.
+    /// Returns each value of the hint `key`, with its template. The value is untrusted text.
     #[must_use]
     pub fn templates_with_hint(&self, key: &str) -> Vec<(&Template, &str)> {
         let State::Open(_, opened) = &self.state else {
@@ -208,9 +208,9 @@ impl Generator {
         };
         let templates = opened.templates.iter().zip(&opened.hints);
         templates
-            .filter_map(|(template, hints)| {
-                let hint = hints.iter().find(|hint| hint.key == key)?;
-                Some((template, hint.value.as_str()))
+            .flat_map(|(template, hints)| {
+                let hints = hints.iter().filter(|hint| hint.key == key);
+                hints.map(move |hint| (template, hint.value.as_str()))
             })
             .collect()
     }

@@ -184,29 +184,29 @@ impl Document {
             key => &self.value[key],
         };
         let mut warnings = Vec::new();
-        for (path, value) in children(parent, variables) {
+        for (name, value) in variables.as_mapping().into_iter().flatten() {
+            let path = source_map::key_path(parent, name.as_str().unwrap_or_default());
             warnings.extend(self.empty_value_warning(&path));
             warnings.extend(self.changed_digits(&path, value));
         }
         warnings
     }
 
-    /// Only a scalar variable keeps its text. The message does not quote the value, which may be a secret.
-    pub(super) fn changed_digits(&self, path: &str, container: &Yaml) -> Vec<Problem> {
+    /// Warns about the first number in a list or mapping that loses its text, unless an override has replaced the
+    /// container. The message does not quote the value, which may be a secret.
+    pub(super) fn changed_digits(&self, path: &str, container: &Yaml) -> Option<Problem> {
+        if !container.is_sequence() && !container.is_mapping() {
+            return None;
+        }
+        let (_, node) = self.find_node(path)?;
+        let number =
+            find_changed_number(node).filter(|_| node_to_yaml(node, false) == *container)?;
         let message = "inside a list or mapping, a number is written with other digits (1.30 becomes 1.3); \
                        write the shortest form of a number, or put text in quotes";
-        let mut warnings = Vec::new();
-        for (path, value) in children(path, container) {
-            if let Yaml::Number(number) = value
-                && self
-                    .plain_text(&path)
-                    .is_some_and(|text| text != number.to_string())
-            {
-                warnings.push(self.problem(&path, message));
-            }
-            warnings.extend(self.changed_digits(&path, value));
-        }
-        warnings
+        Some(Problem {
+            position: Some(number.position),
+            ..self.problem(path, message)
+        })
     }
 
     /// Whether the file has a boolean at `path`, even if an override has replaced it.
@@ -258,17 +258,13 @@ impl Document {
     }
 }
 
-/// Returns the items of a list or the values of a mapping, each with its path.
-fn children<'a>(path: &str, value: &'a Yaml) -> Vec<(String, &'a Yaml)> {
-    match value {
-        Yaml::Sequence(items) => (items.iter().enumerate())
-            .map(|(index, item)| (source_map::item_path(path, index), item))
-            .collect(),
-        Yaml::Mapping(entries) => entries
-            .iter()
-            .filter_map(|(key, child)| Some((source_map::key_path(path, key.as_str()?), child)))
-            .collect(),
-        _ => Vec::new(),
+fn find_changed_number(node: &Node) -> Option<&Node> {
+    match &node.content {
+        Content::Scalar(scalar) => {
+            matches!(&scalar.resolved, ScalarValue::Number(number) if number.to_string() != scalar.text).then_some(node)
+        }
+        Content::List(items) => items.iter().find_map(find_changed_number),
+        Content::Map(entries) => entries.iter().find_map(|entry| find_changed_number(&entry.value)),
     }
 }
 

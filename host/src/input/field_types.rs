@@ -18,9 +18,11 @@ const MAX_SCHEMA_REFERENCES: usize = 32;
 /// Returns the field at `path` in `file`, if its type is known. `schema` is null for a file without a plugin.
 pub(super) fn find(schema: &Value, file: &Value, path: &[String]) -> Option<Field> {
     let field_type = match declared_types(schema, path).as_slice() {
-        [] => match manifest_field(file, path).or_else(|| awaited_field(file, path)) {
+        [] => match manifest_field(file, path) {
             Some(field) => return Some(field),
-            None => host_type(schema, file, path).or_else(|| generator_type(file, path)),
+            None => awaited_type(path)
+                .or_else(|| host_type(schema, file, path))
+                .or_else(|| generator_type(file, path)),
         },
         types => plugin_type(types),
     };
@@ -56,19 +58,12 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
     None
 }
 
-/// In `ready` and `updated`, `equals` keeps its text, which is compared with a field of any type.
-fn awaited_field(file: &Value, path: &[String]) -> Option<Field> {
-    let [entry_path @ .., goal_key, key] = path else {
+/// The `equals` of a set-up entry keeps its text, which is compared with a field of any type.
+fn awaited_type(path: &[String]) -> Option<FieldType> {
+    let [.., setup, _, goal, key] = path else {
         return None;
     };
-    let entry = value_at(file, entry_path)?;
-    let is_awaited = key == "equals"
-        && matches!(goal_key.as_str(), "ready" | "updated")
-        && entry.get("manifest").or(entry.get("file")).is_some();
-    is_awaited.then_some(Field {
-        field_type: FieldType::String,
-        is_in_manifest: false,
-    })
+    (setup == "setup" && goal == "ready" && key == "equals").then_some(FieldType::String)
 }
 
 pub(super) fn value_at<'a>(file: &'a Value, path: &[String]) -> Option<&'a Value> {
@@ -202,6 +197,7 @@ fn types_at<'a>(
     let unless =
         |exception: &str, key: &str| schema.get(key).filter(|_| schema[exception].is_null());
     let mut types: Vec<&str> = match path.split_first() {
+        None if schema["x-keeps-text"] == true => vec!["string"],
         None => items("type")
             .chain([&schema["type"]])
             .filter_map(Value::as_str)

@@ -309,7 +309,9 @@ impl Override {
             if current.is_null() {
                 *current = Map::new().into();
             }
-            if let Some((list, index)) = split_index(key).filter(|_| current.get(key).is_none()) {
+            if let Some((list, index)) =
+                split_index(key).filter(|(list, _)| current[list].is_array())
+            {
                 bail!("write the index of a list after a dot: `{list}.{index}` instead of `{key}`");
             }
             current = match (current, key.parse::<usize>()) {

@@ -1,6 +1,8 @@
 //! The profile keys `request` and `steps`. They are short for a built-in generator, whose configuration has variables
 //! and files of its own.
 
+use std::collections::BTreeSet;
+
 use kperf_variables::used_in;
 use serde_json::Value;
 
@@ -85,9 +87,9 @@ fn template_text(config: &Value, read: ReadFile<'_>) -> Option<String> {
 }
 
 /// Returns the names in `variables` to which `text` does not refer.
-fn unused_variables(config: &Value, text: &str) -> Vec<String> {
+fn unused_variables(config: &Value, text: &str) -> BTreeSet<String> {
     let Some(variables) = config["variables"].as_object() else {
-        return Vec::new();
+        return BTreeSet::new();
     };
     let used = used_in(text, variables);
     // The generator rejects the names of the run's scope, which `used_in` never returns.

@@ -180,6 +180,9 @@ impl<'a> Format<'a> {
     fn unknown_name(&self, name: &str, declared: &Map<String, Value>) -> String {
         let names: Vec<&str> = declared.keys().map(String::as_str).collect();
         let hint = match closest_match(name, names.iter().chain(&self.keys).copied()) {
+            _ if name.contains('[') => {
+                "write the index of a list after a dot, as in `specs.0.rate`".to_owned()
+            }
             Some(closest) if closest != name => format!("did you mean `{closest}`?"),
             _ if names.is_empty() => {
                 "the file has no `variables`, and no top-level key of this name".to_owned()

@@ -140,6 +140,9 @@ impl Resolver<'_> {
         }
         self.splits_assignments = file_type.paths.is_some();
         let user_overrides = self.user_overrides(&file_type, &plugin)?;
+        for warning in set_values::replaced_by_varied(&user_overrides) {
+            (self.warn)(warning);
+        }
         overrides.extend(set_values::explicit_variables(&user_overrides, &file_type));
         for item in user_overrides {
             if let Some(message) = set_values::type_warning(&item, &file_type) {

@@ -305,6 +305,24 @@ impl Resolver<'_> {
         }
     }
 
+    fn warn_about_minimum_counts(&mut self, profile: &Profile) {
+        let (flags, Some(spec)) = (&self.request.load.spec, profile.specs.first()) else {
+            return;
+        };
+        for (key, written, flag) in [
+            ("client", spec.client, flags.client),
+            ("conns", spec.conns, flags.conns),
+        ] {
+            if let (Some(CountOrAuto::Fixed(count)), None) = (written, flag) {
+                let message = format!(
+                    "is only a minimum, because a search adds what the rate needs; for a fixed number, use --{key} {count}"
+                );
+                let path = format!("{}.{key}", spec.path);
+                (self.warn)(Warning::AtKey(profile.common.problem(&path, message)));
+            }
+        }
+    }
+
     fn request_steps(
         &mut self,
         mut profile: Profile,
@@ -323,6 +341,7 @@ impl Resolver<'_> {
                 "{location}: a search sets the rate and the duration of each step itself; remove `stages`, or run the ramp with `kperf-host run`"
             );
         }
+        self.warn_about_minimum_counts(&profile);
         // The search scales the clients itself, so `client: auto` needs no rate here.
         for spec in &mut profile.specs {
             spec.client.take_if(|count| *count == CountOrAuto::Auto);

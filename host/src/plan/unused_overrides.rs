@@ -206,7 +206,7 @@ pub fn unused_variables(request: &RunRequest, path: Option<&Path>) -> BTreeMap<S
         .collect();
     let is_template = |path: &PathBuf| {
         let canonical = path.canonicalize().unwrap_or_default();
-        file::can_reread(path) && !literal_files.iter().any(|file| canonical.starts_with(file))
+        path.is_file() && !literal_files.iter().any(|file| canonical.starts_with(file))
     };
     let mut texts = [written.remaining_content(&overrides).to_string()]
         .into_iter()
@@ -214,7 +214,6 @@ pub fn unused_variables(request: &RunRequest, path: Option<&Path>) -> BTreeMap<S
         .chain(
             opened_files::paths()
                 .into_iter()
-                .chain(request.observe.iter().map(PathBuf::from))
                 .filter(is_template)
                 .filter_map(|path| file::read(&path, Kind::CONFIGURATION).ok()),
         );

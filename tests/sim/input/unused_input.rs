@@ -72,7 +72,7 @@ fn request_without_shares_is_reported_in_every_kind_of_run() {
         ("run load.yaml --local --runners 2", 0),
         ("run load.yaml --repeat 2", 0),
         ("rg run --local --runnergroup group.yaml", 0),
-        ("search load.yaml --dry-run", 0),
+        ("search load.yaml --client 2 --conns 2 --dry-run", 0),
     ] {
         assert_warnings(
             &warnings(&kperf, command, exit_code),
@@ -517,6 +517,11 @@ fn value_that_another_setting_limits_is_reported() {
         ),
         ("search load.yaml --to 20 --dry-run", None),
         (
+            "search load.yaml --set specs.0.client=2 --dry-run",
+            Some("is only a minimum"),
+        ),
+        ("search load.yaml --set specs.0.client=auto --dry-run", None),
+        (
             "search load.yaml --from 50 --to 20 --dry-run",
             Some("--from has no effect"),
         ),
@@ -563,5 +568,42 @@ fn disruption_without_a_rate_limit_creates_an_object() {
             .assert_exit_code(0)
             .text();
         assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn ignored_parts_of_a_request_are_reported() {
+    let kperf = kperf!();
+    let list =
+        "request: {verb: list, manifest: {apiVersion: v1, kind: Pod, metadata: {labels: {a: b}}}";
+    let steps = "name: a, steps: [{path: /api/v1/nodes/node-1, capture: {a: /kind}}";
+    let pods = "shares: 1, staleList: {version: v1, resource: pods";
+    for (keys, request, expected) in [
+        (
+            "",
+            format!("{list}}}"),
+            Some("ignores the manifest's `metadata.labels`"),
+        ),
+        ("", format!("{list}, query: {{labelSelector: a=b}}}}"), None),
+        (
+            ", contentType: protobuf",
+            format!("{steps}]"),
+            Some("accept only JSON"),
+        ),
+        (
+            ", contentType: protobuf",
+            format!("{steps}, path: /version]"),
+            None,
+        ),
+        (
+            "",
+            format!("{pods}, namespace: $NAMESPACE}}"),
+            Some("used as literal text"),
+        ),
+        ("", format!("{pods}, namespace: $namespace}}"), None),
+    ] {
+        let load = profile(&format!("total: 1{keys}")).replace(GET, &format!("{{{request}}}"));
+        kperf.write("load.yaml", &load);
+        assert_warnings(&warnings(&kperf, "run load.yaml", 0), expected.as_slice());
     }
 }

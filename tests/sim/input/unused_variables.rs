@@ -211,7 +211,7 @@ fn changed_digits_inside_a_variable_are_reported() {
     );
     assert_eq!(
         warned_keys(&kperf, "load.yaml"),
-        json!(["variables.b[2]", "variables.c.d.e"])
+        json!(["variables.b", "variables.c"])
     );
 }
 
@@ -310,6 +310,11 @@ fn syntax_of_helm_is_reported() {
     for (flag, expected) in [
         ("--set a=1,b=3", &["use one --set for each key"][..]),
         ("--set a=app=web,b=3", &[]),
+        ("--set a=app,tier=web", &[]),
+        (
+            "--set specs.0.requests.0.request.query.ids[0]=a",
+            &["`ids[0]` is a key"],
+        ),
         (r#"--set a="1,b=3""#, &[]),
         ("--set a=[1.30]", &["1.30 becomes 1.3"]),
         (r#"--set a=[1.3,"1.30"]"#, &[]),
@@ -353,7 +358,7 @@ fn override_applies_to_the_file_of_observe() {
     kperf.write("load.yaml", &profile("total: 2"));
     kperf.write(
         "both.yaml",
-        &profile("total: 2").replacen('{', &format!("{{{variables}, "), 1),
+        &profile("total: 2").replacen('{', &format!("{{{variables}, description: $limit, "), 1),
     );
     let observe = format!("observe: [{{name: app, url: '{}'}}]", endpoint.url());
     kperf.write(
@@ -364,11 +369,15 @@ fn override_applies_to_the_file_of_observe() {
         ("load.yaml", 0),
         ("load.yaml --set limit=50MiB", 3),
         ("load.yaml --vary limit=50MiB,1GiB", 3),
-        ("both.yaml --set limit=50MiB", 3),
     ] {
         let command = format!("run {flags} --observe components.yaml");
         assert_warnings(&warnings(&kperf, &command, exit_code), &[]);
     }
+    let command = "run both.yaml --set limit=50MiB --observe components.yaml";
+    assert_warnings(
+        &warnings(&kperf, command, 0),
+        &["variables.limit: keeps its value"],
+    );
 }
 
 #[test]
@@ -383,4 +392,27 @@ fn named_values_may_be_versions() {
         .run(&["run", "load.yaml", "--sim=pods=0", "--dry-run"])
         .assert_exit_code(0)
         .assert_stderr_contains(&["variant release=1.9", "variant release=1.10"]);
+}
+
+#[test]
+fn template_variable_that_is_varied_under_another_spelling_is_reported() {
+    let kperf = kperf!();
+    let step = "measurements: [{method: Sleep, identifier: a, params: {duration: {{.CL2_N}}ms}}]";
+    kperf.write("test.yaml", &format!("name: t\nsteps:\n- {step}\n"));
+    for (flag, is_reported) in [("--set=overrides.CL2_N=3", true), ("--seed=1", false)] {
+        let output = kperf.run(&[
+            "run",
+            "test.yaml",
+            "--sim=pods=0",
+            "--dry-run",
+            "--vary=CL2_N=1,2",
+            flag,
+        ]);
+        let stderr = output.assert_exit_code(0).stderr;
+        assert_eq!(
+            stderr.contains("--set has no effect"),
+            is_reported,
+            "{stderr}"
+        );
+    }
 }

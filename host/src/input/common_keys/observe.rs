@@ -9,14 +9,18 @@ use std::{collections::BTreeSet, path::Path};
 use kperf_cluster::observe::ComponentSpec;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text::file::{self, Kind};
+use kperf_variables::used_in;
 use serde_json::{Value, json};
 
 pub(super) use self::control_plane::{CONTROL_PLANE, CONTROL_PLANE_KEYS};
 pub use self::{address::substitute_run_scope, entry::OBSERVE_KEYS};
-use super::COMMON_KEYS;
+use super::{COMMON_KEYS, CommonKeys};
 use crate::{
     input::{
-        document::{Document, FieldReader, Problem, ProfileError, source_map::item_path},
+        document::{
+            Document, FieldReader, Problem, ProfileError,
+            source_map::{item_path, key_path},
+        },
         overrides::{Override, Overrides},
         variables,
     },
@@ -75,12 +79,13 @@ impl Components {
         self.finish(reader)
     }
 
-    /// Reads a value of `--observe`. `directory` is the value of `--files`.
+    /// Reads a value of `--observe`. `directory` is the value of `--files`, and `main` has the keys of the workload's file.
     pub fn add_flag(
         &mut self,
         text: &str,
         directory: Option<&Path>,
         overrides: &[Override],
+        main: &CommonKeys,
     ) -> Result<(), ProfileError> {
         let path = Path::new(text);
         let document = if text.trim_start().starts_with('{') {
@@ -93,6 +98,7 @@ impl Components {
                 document,
                 &FileAccess::new(directory, Some(path), true),
                 overrides,
+                main,
             );
         } else {
             let entry =
@@ -120,15 +126,15 @@ impl Components {
         paths.filter_map(declared).flatten().collect()
     }
 
-    /// Reads the file of `--observe`. Of the run's `overrides`, those of the variables that the file declares apply.
+    /// Reads the file of `--observe`.
     fn add_file(
         &mut self,
         mut document: Document,
         files: &FileAccess,
         overrides: &[Override],
+        main: &CommonKeys,
     ) -> Result<(), ProfileError> {
-        let is_declared = |item: &&Override| document.value["variables"].get(item.name()).is_some();
-        let overrides = Overrides(overrides.iter().filter(is_declared).cloned().collect());
+        let overrides = self.select_overrides(&document, overrides, main);
         // The components may need no variable.
         if let Err(error) = variables::resolve_load(&mut document, &overrides, Vec::new()) {
             self.warnings.extend(error.problems);
@@ -158,6 +164,42 @@ impl Components {
             reader.warnings.push(document.problem(key, message));
         }
         self.finish(reader)
+    }
+
+    /// Returns the overrides of the variables that only this file declares, and warns about its other overridden variables.
+    fn select_overrides(
+        &mut self,
+        document: &Document,
+        overrides: &[Override],
+        main: &CommonKeys,
+    ) -> Overrides {
+        let text = document.to_json().unwrap_or_default().to_string();
+        let mut selected = Vec::new();
+        for item in overrides {
+            let (name, source) = (item.name(), item.source());
+            if document.value["variables"].get(&name).is_none() {
+                continue;
+            }
+            let path = key_path("variables", &name);
+            let is_in_main_file = main
+                .document
+                .as_ref()
+                .is_some_and(|file| file.position(&path).is_some());
+            let message = if is_in_main_file || !main.variables.contains_key(&name) {
+                format!(
+                    "keeps its value, because {source} sets `{name}` of the workload; to set this variable, give it another name"
+                )
+            } else if used_in(&text, &main.variables).contains(name.as_str()) {
+                selected.push(item.clone());
+                continue;
+            } else {
+                format!(
+                    "{source} has no effect on this variable, because nothing refers to `${name}`"
+                )
+            };
+            self.warnings.push(document.problem(&path, message));
+        }
+        Overrides(selected)
     }
 
     fn add_entry(&mut self, document: &Document, files: &FileAccess) -> Result<(), ProfileError> {

@@ -3,26 +3,43 @@
 
 use std::path::Path;
 
-use super::{Override, OverrideValue};
+use serde_json::{Map, Value};
+
+use super::{Override, OverrideValue, split_index};
 use crate::input::document::Document;
 
 impl Override {
-    /// `splits_assignments` is true if the file's format accepts several key paths in one flag.
-    pub fn likely_mistake(&self, splits_assignments: bool) -> Option<String> {
+    /// `splits_assignments` is true if the file's format accepts several key paths in one flag. `variables` are those of the file.
+    pub fn likely_mistake(
+        &self,
+        splits_assignments: bool,
+        variables: &Map<String, Value>,
+    ) -> Option<String> {
+        let name = self.name();
+        if let Some(key) = self.path.iter().find(|key| split_index(key).is_some()) {
+            return Some(format!(
+                "`{key}` is a key with brackets, not an item of a list; to add a list, set it as JSON, such as [\"a\"]"
+            ));
+        }
         let OverrideValue::Text(text) = &self.value else {
             return None;
         };
         if self.is_varied || self.source() != "--set" {
             return None;
         }
-        let name = self.name();
-        if text.starts_with(['[', '{']) && serde_json::from_str::<serde_json::Value>(text).is_ok() {
+        if text.starts_with(['[', '{']) && serde_json::from_str::<Value>(text).is_ok() {
             let document = Document::parse_plain(text, Path::new(""), false).ok()?;
-            let problem = document.changed_digits("", &document.value).pop()?;
+            let problem = document.changed_digits("", &document.value)?;
             return Some(format!("--set {name}: {}", problem.message));
         }
         let is_split = splits_assignments && self.clone().split_assignments().len() > 1;
-        (has_further_assignment(self.unquoted_text()?) && !is_split).then(|| {
+        let next = next_assignment(self.unquoted_text()?).filter(|_| !is_split)?;
+        // A label selector such as `app,tier=web` has the same syntax.
+        let is_key = match variables.is_empty() {
+            true => !name.to_ascii_lowercase().ends_with("selector"),
+            false => variables.contains_key(next) || next.contains('.'),
+        };
+        is_key.then(|| {
             format!(
                 "--set {name}: the text after the comma is a part of the value; use one --set for each key, \
                  or quote the value: --set '{name}=\"VALUE\"'"
@@ -31,16 +48,13 @@ impl Override {
     }
 }
 
-/// Recognises Helm's `--set a=1,b=2`. The value of `--set selector=a=1,b=2` starts with an assignment.
-fn has_further_assignment(value: &str) -> bool {
-    let Some((first, rest)) = value.split_once(',') else {
-        return false;
-    };
-    let is_name = |text: &str| {
-        text.starts_with(|c: char| c.is_ascii_alphabetic())
-            && text
-                .chars()
-                .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
-    };
-    !first.contains('=') && rest.split_once('=').is_some_and(|(name, _)| is_name(name))
+/// Returns the second name of Helm's `--set a=1,b=2`. The value of `--set selector=a=1,b=2` starts with an assignment.
+fn next_assignment(value: &str) -> Option<&str> {
+    let (first, rest) = value.split_once(',')?;
+    let (name, _) = rest.split_once('=')?;
+    let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+    (is_name && !first.contains('=')).then_some(name)
 }

@@ -401,7 +401,7 @@ impl Resolver<'_> {
         }
         if self.is_first && total > 0 && !duration.is_zero() {
             let message = format!(
-                "both total:{total} and duration:{} are set, duration will be ignored",
+                "both total:{total} and duration:{} are set, duration will be ignored; to use the duration, set the total to 0",
                 duration.as_secs_f64()
             );
             let warning = self.problem(spec, "duration", flags.duration.is_some(), message);

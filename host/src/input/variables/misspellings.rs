@@ -1,6 +1,6 @@
 //! Warns about a `$name` that stays literal text, but is probably a misspelt variable.
 
-use kperf_variables::used_in;
+use kperf_variables::{Token, tokens, used_in};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -36,6 +36,20 @@ const SCRIPT_MARKERS: [&str; 8] = [
 ];
 
 impl CommonKeys {
+    /// The names of namespaces and of almost all objects have no dollar sign.
+    fn literal_in_name(&self, path: &str, text: &str) -> Option<String> {
+        let is_name =
+            path.contains("requests[") && (path.ends_with(".namespace") || path.ends_with(".name"));
+        let is_defined =
+            |name: &str| self.variables.contains_key(name) || RUN_VARIABLES.contains(&name);
+        let is_literal = |token: &Token<'_>| matches!(token, Token::Variable(reference) if !is_defined(reference.name));
+        (is_name && tokens(text, is_defined).iter().any(is_literal)).then(|| {
+            "a name after `$` is used as literal text; this key can use `$namespace`, `$run` and the file's `variables`, \
+             and only `request` and `steps` have `$index` and `$random`"
+                .to_owned()
+        })
+    }
+
     pub fn misspelt_variable_warnings(&self) -> Vec<Problem> {
         let mut warnings = Vec::new();
         if !self.unsubstituted.is_null() {
@@ -49,10 +63,11 @@ impl CommonKeys {
     fn find_misspellings(&self, path: &str, value: &Value, warnings: &mut Vec<Problem>) {
         match value {
             Value::String(text) if !SCRIPT_MARKERS.iter().any(|marker| text.contains(marker)) => {
-                let messages = used_in(text, &self.variables)
+                let mut messages = used_in(text, &self.variables)
                     .into_iter()
                     .filter_map(|name| misspelling(name, &self.variables));
-                warnings.extend(messages.map(|message| self.problem(path, message)));
+                let message = messages.next().or_else(|| self.literal_in_name(path, text));
+                warnings.extend(message.map(|message| self.problem(path, message)));
             }
             Value::Array(items) => {
                 for (index, item) in items.iter().enumerate() {

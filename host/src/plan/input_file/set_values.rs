@@ -3,7 +3,10 @@
 use serde_json::Number;
 
 use super::environment::parse_without_loss;
-use crate::input::{file_types::FileType, overrides::Override};
+use crate::{
+    input::{file_types::FileType, overrides::Override},
+    plan::Warning,
+};
 
 /// Strings that are false in YAML 1.1 or in an environment variable.
 const FALSE_WORDS: [&str; 3] = ["off", "no", "false"];
@@ -56,6 +59,23 @@ pub(super) fn explicit_variables(overrides: &[Override], file_type: &FileType) -
         .filter_map(|item| item.path.get(1).map(String::as_str))
         .collect();
     (!names.is_empty()).then(|| Override::new(key, names, "--set"))
+}
+
+/// Returns a warning for each `--set` whose key an experiment varies under another spelling.
+pub(super) fn replaced_by_varied(overrides: &[Override]) -> Vec<Warning> {
+    let is_replaced = |item: &&Override| {
+        let mut others = overrides.iter();
+        !item.is_varied
+            && item.source() == "--set"
+            && others.any(|other| other.is_varied && other.path == item.path)
+    };
+    let warning = |item: &Override| {
+        Warning::General(format!(
+            "--set has no effect on `{}`: the experiment varies its value",
+            item.name()
+        ))
+    };
+    overrides.iter().filter(is_replaced).map(warning).collect()
 }
 
 fn loses_digits(text: &str) -> bool {

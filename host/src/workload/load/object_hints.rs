@@ -2,10 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use http::{Method, header::USER_AGENT};
+use http::{
+    Method,
+    header::{ACCEPT, USER_AGENT},
+};
 use kperf_generator::Generator;
 
-use super::{phases::PreparedPhase, run_labelling::may_create};
+use super::{
+    generator_request_source::WeightedGenerator, phases::PreparedPhase, run_labelling::may_create,
+};
+use crate::input::profile::ContentType;
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
 const REPEAT_WARNING_HINT: &str = "repeat-warning";
@@ -19,6 +25,8 @@ pub struct ObjectHints {
     pub may_create: bool,
     /// Whether all templates have their own `User-Agent`.
     pub sets_user_agent: bool,
+    /// Whether all templates have their own header `Accept` for JSON.
+    accepts_only_json: bool,
     /// The path of a template, and its warning.
     repeat_warnings: BTreeSet<(String, String)>,
     config_warnings: BTreeSet<String>,
@@ -52,6 +60,10 @@ impl ObjectHints {
             .take(MAX_WARNINGS);
         Self {
             may_create: creates,
+            accepts_only_json: generator.templates().iter().all(|template| {
+                let accept = template.headers.get(ACCEPT);
+                accept.is_some_and(|value| value.as_bytes().starts_with(b"application/json"))
+            }),
             sets_user_agent: (generator.templates().iter())
                 .all(|template| template.headers.contains_key(USER_AGENT)),
             config_warnings: config_warnings.collect(),
@@ -64,6 +76,15 @@ impl ObjectHints {
 pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
     let mut warnings = repetition_warnings(phases, is_repeated);
     for phase in phases {
+        let is_json = |entry: &WeightedGenerator| entry.object_hints.accepts_only_json;
+        if phase.content_type != ContentType::Json && phase.generators.iter().all(is_json) {
+            warnings.insert(format!(
+                "the content type `{}` has no effect on {}, because all its requests accept only JSON; \
+                 remove their `capture` or their header `Accept`",
+                phase.content_type.as_str(),
+                phase.config.name
+            ));
+        }
         for entry in &phase.generators {
             let messages = entry.object_hints.config_warnings.iter();
             warnings.extend(messages.map(|message| format!("{}: {message}", entry.location)));

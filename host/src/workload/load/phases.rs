@@ -45,6 +45,7 @@ pub struct PreparedPhase {
     /// Set if the phase is one of several concurrent loads.
     pub own_connections: Option<Connections>,
     pub has_auto_conns: bool,
+    pub content_type: ContentType,
 }
 
 /// The duration of the phases, as far as it does not depend on the server.

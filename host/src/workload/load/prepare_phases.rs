@@ -112,6 +112,7 @@ pub fn prepare_phases(
             config: config.clone(),
             warm_up: warm_up.filter(|_| phases.is_empty() || own_connections.is_some()),
             own_connections,
+            content_type: resolved.connections(phases.len()).content_type,
             has_auto_conns: resolved.connections(phases.len()).is_auto,
             generators,
         });

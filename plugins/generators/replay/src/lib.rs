@@ -59,7 +59,8 @@ pub struct Config {
     #[serde(default = "default_speed")]
     #[schemars(range(min = 0.001, max = 1000.0))]
     speed: f64,
-    /// Namespace renames, in which `*` matches any text: `{"team-*": "copy-of-team-*"}`. The longest pattern wins.
+    /// Namespace renames, in which `*` matches any text: `{"team-*": "copy-of-team-*"}`. A narrower pattern
+    /// takes precedence over one that includes it.
     #[serde(default)]
     namespaces: BTreeMap<String, String>,
     /// Also replay writes, if the log contains their bodies (audit level `Request`).

@@ -1,10 +1,10 @@
 //! Renames namespaces, so that one cluster's log can be replayed against copies of its namespaces.
 
-use std::{borrow::Cow, cell::Cell, cmp::Reverse, collections::BTreeMap};
+use std::{borrow::Cow, cell::Cell, collections::BTreeMap};
 
 use kperf_sdk::Failure;
 
-/// The rule with the longest matching pattern wins.
+/// The first matching rule wins. The order is alphabetical, except that a rule precedes those that match all its names.
 #[derive(Debug, Default)]
 pub(crate) struct NamespaceRenamer(Vec<Rule>);
 
@@ -60,19 +60,19 @@ impl NamespaceRenamer {
                 ),
             ));
         }
-        let mut rules = Vec::from_iter(patterns.into_iter().map(|(text, to)| Rule {
-            from: Pattern::new(&text),
-            to: Pattern::new(&to),
-            text,
-            is_used: Cell::new(false),
-        }));
-        rules.sort_by_key(|rule| {
-            let has_wildcard = rule.from.suffix.is_some();
-            (
-                Reverse(rule.text.len() - usize::from(has_wildcard)),
-                has_wildcard,
-            )
-        });
+        let mut rules = Vec::<Rule>::with_capacity(patterns.len());
+        for (text, to) in patterns {
+            let broader = rules
+                .iter()
+                .position(|rule| rule.from.capture(&text).is_some());
+            let rule = Rule {
+                from: Pattern::new(&text),
+                to: Pattern::new(&to),
+                text,
+                is_used: Cell::new(false),
+            };
+            rules.insert(broader.unwrap_or(rules.len()), rule);
+        }
         Ok(Self(rules))
     }
 

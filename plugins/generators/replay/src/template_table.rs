@@ -24,6 +24,8 @@ const MAX_REPORTED_USERS: usize = 50;
 const MAX_USER_TEMPLATES: usize = 2_000;
 /// The number of copies that expect an error. With [`MAX_SHAPES`], it stays below the host's limit on templates.
 const MAX_ERROR_TEMPLATES: usize = 2_000;
+/// The number of warnings that the host reports for one generator.
+const MAX_WARNINGS: usize = 10;
 /// The name under which all further users are reported.
 const OTHER_USERS: &str = "(other)";
 
@@ -46,9 +48,10 @@ impl TemplateTable {
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
         let mut declared = BTreeMap::new();
+        let mut warnings = warnings.iter().take(MAX_WARNINGS);
         let mut table = Self::declare_shapes(log, |mut template| {
-            if declared.is_empty() && !warnings.is_empty() {
-                template = template.hint("config-warning", warnings.join("; "));
+            for warning in warnings.by_ref() {
+                template = template.hint("config-warning", warning);
             }
             let id = templates.add(template.clone());
             declared.insert(id, template);

@@ -130,6 +130,10 @@ impl<'a> Endpoint<'a> {
             Verb::DeleteCollection => {
                 selectors::push(&mut url, &object["metadata"], config).map_err(locate)?
             }
+            // A file usually has the manifest of other requests too.
+            Verb::List if config.manifest.is_some() => {
+                selectors::list_warning(&object["metadata"], config)
+            }
             _ => None,
         };
         let is_named = object.pointer("/metadata/name").is_some();

@@ -1,4 +1,4 @@
-//! Restricts a `deletecollection` to the objects that its manifest describes.
+//! Restricts a `deletecollection` to the objects that its manifest describes. A `list` is never restricted.
 
 use kperf_sdk::generator::prelude::*;
 
@@ -7,6 +7,21 @@ use crate::{
     headers::scalar_text,
     url::Url,
 };
+
+/// Returns a warning if the manifest of a `list` looks like a filter.
+pub(crate) fn list_warning(metadata: &Value, config: &RequestConfig) -> Option<String> {
+    let has_selector = ["labelSelector", "fieldSelector"]
+        .iter()
+        .any(|key| config.query.contains_key(*key));
+    let key = ["labels", "name"]
+        .into_iter()
+        .find(|key| !metadata[key].is_null())?;
+    (!has_selector).then(|| {
+        format!(
+            "`list` ignores the manifest's `metadata.{key}`; remove the key, or set `labelSelector` or `fieldSelector` in `query`"
+        )
+    })
+}
 
 /// Appends selectors for the labels and the name in `metadata`. A selector in `query` takes precedence, so that the
 /// manifest from which a load creates many objects can also delete them. Returns a warning in that case.

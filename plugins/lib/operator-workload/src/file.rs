@@ -89,6 +89,7 @@ pub(crate) struct Ready {
     /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
     field: Option<String>,
     /// The value that `field` must have. Without it, the field must exist.
+    #[schemars(extend("x-keeps-text" = true))]
     equals: Option<Value>,
     /// Evaluates `condition` or `field` on an object that the measured object owns.
     child: Option<Child>,

@@ -40,7 +40,7 @@ fn wildcard_renames_namespaces_in_paths_and_service_accounts() {
 }
 
 #[test]
-fn longest_pattern_wins() {
+fn narrower_pattern_wins() {
     let pairs = [
         ("*", "rest"),
         ("ns-*", "some"),
