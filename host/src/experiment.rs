@@ -141,6 +141,11 @@ impl<'a> Experiment<'a> {
         let redactor = Redactor::new(&file, &files);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
+        let mut file_warnings = Vec::from_iter(file.warnings.iter().map(ToString::to_string));
+        file_warnings.extend(likely_mistakes::dropped_tolerances(
+            &spec.tolerances,
+            &options.table.tolerances,
+        ));
         let table = options.table.clone().or(TableOptions {
             columns: spec.columns,
             baseline: spec.baseline,
@@ -161,7 +166,7 @@ impl<'a> Experiment<'a> {
                 .map(str::to_owned)
                 .collect(),
             variables: file.variables,
-            file_warnings: file.warnings.iter().map(ToString::to_string).collect(),
+            file_warnings,
             written_levels: serde_json::to_string(&file.written[experiment::KEY]["vary"])
                 .unwrap_or_default(),
             factor_specs: spec.factors,

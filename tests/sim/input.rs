@@ -2,6 +2,7 @@
 
 mod file_encodings;
 mod file_types;
+mod ineffective_experiments;
 mod inline_manifests;
 mod input_limits;
 mod invalid_input;

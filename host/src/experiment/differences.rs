@@ -7,6 +7,7 @@ use std::{
     path::PathBuf,
 };
 
+use kperf_cluster::LoadedTarget;
 use kperf_text::file::{self, Kind};
 use kperf_variables::used_in;
 use serde_json::Value;
@@ -21,6 +22,7 @@ use crate::{
     input::{common_keys::experiment::CommandSpec, overrides::Override},
     plan::{self, template_variable_names},
     process::exit_code::ExitError,
+    run::target::TargetChoice,
     terminal::did_you_mean::closest_match,
 };
 
@@ -29,7 +31,7 @@ use crate::{
 struct Signature<'a> {
     plan: &'a str,
     /// The plan has the load flags, but not the target or the runners.
-    flags: Vec<&'a (&'static str, String)>,
+    flags: Vec<(&'static str, String)>,
     commands: Vec<&'a CommandSpec>,
     /// The values that the commands read from their environment.
     environment: Vec<&'a Value>,
@@ -82,6 +84,10 @@ impl Experiment<'_> {
                     .flags
                     .iter()
                     .filter(|(flag, _)| !is_load_flag(flag))
+                    .map(|(flag, value)| {
+                        let target = (*flag == "context").then(|| self.resolve_context(variant));
+                        (*flag, target.flatten().unwrap_or_else(|| value.clone()))
+                    })
                     .collect(),
                 commands: variant.commands().collect(),
                 environment: (variant.values.iter())
@@ -97,6 +103,17 @@ impl Experiment<'_> {
             .collect();
         warnings.extend(unused.into_values());
         warnings
+    }
+
+    /// Returns the server and the user of a variant's context, unless a command may yet change them.
+    fn resolve_context(&self, variant: &Variant) -> Option<String> {
+        let choice = self.request(variant).ok()?.target.choice;
+        match choice {
+            Ok(TargetChoice::Cluster(cluster)) if variant.before.is_empty() => {
+                Some(LoadedTarget::load(&cluster.source).ok()?.server_and_user())
+            }
+            _ => None,
+        }
     }
 
     /// Checks the variables of `--set` and `--variables`. Call this after the files of all variants were opened.

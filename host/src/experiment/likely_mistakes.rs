@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, iter::zip};
 
+use kperf_results::compare::Tolerance;
 use kperf_variables::used_in;
 
 use super::{
@@ -33,6 +34,10 @@ impl Experiment<'_> {
         if self.repeat == 1 && !self.table.tolerances.is_empty() {
             let message =
                 "a tolerance cannot be tested with one run of each variant; add --repeat 5";
+            warnings.push(message.to_owned());
+        }
+        if self.variants.len() == 1 && !self.table.tolerances.is_empty() {
+            let message = "a tolerance cannot be tested with one variant; add --vary";
             warnings.push(message.to_owned());
         }
         warnings
@@ -136,7 +141,21 @@ impl Experiment<'_> {
     }
 }
 
-/// Only a shell expands an environment variable in an argument. An argument with spaces may be a script for another program.
+/// `--tolerance` replaces all tolerances of the file, also those for other measures.
+pub(super) fn dropped_tolerances(in_file: &[String], of_flags: &[String]) -> Vec<String> {
+    let measure = |text: &String| text.parse::<Tolerance>().ok().map(|parsed| parsed.measure);
+    let is_dropped = |text: &&String| {
+        !of_flags.is_empty() && of_flags.iter().all(|flag| measure(flag) != measure(text))
+    };
+    let warning = |text| {
+        format!(
+            "the file's tolerance `{text}` has no effect, because --tolerance replaces the whole list; to keep it, add --tolerance '{text}'"
+        )
+    };
+    in_file.iter().filter(is_dropped).map(warning).collect()
+}
+
+/// Only a shell expands an environment variable in an argument, or interprets an operator. An argument with spaces may be a script for another program.
 fn missing_shell(command: &CommandSpec) -> Option<String> {
     let is_reference = |word: &String| {
         !word.contains(char::is_whitespace)
@@ -145,12 +164,23 @@ fn missing_shell(command: &CommandSpec) -> Option<String> {
                 .contains(&format!("${ENVIRONMENT_PREFIX}"))
     };
     let has_shell = command.words.iter().any(|word| word == "-c");
-    (!has_shell && command.words.iter().any(is_reference)).then(|| {
-        format!(
-            "{} receives `${ENVIRONMENT_PREFIX}…` as text, because commands run without a shell; use `sh -c`",
-            command.program()
-        )
-    })
+    let is_operator = |word: &&String| matches!(word.as_str(), "&&" | "||" | "|" | ">" | ">>");
+    // `--before` rejects an operator that is not in quotes.
+    let operator = command
+        .words
+        .iter()
+        .find(is_operator)
+        .filter(|_| command.location.is_some());
+    let reference = command
+        .words
+        .iter()
+        .any(is_reference)
+        .then(|| format!("${ENVIRONMENT_PREFIX}…"));
+    let text = reference.or(operator.cloned()).filter(|_| !has_shell)?;
+    Some(format!(
+        "{} receives `{text}` as text, because commands run without a shell; use `sh -c`",
+        command.program()
+    ))
 }
 
 /// Finds a number that its thousands separator has split into two values.

@@ -70,9 +70,8 @@ impl Experiment<'_> {
         warnings.extend(self.difference_warnings(&plans, &inputs));
         // The table has its own findings about tolerances.
         let tolerances = self.table.tolerances.iter().flat_map(|text| text.parse());
-        let ratio_warnings =
-            tolerances.filter_map(|tolerance: Tolerance| tolerance.ratio_warning());
-        for warning in warnings.iter().cloned().chain(ratio_warnings) {
+        let tolerance_warnings = Tolerance::warnings(&Vec::from_iter(tolerances));
+        for warning in warnings.iter().cloned().chain(tolerance_warnings) {
             warn(Warning::General(warning));
         }
         Ok(Validated {

@@ -600,10 +600,22 @@ fn ignored_parts_of_a_request_are_reported() {
             format!("{pods}, namespace: $NAMESPACE}}"),
             Some("used as literal text"),
         ),
+        (
+            "",
+            "request: {path: '/version?a=1', query: {a: 2}}".to_owned(),
+            Some("is also in `path`"),
+        ),
+        (
+            "",
+            "request: {path: '/api/v1/nodes?a=1', query: {limit: 1e3}}".to_owned(),
+            None,
+        ),
         ("", format!("{pods}, namespace: $namespace}}"), None),
     ] {
         let load = profile(&format!("total: 1{keys}")).replace(GET, &format!("{{{request}}}"));
         kperf.write("load.yaml", &load);
         assert_warnings(&warnings(&kperf, "run load.yaml", 0), expected.as_slice());
+        let report = kperf.json("report.json").to_string();
+        assert!(!report.contains("limit=1000.0"), "{report}");
     }
 }

@@ -61,9 +61,14 @@ impl LoadedTarget {
     pub fn summary(&self) -> String {
         let context = self.context();
         let context = context.map_or_else(|| "none".to_owned(), |name| format!("{name:?}"));
+        format!("context {context}, {}", self.server_and_user())
+    }
+
+    #[must_use]
+    pub fn server_and_user(&self) -> String {
         let url = self.loaded.config.cluster_url.to_string();
         let (server, user) = (url.trim_end_matches('/'), &self.loaded.user);
-        format!("context {context}, server {server}, user {user}")
+        format!("server {server}, user {user}")
     }
 
     /// See [`resolve`].

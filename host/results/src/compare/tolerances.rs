@@ -19,8 +19,33 @@ pub struct Tolerance {
 }
 
 impl Tolerance {
+    /// Returns a warning for each tolerance that looks like a ratio, or that a later tolerance replaces.
+    pub fn warnings(tolerances: &[Self]) -> Vec<String> {
+        let mut warnings = Vec::from_iter(tolerances.iter().filter_map(Self::ratio_warning));
+        for (index, tolerance) in tolerances.iter().enumerate() {
+            let replaces = |later: &Self| {
+                later.measure == tolerance.measure && later.fraction != tolerance.fraction
+            };
+            if tolerances.iter().skip(index + 1).any(replaces) {
+                warnings.push(format!(
+                    "there are several tolerances {}, and only the last applies; remove the others",
+                    tolerance.scope()
+                ));
+            }
+        }
+        warnings.dedup();
+        warnings
+    }
+
+    fn scope(&self) -> String {
+        self.measure.map_or_else(
+            || "without a measure".to_owned(),
+            |measure| format!("for `{measure}`"),
+        )
+    }
+
     /// Returns a warning for a percentage that looks like a ratio, such as `0.05`.
-    pub fn ratio_warning(&self) -> Option<String> {
+    fn ratio_warning(&self) -> Option<String> {
         let percent = |fraction: f64| (fraction * 1e12).round() / 1e10;
         let (written, meant) = (percent(self.fraction), percent(self.fraction * 100.0));
         (self.is_bare_number && written > 0.0 && written < 1.0).then(|| {
@@ -70,7 +95,7 @@ pub(crate) fn tolerates_failures(tolerances: &[Tolerance]) -> bool {
     tolerance(tolerances, Measure::ErrorRatio).is_some_and(|fraction| fraction > 0.0)
 }
 
-/// Returns a warning for each tolerance that looks like a ratio, or applies to none of the `measures`. `titles` are the
+/// Returns a warning for each tolerance that is probably a mistake, or applies to none of the `measures`. `titles` are the
 /// names of a table's columns, in the same order.
 pub(crate) fn unused_tolerance_findings(
     tolerances: &[Tolerance],
@@ -102,14 +127,8 @@ pub(crate) fn unused_tolerance_findings(
     tolerances
         .iter()
         .filter(|tolerance| !measures.is_empty() && !is_used(tolerance))
-        .map(|tolerance| {
-            let name = tolerance.measure.map_or_else(
-                || "without a measure".to_owned(),
-                |measure| format!("for `{measure}`"),
-            );
-            format!("the tolerance {name} has no effect; {hint}")
-        })
-        .chain(tolerances.iter().filter_map(Tolerance::ratio_warning))
+        .map(|tolerance| format!("the tolerance {} has no effect; {hint}", tolerance.scope()))
+        .chain(Tolerance::warnings(tolerances))
         .map(|message| Finding::warning(code::COMPARE_UNUSED_TOLERANCE, message))
         .collect()
 }

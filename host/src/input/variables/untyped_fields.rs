@@ -66,7 +66,7 @@ fn untyped_uses(
     // Only the traversal is needed, which visits the fields that a variable fills.
     fill_typed_fields(document, values, |document, path| -> Option<Field> {
         let text = field_types::value_at(document, path)?.as_str()?;
-        if is_untyped(document, path) {
+        if !is_quantity(path) && is_untyped(document, path) {
             let name = text.trim_matches(['$', '{', '}']).to_owned();
             uses.borrow_mut()
                 .entry(name)
@@ -75,6 +75,11 @@ fn untyped_uses(
         None
     });
     uses.into_inner()
+}
+
+/// A quantity has the same value as a number and as a string.
+fn is_quantity(path: &[String]) -> bool {
+    matches!(path, [.., parent, _] if ["limits", "requests", "hard"].contains(&parent.as_str()))
 }
 
 /// Returns whether `path` leads into a manifest, a body, a patch or the configuration of a generator. The generator

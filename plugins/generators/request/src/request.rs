@@ -207,6 +207,11 @@ fn require_dry_run(body: &Document, config: &RequestConfig) -> Result<(), Failur
 fn push_query(config: &RequestConfig, endpoint: &mut Endpoint<'_>) -> Result<(), Failure> {
     for (name, value) in &config.query {
         let key = format!("query.{name}");
+        if is_in_path(name, config) {
+            endpoint.warning = Some(format!(
+                "`{key}` is also in `path`, and an API server uses only the first value of most parameters; remove one of them"
+            ));
+        }
         let pushed = endpoint
             .url
             .push_parameter(name, &scalar_text(&key, value)?);
@@ -236,6 +241,14 @@ fn push_query(config: &RequestConfig, endpoint: &mut Endpoint<'_>) -> Result<(),
             .map_err(|message| invalid(name, message))?;
     }
     Ok(())
+}
+
+fn is_in_path(parameter: &str, config: &RequestConfig) -> bool {
+    let path = config.path.as_deref().unwrap_or_default();
+    let (_, query) = path.split_once('?').unwrap_or_default();
+    query
+        .split('&')
+        .any(|pair| pair.split('=').next() == Some(parameter))
 }
 
 fn default_content_type(config: &RequestConfig, method: &str) -> &'static str {

@@ -71,7 +71,12 @@ impl<'a> Url<'a> {
             .and_then(|reference| self.scope.variable(reference.name))
             .filter(|variable| is_typed_parameter(name) && written_text(variable).is_some())
             .map(|variable| into_parsed(variable.clone()).to_string());
-        self.push("=", parsed.as_deref().unwrap_or(value), encoding, encoding)
+        let value = parsed.as_deref().unwrap_or(value);
+        // `1e3` is parsed as `1000.0`, but the numeric parameters are integers.
+        let integer = value
+            .strip_suffix(".0")
+            .filter(|digits| is_typed_parameter(name) && digits.parse::<u64>().is_ok());
+        self.push("=", integer.unwrap_or(value), encoding, encoding)
     }
 
     fn query_separator(&mut self) -> &'static str {

@@ -1,0 +1,86 @@
+//! An experiment warns before its first run about gates, commands and targets that do not work as written.
+
+use kperf_tests::kperf;
+
+use super::unused_input::{assert_warnings, profile};
+
+#[track_caller]
+fn assert_printed_warnings(stderr: &str, expected: Option<&str>) {
+    // The simulator has no RBAC.
+    let lines = stderr
+        .lines()
+        .filter(|line| line.starts_with("warning:") && !line.contains("RBAC"));
+    assert_warnings(
+        &Vec::from_iter(lines.map(str::to_owned)),
+        expected.as_slice(),
+    );
+}
+
+#[test]
+fn replaced_tolerances_and_shell_operators_are_reported() {
+    let kperf = kperf!();
+    let gate = "repeat: 2, vary: {total: [1, 2]}, tolerance: [p50 5%]";
+    for (experiment, flags, expected) in [
+        (gate, &["--tolerance=p50 9%"][..], None),
+        (
+            gate,
+            &["--tolerance=failed 1%"],
+            Some("`p50 5%` has no effect"),
+        ),
+        (
+            gate,
+            &["--tolerance=p50 5%", "--tolerance=p50 9%"],
+            Some("only the last applies"),
+        ),
+        ("repeat: 2, tolerance: 5%", &[], Some("with one variant")),
+        (
+            "before: [echo, a, '&&', echo, b]",
+            &["--allow=echo"],
+            Some("receives `&&` as text"),
+        ),
+        (
+            "before: [sh, -c, 'echo a && echo b']",
+            &["--allow=sh"],
+            None,
+        ),
+    ] {
+        let keys = format!("{{experiment: {{{experiment}}}, ");
+        kperf.write("load.yaml", &profile("total: 1").replacen('{', &keys, 1));
+        let output =
+            kperf.run(&[&["run", "load.yaml", "--sim=pods=0", "--dry-run"], flags].concat());
+        assert_printed_warnings(&output.assert_exit_code(0).stderr, expected);
+    }
+}
+
+#[test]
+fn contexts_with_the_same_server_and_user_are_reported() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let text = std::fs::read_to_string(kperf.path(sim.kubeconfig())).unwrap();
+    let mut config = yaml::documents(&text).unwrap().remove(0);
+    let mut user = config["users"][0].clone();
+    user["name"] = "other".into();
+    config["users"].as_array_mut().unwrap().push(user);
+    let mut contexts = [0; 3].map(|_| config["contexts"][0].clone());
+    for (context, name) in contexts.iter_mut().zip(["old", "copy", "other"]) {
+        context["name"] = name.into();
+    }
+    contexts[2]["context"]["user"] = "other".into();
+    config["contexts"] = contexts.into();
+    config["current-context"] = "old".into();
+    kperf.write("contexts.yaml", &config.to_string());
+    kperf.write("load.yaml", &profile("total: 1"));
+    for (vary, expected) in [
+        ("--vary=context=old,copy", Some("`context` changes nothing")),
+        ("--vary=context=old,other", None),
+    ] {
+        let output = kperf.run(&[
+            "run",
+            "load.yaml",
+            "--kubeconfig=contexts.yaml",
+            "--dry-run",
+            vary,
+        ]);
+        assert_printed_warnings(&output.assert_exit_code(0).stderr, expected);
+    }
+}
