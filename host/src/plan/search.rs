@@ -1,5 +1,7 @@
 //! The plan of a capacity search. The built-in `search` benchmark performs the search; this module only configures it.
 
+mod ignored_input;
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -148,7 +150,10 @@ impl Resolver<'_> {
         match workload {
             StepWorkload::None => {}
             StepWorkload::Requests(profile) => config["profile"] = profile,
-            StepWorkload::Pods(pod) => config["pod"] = pod,
+            StepWorkload::Pods(pod) => {
+                self.check_copied_manifest(file.unwrap_or(Path::new("")), &pod, &job)?;
+                config["pod"] = pod;
+            }
             StepWorkload::Operator(file) => {
                 config["operator"] = file.config;
                 document = file.common.document;
@@ -157,6 +162,9 @@ impl Resolver<'_> {
         let mut max_step_duration = MAX_STEP_DURATION;
         if let Some(grow) = &options.grow {
             config["grow"] = options.grow_config(grow)?;
+            if let Some(manifest) = config["grow"]["objects"].get("manifest") {
+                self.check_copied_manifest(grow, manifest, &job)?;
+            }
             max_step_duration = MAX_GROWTH_STEP_DURATION;
         }
         job.timeout = request.timeout.map(|timeout| timeout + max_step_duration);
@@ -296,33 +304,6 @@ impl Resolver<'_> {
         Ok((job, StepWorkload::Operator(Box::new(file))))
     }
 
-    /// An experiment has its own warning about variants that do not differ.
-    fn warn_about_searched_keys(&mut self, keys: &[String]) {
-        let request = self.request;
-        if !request.is_in_experiment {
-            let keys: Vec<_> = keys.iter().map(|key| (key.clone(), "the search")).collect();
-            self.warn_about_hidden_keys(request.input.file(), &keys);
-        }
-    }
-
-    fn warn_about_minimum_counts(&mut self, profile: &Profile) {
-        let (flags, Some(spec)) = (&self.request.load.spec, profile.specs.first()) else {
-            return;
-        };
-        for (key, written, flag) in [
-            ("client", spec.client, flags.client),
-            ("conns", spec.conns, flags.conns),
-        ] {
-            if let (Some(CountOrAuto::Fixed(count)), None) = (written, flag) {
-                let message = format!(
-                    "is only a minimum, because a search adds what the rate needs; for a fixed number, use --{key} {count}"
-                );
-                let path = format!("{}.{key}", spec.path);
-                (self.warn)(Warning::AtKey(profile.common.problem(&path, message)));
-            }
-        }
-    }
-
     fn request_steps(
         &mut self,
         mut profile: Profile,
@@ -345,6 +326,11 @@ impl Resolver<'_> {
         // The search scales the clients itself, so `client: auto` needs no rate here.
         for spec in &mut profile.specs {
             spec.client.take_if(|count| *count == CountOrAuto::Auto);
+        }
+        if options.grown_manifest().is_some() && profile.requests_need_namespace() {
+            let message = "--grow creates its objects in a namespace of its own, so requests to `$namespace` do not see them; \
+                           to measure their effect on a list, list all namespaces";
+            (self.warn)(Warning::General(message.to_owned()));
         }
         self.assign_scope(&mut profile);
         // Validate the profile here, because errors from the plugin cannot include line numbers.
@@ -413,10 +399,14 @@ impl SearchOptions {
         Ok(())
     }
 
+    fn grown_manifest(&self) -> Option<&Path> {
+        let grow = self.grow.as_deref();
+        grow.filter(|grow| !["nodes", "watchers"].map(Path::new).contains(grow))
+    }
+
     /// Builds the plugin's `grow` configuration.
     fn grow_config(&self, grow: &Path) -> Result<Value, ExitError> {
-        let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
-        if !is_object && self.condition.is_some() {
+        if self.grown_manifest().is_none() && self.condition.is_some() {
             bail_usage!("--condition requires an object manifest as the value of --grow");
         }
         if grow == Path::new("nodes") {

@@ -619,3 +619,51 @@ fn ignored_parts_of_a_request_are_reported() {
         assert!(!report.contains("limit=1000.0"), "{report}");
     }
 }
+
+#[test]
+fn search_reports_what_its_copies_of_a_manifest_lack() {
+    let kperf = kperf!();
+    let load = profile("rate: 5, total: 1");
+    kperf.write("load.yaml", &load);
+    kperf.write(
+        "scoped.yaml",
+        &load.replace("nodes/node-1", "namespaces/$namespace/configmaps"),
+    );
+    let map = |keys: &str| format!("{{apiVersion: v1, kind: ConfigMap, {keys}}}");
+    for (file, keys, expected) in [
+        (
+            "load.yaml",
+            "metadata: {name: a-$index}, data: {a: $HOME}",
+            None,
+        ),
+        (
+            "load.yaml",
+            "metadata: {name: a, namespace: b}",
+            Some("`metadata.namespace` has no effect"),
+        ),
+        (
+            "load.yaml",
+            "metadata: {name: a}, data: {a: $padding(9)}",
+            Some("`$padding` is sent as literal text"),
+        ),
+        (
+            "scoped.yaml",
+            "metadata: {name: a}",
+            Some("do not see them"),
+        ),
+    ] {
+        kperf.write("map.yaml", &map(keys));
+        let command = format!("search {file} --grow map.yaml --dry-run");
+        assert_warnings(&warnings(&kperf, &command, 0), expected.as_slice());
+    }
+    kperf
+        .run(&[
+            "search",
+            "--grow=map.yaml",
+            "--namespace=default",
+            "--sim",
+            "--dry-run",
+        ])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["remove --namespace"]);
+}

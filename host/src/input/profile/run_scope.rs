@@ -46,12 +46,16 @@ impl RunScope {
 impl Profile {
     /// Returns whether the load cannot run without a namespace.
     pub fn needs_namespace(&self) -> bool {
-        !self.common.setup.is_empty() || self.entries().any(RequestSpec::needs_namespace)
+        !self.common.setup.is_empty() || self.requests_need_namespace()
     }
 
     /// Returns whether a namespace affects the requests of the built-in generators.
     pub fn uses_namespace(&self) -> bool {
         self.needs_namespace() || self.entries().any(RequestSpec::has_own_variables)
+    }
+
+    pub fn requests_need_namespace(&self) -> bool {
+        self.entries().any(RequestSpec::needs_namespace)
     }
 
     /// Returns the namespace that the run creates for the load, if any.

@@ -1,0 +1,96 @@
+//! Reports the input that a search replaces or does not use.
+
+use std::path::Path;
+
+use kperf_results::compare::VARIABLE_PREFIX;
+use kperf_variables::{Token, tokens};
+use serde_json::Value;
+
+use crate::{
+    input::profile::{CountOrAuto, Profile},
+    plan::{Resolver, Warning},
+    process::exit_code::{ExitError, bail_usage},
+    run::job::Job,
+};
+
+const BUILT_IN_VARIABLES: [&str; 7] = [
+    "namespace",
+    "run",
+    "index",
+    "unique",
+    "random",
+    "payload",
+    "padding",
+];
+
+impl Resolver<'_> {
+    /// An experiment has its own warning about variants that do not differ.
+    pub(super) fn warn_about_searched_keys(&mut self, keys: &[String]) {
+        let request = self.request;
+        if !request.is_in_experiment {
+            let keys: Vec<_> = keys.iter().map(|key| (key.clone(), "the search")).collect();
+            self.warn_about_hidden_keys(request.input.file(), &keys);
+        }
+    }
+
+    pub(super) fn warn_about_minimum_counts(&mut self, profile: &Profile) {
+        let (flags, Some(spec)) = (&self.request.load.spec, profile.specs.first()) else {
+            return;
+        };
+        for (key, written, flag) in [
+            ("client", spec.client, flags.client),
+            ("conns", spec.conns, flags.conns),
+        ] {
+            if let (Some(CountOrAuto::Fixed(count)), None) = (written, flag) {
+                let message = format!(
+                    "is only a minimum, because a search adds what the rate needs; for a fixed number, use --{key} {count}"
+                );
+                let path = format!("{}.{key}", spec.path);
+                (self.warn)(Warning::AtKey(profile.common.problem(&path, message)));
+            }
+        }
+    }
+
+    /// Checks a manifest of which the search creates copies in its own namespace.
+    pub(super) fn check_copied_manifest(
+        &mut self,
+        path: &Path,
+        manifest: &Value,
+        job: &Job,
+    ) -> Result<(), ExitError> {
+        let path = path.display();
+        if self.request.namespace.is_some() {
+            bail_usage!(
+                "a search needs its own namespace for the copies of {path}; remove --namespace"
+            );
+        }
+        if manifest["metadata"]["namespace"].is_string() {
+            (self.warn)(Warning::General(format!(
+                "{path}: `metadata.namespace` has no effect, because a search creates the copies in its own namespace; remove the key"
+            )));
+        }
+        let is_variable = |name: &str| {
+            let mut facts = job.variable_facts.iter();
+            BUILT_IN_VARIABLES.contains(&name)
+                || facts.any(|(fact, _)| fact.strip_prefix(VARIABLE_PREFIX) == Some(name))
+        };
+        // The search replaces these values.
+        let mut sent = manifest.clone();
+        if let Some(metadata) = sent.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.retain(|key, _| key != "name" && key != "namespace");
+        }
+        let text = sent.to_string();
+        let variable = tokens(&text, |_| false)
+            .into_iter()
+            .find_map(|token| match token {
+                Token::Variable(reference) => is_variable(reference.name).then_some(reference.name),
+                Token::Text(_) => None,
+            });
+        if let Some(name) = variable {
+            (self.warn)(Warning::General(format!(
+                "{path}: `${name}` is sent as literal text, because a search substitutes no variables in this manifest; write the value instead"
+            )));
+        }
+        Ok(())
+    }
+}
