@@ -457,8 +457,8 @@
       fix: "Check the name, the statistic and the labels of the column."
     - code: compare/unused-tolerance
       severity: [warning]
-      meaning: "A tolerance applies to no compared metric, or to no column of a table, or it looks like a ratio, such as `0.05`."
-      fix: "Name one of the listed measures, and write the percentage with `%`."
+      meaning: "A tolerance applies to no compared metric, or to no column of a table, or a later tolerance replaces it, or it looks like a ratio, such as `0.05`."
+      fix: "Name each of the listed measures at most once, and write the percentage with `%`."
     - code: compare/failed-thresholds
       severity: [warning]
       meaning: "Runs after the change failed their own thresholds, which do not affect a comparison."

@@ -105,12 +105,12 @@ impl Experiment<'_> {
         warnings
     }
 
-    /// Returns the server and the user of a variant's context, unless a command may yet change them.
+    /// Identifies the target of a variant's context, unless a command may yet change it.
     fn resolve_context(&self, variant: &Variant) -> Option<String> {
         let choice = self.request(variant).ok()?.target.choice;
         match choice {
             Ok(TargetChoice::Cluster(cluster)) if variant.before.is_empty() => {
-                Some(LoadedTarget::load(&cluster.source).ok()?.server_and_user())
+                Some(LoadedTarget::load(&cluster.source).ok()?.identity())
             }
             _ => None,
         }

@@ -163,14 +163,16 @@ fn missing_shell(command: &CommandSpec) -> Option<String> {
                 .replace("${", "$")
                 .contains(&format!("${ENVIRONMENT_PREFIX}"))
     };
-    let has_shell = command.words.iter().any(|word| word == "-c");
-    let is_operator = |word: &&String| matches!(word.as_str(), "&&" | "||" | "|" | ">" | ">>");
+    let has_shell = command.program() == "ssh" || command.words.iter().any(|word| word == "-c");
+    // After an option, such as `cut -d`, the word may be the option's value.
+    let is_operator = |(previous, word): &(&String, &String)| {
+        !previous.starts_with('-') && matches!(word.as_str(), "&&" | "||" | "|" | ">" | ">>")
+    };
     // `--before` rejects an operator that is not in quotes.
-    let operator = command
-        .words
-        .iter()
+    let operator = zip(&command.words, command.words.iter().skip(1))
         .find(is_operator)
-        .filter(|_| command.location.is_some());
+        .filter(|_| command.location.is_some())
+        .map(|(_, word)| word);
     let reference = command
         .words
         .iter()

@@ -322,15 +322,16 @@ impl Resolver<'_> {
                 "{location}: a search sets the rate and the duration of each step itself; remove `stages`, or run the ramp with `kperf-host run`"
             );
         }
-        self.warn_about_minimum_counts(&profile);
+        self.print_minimum_counts(&profile);
         // The search scales the clients itself, so `client: auto` needs no rate here.
         for spec in &mut profile.specs {
             spec.client.take_if(|count| *count == CountOrAuto::Auto);
         }
-        if options.grown_manifest().is_some() && profile.requests_need_namespace() {
-            let message = "--grow creates its objects in a namespace of its own, so requests to `$namespace` do not see them; \
-                           to measure their effect on a list, list all namespaces";
-            (self.warn)(Warning::General(message.to_owned()));
+        if let Some(path) = options.grown_manifest() {
+            self.warn_about_unseen_copies(
+                &profile,
+                &options.grow_config(path)?["objects"]["manifest"],
+            );
         }
         self.assign_scope(&mut profile);
         // Validate the profile here, because errors from the plugin cannot include line numbers.

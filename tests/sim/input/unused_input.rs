@@ -72,7 +72,7 @@ fn request_without_shares_is_reported_in_every_kind_of_run() {
         ("run load.yaml --local --runners 2", 0),
         ("run load.yaml --repeat 2", 0),
         ("rg run --local --runnergroup group.yaml", 0),
-        ("search load.yaml --client 2 --conns 2 --dry-run", 0),
+        ("search load.yaml --dry-run", 0),
     ] {
         assert_warnings(
             &warnings(&kperf, command, exit_code),
@@ -517,11 +517,6 @@ fn value_that_another_setting_limits_is_reported() {
         ),
         ("search load.yaml --to 20 --dry-run", None),
         (
-            "search load.yaml --set specs.0.client=2 --dry-run",
-            Some("is only a minimum"),
-        ),
-        ("search load.yaml --set specs.0.client=auto --dry-run", None),
-        (
             "search load.yaml --from 50 --to 20 --dry-run",
             Some("--from has no effect"),
         ),
@@ -666,4 +661,19 @@ fn search_reports_what_its_copies_of_a_manifest_lack() {
         ])
         .assert_exit_code(2)
         .assert_stderr_contains(&["remove --namespace"]);
+}
+
+#[test]
+fn search_states_that_it_adds_clients() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("client: 2"));
+    for (flag, is_stated) in [("--seed=1", true), ("--client=2", false)] {
+        let output = kperf.run(&["search", "load.yaml", "--sim=pods=0", "--dry-run", flag]);
+        let stderr = output.assert_exit_code(0).stderr;
+        assert_eq!(
+            stderr.contains("`client: 2` is only a minimum"),
+            is_stated,
+            "{stderr}"
+        );
+    }
 }

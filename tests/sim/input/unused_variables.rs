@@ -310,7 +310,10 @@ fn syntax_of_helm_is_reported() {
     for (flag, expected) in [
         ("--set a=1,b=3", &["use one --set for each key"][..]),
         ("--set a=app=web,b=3", &[]),
-        ("--set a=app,tier=web", &[]),
+        (
+            "--set specs.0.requests.0.request.query.labelSelector=app,tier=web",
+            &[],
+        ),
         (
             "--set specs.0.requests.0.request.query.ids[0]=a",
             &["`ids[0]` is a key"],

@@ -64,8 +64,15 @@ impl LoadedTarget {
         format!("context {context}, {}", self.server_and_user())
     }
 
+    /// Is equal for contexts that reach the same server as the same user. Do not print it: a proxy's URL may have a password.
     #[must_use]
-    pub fn server_and_user(&self) -> String {
+    pub fn identity(&self) -> String {
+        let config = &self.loaded.config;
+        let route = (&config.tls_server_name, &config.proxy_url);
+        format!("{} {route:?}", self.server_and_user())
+    }
+
+    fn server_and_user(&self) -> String {
         let url = self.loaded.config.cluster_url.to_string();
         let (server, user) = (url.trim_end_matches('/'), &self.loaded.user);
         format!("server {server}, user {user}")

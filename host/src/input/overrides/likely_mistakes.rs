@@ -18,7 +18,8 @@ impl Override {
         let name = self.name();
         if let Some(key) = self.path.iter().find(|key| split_index(key).is_some()) {
             return Some(format!(
-                "`{key}` is a key with brackets, not an item of a list; to add a list, set it as JSON, such as [\"a\"]"
+                "{}: `{key}` is a key with brackets, not an item of a list; to add a list, set it as JSON, such as [\"a\"]",
+                self.source()
             ));
         }
         let OverrideValue::Text(text) = &self.value else {
@@ -35,10 +36,9 @@ impl Override {
         let is_split = splits_assignments && self.clone().split_assignments().len() > 1;
         let next = next_assignment(self.unquoted_text()?).filter(|_| !is_split)?;
         // A label selector such as `app,tier=web` has the same syntax.
-        let is_key = match variables.is_empty() {
-            true => !name.to_ascii_lowercase().ends_with("selector"),
-            false => variables.contains_key(next) || next.contains('.'),
-        };
+        let lower_case = name.to_ascii_lowercase();
+        let is_selector = lower_case.contains("sel") || lower_case.contains("label");
+        let is_key = !is_selector || variables.contains_key(next);
         is_key.then(|| {
             format!(
                 "--set {name}: the text after the comma is a part of the value; use one --set for each key, \

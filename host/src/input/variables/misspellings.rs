@@ -38,8 +38,10 @@ const SCRIPT_MARKERS: [&str; 8] = [
 impl CommonKeys {
     /// The names of namespaces and of almost all objects have no dollar sign.
     fn literal_in_name(&self, path: &str, text: &str) -> Option<String> {
-        let is_name =
-            path.contains("requests[") && (path.ends_with(".namespace") || path.ends_with(".name"));
+        // A third-party generator may have its own variables in `name`.
+        let is_name = path.contains("requests[")
+            && (path.ends_with(".namespace")
+                || path.ends_with(".name") && !path.contains(".config."));
         let is_defined =
             |name: &str| self.variables.contains_key(name) || RUN_VARIABLES.contains(&name);
         let is_literal = |token: &Token<'_>| matches!(token, Token::Variable(reference) if !is_defined(reference.name));

@@ -11,6 +11,7 @@ use crate::{
     plan::{Resolver, Warning},
     process::exit_code::{ExitError, bail_usage},
     run::job::Job,
+    terminal,
 };
 
 const BUILT_IN_VARIABLES: [&str; 7] = [
@@ -33,7 +34,8 @@ impl Resolver<'_> {
         }
     }
 
-    pub(super) fn warn_about_minimum_counts(&mut self, profile: &Profile) {
+    /// This is no warning, because every profile of kperf has these keys.
+    pub(super) fn print_minimum_counts(&self, profile: &Profile) {
         let (flags, Some(spec)) = (&self.request.load.spec, profile.specs.first()) else {
             return;
         };
@@ -41,13 +43,30 @@ impl Resolver<'_> {
             ("client", spec.client, flags.client),
             ("conns", spec.conns, flags.conns),
         ] {
-            if let (Some(CountOrAuto::Fixed(count)), None) = (written, flag) {
+            if let (Some(CountOrAuto::Fixed(count @ 1..)), None) = (written, flag) {
                 let message = format!(
-                    "is only a minimum, because a search adds what the rate needs; for a fixed number, use --{key} {count}"
+                    "search: `{key}: {count}` is only a minimum, because each step adds what its rate needs; for a fixed number, use --{key} {count}"
                 );
-                let path = format!("{}.{key}", spec.path);
-                (self.warn)(Warning::AtKey(profile.common.problem(&path, message)));
+                // An experiment resolves each variant several times.
+                if terminal::register_warning(&message) {
+                    terminal::print_message(message);
+                }
             }
+        }
+    }
+
+    /// Warns if a load in the run's namespace names the kind that `--grow` creates in another namespace.
+    pub(super) fn warn_about_unseen_copies(&mut self, profile: &Profile, manifest: &Value) {
+        let kind = manifest["kind"].as_str().unwrap_or_default().to_lowercase();
+        let mut entries = profile.specs.iter().flat_map(|spec| &spec.entries);
+        let names_kind = entries.any(|entry| {
+            let config = entry.config.as_ref().map(Value::to_string);
+            config.unwrap_or_default().to_lowercase().contains(&kind)
+        });
+        if names_kind && profile.requests_need_namespace() {
+            let message = "--grow creates its objects in a namespace of its own, so requests to `$namespace` do not see them; \
+                           to measure their effect on a list, list all namespaces";
+            (self.warn)(Warning::General(message.to_owned()));
         }
     }
 
@@ -79,6 +98,7 @@ impl Resolver<'_> {
         if let Some(metadata) = sent.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.retain(|key, _| key != "name" && key != "namespace");
         }
+        remove_scripts(&mut sent);
         let text = sent.to_string();
         let variable = tokens(&text, |_| false)
             .into_iter()
@@ -92,5 +112,17 @@ impl Resolver<'_> {
             )));
         }
         Ok(())
+    }
+}
+
+/// The script of a container has its own variables.
+fn remove_scripts(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove_scripts),
+        Value::Object(entries) => {
+            entries.retain(|key, _| key != "command" && key != "args");
+            entries.values_mut().for_each(remove_scripts);
+        }
+        _ => {}
     }
 }

@@ -8,9 +8,7 @@ use http::{
 };
 use kperf_generator::Generator;
 
-use super::{
-    generator_request_source::WeightedGenerator, phases::PreparedPhase, run_labelling::may_create,
-};
+use super::{phases::PreparedPhase, run_labelling::may_create};
 use crate::input::profile::ContentType;
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
@@ -75,9 +73,15 @@ impl ObjectHints {
 /// Returns the warnings of all generators. `is_repeated` is true if the whole load runs more than once.
 pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
     let mut warnings = repetition_warnings(phases, is_repeated);
+    let is_json = |phase: &PreparedPhase| {
+        let mut entries = phase.generators.iter();
+        entries.all(|entry| entry.object_hints.accepts_only_json)
+    };
+    let are_all_json = phases.iter().all(is_json);
     for phase in phases {
-        let is_json = |entry: &WeightedGenerator| entry.object_hints.accepts_only_json;
-        if phase.content_type != ContentType::Json && phase.generators.iter().all(is_json) {
+        // Sequential phases share one content type.
+        let is_unused = are_all_json || phase.own_connections.is_some() && is_json(phase);
+        if phase.content_type != ContentType::Json && is_unused {
             warnings.insert(format!(
                 "the content type `{}` has no effect on {}, because all its requests accept only JSON; \
                  remove their `capture` or their header `Accept`",

@@ -13,9 +13,13 @@ pub(crate) fn list_warning(metadata: &Value, config: &RequestConfig) -> Option<S
     let has_selector = ["labelSelector", "fieldSelector"]
         .iter()
         .any(|key| config.query.contains_key(*key));
+    // A name with variables shows that a create shares the manifest.
+    let is_shared = metadata["name"]
+        .as_str()
+        .is_some_and(|name| name.contains('$'));
     let key = ["labels", "name"]
         .into_iter()
-        .find(|key| !metadata[key].is_null())?;
+        .find(|key| !is_shared && !metadata[key].is_null())?;
     (!has_selector).then(|| {
         format!(
             "`list` ignores the manifest's `metadata.{key}`; remove the key, or set `labelSelector` or `fieldSelector` in `query`"
