@@ -324,6 +324,9 @@ impl<'a> Resolver<'a> {
         }
         setup.set_seed(request.seed)?;
         setup.set_pod_security(&access.policy)?;
+        for warning in request.outputs.replaced_settings() {
+            (self.warn)(Warning::General(warning));
+        }
         let outputs = request.outputs.prepare(&mut self.plugins)?;
         // An experiment records the failures of its runs itself.
         if request.mode == Mode::Execute && !request.is_in_experiment {

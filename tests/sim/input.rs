@@ -9,6 +9,7 @@ mod invalid_input;
 mod large_inputs;
 mod unused_input;
 mod unused_variables;
+mod unused_workload_keys;
 mod validate_json;
 mod validation_consistency;
 mod value_types;

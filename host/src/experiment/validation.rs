@@ -66,6 +66,7 @@ impl Experiment<'_> {
         let mut warnings = self.file_warnings.clone();
         warnings.extend(self.unused_override_warnings()?);
         let inputs = Inputs::new(self);
+        warnings.extend(self.base.outputs.replaced_settings());
         warnings.extend(self.likely_mistakes());
         warnings.extend(self.difference_warnings(&plans, &inputs));
         // The table has its own findings about tolerances.

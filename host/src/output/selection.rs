@@ -1,6 +1,9 @@
 //! Resolves `--output NAME[=DEST]` and `--output-set NAME.KEY=VALUE` to exporters with their configurations and destinations.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, bail};
 use kperf_runtime::World;
@@ -64,6 +67,22 @@ impl OutputSelection {
                 .collect(),
             ..self.clone()
         }
+    }
+
+    /// Returns a warning for each key that has several values. A setting applies to all outputs of its exporter.
+    pub fn replaced_settings(&self) -> Vec<String> {
+        let mut values = BTreeMap::<&str, BTreeSet<&str>>::new();
+        for (key, value) in self.settings.iter().filter_map(|text| text.split_once('=')) {
+            values.entry(key).or_default().insert(value);
+        }
+        values.retain(|_, values| values.len() > 1);
+        let warning = |key| {
+            format!(
+                "--output-set {key} has several values, and the last applies to all outputs of the exporter; \
+                 to write another variant, export the saved report with `kperf-host report`"
+            )
+        };
+        values.into_keys().map(warning).collect()
     }
 
     /// Loads the exporters and validates their configurations and destinations.

@@ -150,6 +150,10 @@ impl Resolver<'_> {
         let name = &plugin.manifest().name;
         let is_request = self.plugins.is_builtin(plugin) && request_config::is_generator(name);
         if let Some(config) = config.as_ref().filter(|_| is_request) {
+            if !request.load.expect.is_empty() && !config["expect"].is_null() {
+                let message = "--expect has no effect, because the request has its own `expect`; remove one of them";
+                (self.warn)(Warning::General(message.to_owned()));
+            }
             for message in request_config::unused_key_warnings(config, &input.files, |_| false) {
                 (self.warn)(Warning::General(format!("plugin {name}: {message}")));
             }

@@ -515,6 +515,14 @@ fn value_that_another_setting_limits_is_reported() {
             "run load.yaml --set experiment.repeat=3 --repeat 2",
             Some("--repeat overrides it"),
         ),
+        (
+            "run load.yaml -o a.csv --output-set csv.table=seconds --output-set csv.table=metrics",
+            Some("has several values"),
+        ),
+        (
+            "run --plugin request --set expect=200 --expect 404 --total 1",
+            Some("--expect has no effect"),
+        ),
         ("search load.yaml --to 20 --dry-run", None),
         (
             "search load.yaml --from 50 --to 20 --dry-run",

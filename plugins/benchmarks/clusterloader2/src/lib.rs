@@ -49,6 +49,7 @@ mod names;
 pub mod phase_plan;
 pub mod summary_files;
 pub mod test_config;
+mod unused_keys;
 
 use std::sync::Arc;
 
@@ -88,7 +89,11 @@ impl Benchmark for ClusterLoader2 {
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         config.validate()?;
         let test = load_test(&context, &config)?;
-        for note in &test.notes {
+        for note in test
+            .notes
+            .iter()
+            .chain(&unused_keys::warnings(&config, &test))
+        {
             findings::warning(code::TEST_CONFIG, note);
         }
         for (note, subject) in &test.skipped_measurements {

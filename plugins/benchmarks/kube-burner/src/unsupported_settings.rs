@@ -103,7 +103,52 @@ impl ConfigFile {
         let owners = BTreeSet::from_iter(owners).into_iter().map(|kind| {
             format!("deleting a {kind} also deletes its pods in kperf-host; kube-burner leaves the pods orphaned")
         });
-        hooks.chain(owners).collect()
+        hooks
+            .chain(owners)
+            .chain(self.unused_key_warnings())
+            .collect()
+    }
+
+    /// kube-burner ignores these keys too.
+    fn unused_key_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for job in &self.jobs {
+            let has_percent = job
+                .churn_config
+                .as_ref()
+                .is_some_and(|churn| churn.percent > 0);
+            if has_percent && job.churn().is_none() {
+                warnings.push(format!(
+                    "job {}: `churnConfig` has no effect without `cycles` or `duration`",
+                    job.name
+                ));
+            }
+            if job.job_type != "create" {
+                continue;
+            }
+            for (key, is_set) in [
+                (
+                    "patchType",
+                    job.objects
+                        .iter()
+                        .any(|object| !object.patch_type.is_empty()),
+                ),
+                (
+                    "labelSelector",
+                    job.objects
+                        .iter()
+                        .any(|object| !object.label_selector.is_empty()),
+                ),
+            ] {
+                if is_set {
+                    warnings.push(format!(
+                        "job {}: `{key}` of an object has no effect in a create job",
+                        job.name
+                    ));
+                }
+            }
+        }
+        warnings
     }
 
     /// Returns the keys that this crate's types do not declare, grouped by path prefix, such as `jobs[0].`.

@@ -80,6 +80,7 @@ impl Plan {
         let mut warnings = BTreeSet::new();
         let mut plans = Vec::new();
         let workloads = config.workloads()?;
+        warnings.extend(config.unused_image_warnings(&workloads));
         let names: Vec<String> = workloads
             .iter()
             .map(|workload| workload.name.clone())

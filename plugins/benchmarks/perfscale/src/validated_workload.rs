@@ -114,6 +114,22 @@ pub struct Object {
 }
 
 impl Config {
+    /// Returns a warning for `containerPrefix` and `containerTag`, if no object gets the configured value.
+    pub(crate) fn unused_image_warnings(&self, workloads: &[Workload]) -> Vec<String> {
+        let is_used = |name: &str, value: &str| {
+            let mut objects = workloads.iter().flat_map(|workload| &workload.objects);
+            objects.any(|object| object.variables.get(name).and_then(Value::as_str) == Some(value))
+        };
+        [
+            ("containerPrefix", &self.container_prefix, default_container_prefix()),
+            ("containerTag", &self.container_tag, default_container_tag()),
+        ]
+        .into_iter()
+        .filter(|(name, value, default)| *value != default && !is_used(name, value))
+        .map(|(name, ..)| format!("`{name}` has no effect, because it replaces only an empty `{name}` in `inputVars`; set the value there"))
+        .collect()
+    }
+
     /// Returns the rate limit shared by all workloads; `None` = unlimited.
     pub fn global_limit(&self) -> Result<Option<RateLimit>, Failure> {
         let limit = self.global_config.unwrap_or_default();
@@ -157,7 +173,11 @@ impl Workload {
             churn: None,
             first_replica: 1,
             objects,
-            warnings: Vec::new(),
+            warnings: Vec::from_iter(
+                (workload.iteration_deletion_wait && !workload.iteration_cleanup).then(|| {
+                    format!("{key}.iterationDeletionWait has no effect without `iterationCleanup`")
+                }),
+            ),
         })
     }
 

@@ -36,6 +36,11 @@ impl Thresholds {
         })
     }
 
+    pub fn uses_fallback(&self) -> bool {
+        self.default_ns.is_none()
+            && [self.perc50_ns, self.perc90_ns, self.perc99_ns].contains(&None)
+    }
+
     /// Applies `fallback_ns` to every percentile for which the test config sets no threshold.
     pub fn resolve(&self, fallback_ns: u64) -> ResolvedThresholds {
         let default_ns = self.default_ns.unwrap_or(fallback_ns);

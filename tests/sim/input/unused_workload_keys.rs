@@ -1,0 +1,86 @@
+//! Keys without an effect in the files of other tools cause a warning.
+
+use kperf_tests::{Kperf, kperf};
+
+const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
+
+#[track_caller]
+fn assert_unused(kperf: &Kperf, arguments: &str, expected: Option<&str>) {
+    let command = format!("run {arguments} --sim=pods=0 --dry-run");
+    let output = kperf.run(&Vec::from_iter(command.split_whitespace()));
+    let text = output.assert_exit_code(0).text();
+    let part = format!("{} has no effect", expected.unwrap_or_default());
+    assert_eq!(
+        text.contains(&part),
+        expected.is_some(),
+        "{arguments}: {text}"
+    );
+}
+
+#[test]
+fn reports_unused_keys_of_clusterloader2() {
+    let kperf = kperf!();
+    for (own, expected) in [("", None), (", threshold: 9s", Some("`threshold`"))] {
+        let call = |action: &str| {
+            format!(
+                "{{measurements: [{{method: PodStartupLatency, identifier: a, params: {{{action}}}}}]}}"
+            )
+        };
+        let steps = [call(&format!("action: start{own}")), call("action: gather")].join("\n- ");
+        // In a Go template, two braces would start an action.
+        kperf.write(
+            "test.yaml",
+            &format!("name: t\nsteps:\n- {steps}\n").replace("}}", "} }"),
+        );
+        assert_unused(&kperf, "test.yaml --set threshold=1ms", expected);
+    }
+    assert_unused(&kperf, "--plugin clusterloader2 --set threshold=1ms", None);
+    assert_unused(
+        &kperf,
+        "--plugin clusterloader2 --set overrides.CL2_A=1",
+        Some("`overrides`"),
+    );
+}
+
+#[test]
+fn reports_unused_keys_of_perfscale() {
+    let kperf = kperf!();
+    kperf.write("map.yaml", MAP);
+    for (keys, tag, expected) in [
+        ("", "''", None),
+        ("", "v1", Some("`containerTag`")),
+        (
+            "iterationDeletionWait: true,",
+            "''",
+            Some("iterationDeletionWait"),
+        ),
+    ] {
+        let object = format!(
+            "{{templateFile: map.yaml, replicas: 1, inputVars: {{namespace: a, containerTag: {tag}}}}}"
+        );
+        kperf.write(
+            "test.yaml",
+            &format!("workloads: [{{name: a, iterationCount: 1, {keys} objects: [{object}]}}]"),
+        );
+        assert_unused(&kperf, "test.yaml --set containerTag=v2", expected);
+    }
+}
+
+#[test]
+fn reports_unused_keys_of_kube_burner() {
+    let kperf = kperf!();
+    kperf.write("map.yaml", MAP);
+    let job = "name: a, namespace: a, jobIterations: 1, objects: [{objectTemplate: map.yaml, replicas: 1}]";
+    kperf.write("test.yaml", &format!("jobs: [{{{job}}}]"));
+    let churn = "--set jobs.0.churnConfig.percent=50";
+    for (flags, expected) in [
+        (churn, Some("`churnConfig`")),
+        (&format!("{churn} --set jobs.0.churnConfig.cycles=1"), None),
+        (
+            "--set jobs.0.objects.0.labelSelector.a=b",
+            Some("of an object"),
+        ),
+    ] {
+        assert_unused(&kperf, &format!("test.yaml {flags}"), expected);
+    }
+}
