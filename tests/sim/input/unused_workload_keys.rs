@@ -1,4 +1,4 @@
-//! Keys without an effect in the files of other tools cause a warning.
+//! Keys without an effect in the files of other tools, and in the settings of exporters, cause a warning.
 
 use kperf_tests::{Kperf, kperf};
 
@@ -82,5 +82,43 @@ fn reports_unused_keys_of_kube_burner() {
         ),
     ] {
         assert_unused(&kperf, &format!("test.yaml {flags}"), expected);
+    }
+}
+
+#[test]
+fn reports_unused_settings_of_exporters() {
+    let kperf = kperf!();
+    for (flags, expected) in [
+        ("-o a.json --output-set json.intervalHistograms=true", None),
+        (
+            "-o a.json --output-set json.intervalHistograms=true --output-set json.intervals=false",
+            Some("intervalHistograms"),
+        ),
+        (
+            "-o pushgateway=a.txt --output-set pushgateway.buckets=[1]",
+            None,
+        ),
+        (
+            "-o pushgateway=a.txt --output-set pushgateway.buckets=[1] --output-set pushgateway.latency=summary",
+            Some("buckets"),
+        ),
+        (
+            "-o pushgateway=a.txt --output-set pushgateway.grouping.a=b",
+            Some("grouping"),
+        ),
+        (
+            "-o a.csv --output-set csv.table=seconds --repeat 2",
+            Some("table"),
+        ),
+    ] {
+        let command = format!("run --plugin request --total 1 --sim=pods=0 {flags}");
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let stderr = output.assert_exit_code(0).stderr;
+        let part = format!("{} has no effect", expected.unwrap_or_default());
+        assert_eq!(
+            stderr.contains(&part),
+            expected.is_some(),
+            "{flags}: {stderr}"
+        );
     }
 }

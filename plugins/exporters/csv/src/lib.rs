@@ -60,6 +60,9 @@ impl Exporter for Csv {
 
     fn finish(self, report: Report) -> Result<(), Failure> {
         let experiment = run_result::experiment::Table::from_report(&report);
+        if experiment.is_some() && !matches!(self.table, Table::Requests) {
+            kperf_sdk::warn!("table has no effect, because an experiment has only one table");
+        }
         let (file, rows) = match (&experiment, self.table) {
             (Some(table), _) => ("experiment.csv", experiment::rows(table)),
             (None, Table::Requests) => ("requests.csv", phase_rows(&report)),

@@ -59,6 +59,9 @@ impl Exporter for Json {
                 "maxIntervalBytes has no effect: the intervals of a long run are merged automatically to limit the report size"
             );
         }
+        if config.interval_histograms && !config.intervals {
+            kperf_sdk::warn!("intervalHistograms has no effect without `intervals`");
+        }
         Ok(Self {
             sink: context.sink,
             config,

@@ -80,6 +80,23 @@ impl Default for Config {
 }
 
 impl Config {
+    pub(crate) fn warn_about_unused_keys(&self, is_url: bool) {
+        let default = Self::default();
+        if matches!(self.latency, LatencyType::Summary) && self.buckets != default.buckets {
+            kperf_sdk::warn!("buckets has no effect with `latency: summary`");
+        }
+        for (key, is_set) in [
+            ("job", self.job != default.job),
+            ("grouping", !self.grouping.is_empty()),
+            ("method", matches!(self.method, Method::Post)),
+            ("perInterval", self.per_interval),
+        ] {
+            if is_set && !is_url {
+                kperf_sdk::warn!("{key} has no effect, because the output is not a URL");
+            }
+        }
+    }
+
     /// Checks the rules that the schema cannot express.
     pub(crate) fn validate(&self) -> Result<(), Failure> {
         if self.job.is_empty() {

@@ -42,6 +42,7 @@ impl Exporter for Pushgateway {
                 .hint("next", "use `--output pushgateway=http://HOST:9091`"));
         }
         let is_url = context.sink_kind == "http";
+        config.warn_about_unused_keys(is_url);
         if is_url {
             label_collisions::check(&config, &context)?;
         }
