@@ -44,6 +44,7 @@ use crate::{
         common_keys::experiment::{self, ExperimentFile, ExperimentSpec, FactorSpec},
         format_detection,
         overrides::Overrides,
+        profile::Problem,
     },
     output::{
         live_progress::LiveView,
@@ -284,6 +285,22 @@ fn read_files(
         );
         file.spec = separate.spec;
         file.warnings = separate.warnings;
+        let own_keys = file.written[experiment::KEY]
+            .as_mapping()
+            .into_iter()
+            .flatten();
+        let dropped: Vec<&str> = own_keys
+            .filter_map(|(key, _)| key.as_str())
+            .filter(|key| separate.written[experiment::KEY].get(key).is_none())
+            .collect();
+        if !dropped.is_empty() {
+            let message = format!(
+                "replaces the whole `experiment` of the test's file, so these keys have no effect: {}; copy the keys that should apply",
+                dropped.join(", ")
+            );
+            file.warnings
+                .push(Problem::without_file("--experiment", message));
+        }
         let mut keys = file.written.as_mapping().cloned().unwrap_or_default();
         keys.extend(separate_keys);
         file.written = keys.into();

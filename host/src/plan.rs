@@ -343,6 +343,7 @@ impl<'a> Resolver<'a> {
             if let Some(message) = item.likely_mistake(self.splits_assignments, &common.variables) {
                 (self.warn)(Warning::General(message));
             }
+            self.warn_all(common.untyped_override_warning(item).as_slice());
         }
         self.warn_all(&common.untyped_field_warnings(files));
         self.warn_all(&common.expanded_credential_warnings());

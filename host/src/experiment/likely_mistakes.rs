@@ -26,6 +26,17 @@ impl Experiment<'_> {
                 r#"--vary {name}: the empty value after the last comma is ignored; to run it, use a JSON list such as ["a", ""]"#
             ));
         }
+        for (name, values) in flags
+            .iter()
+            .flatten()
+            .filter_map(|text| text.split_once('='))
+        {
+            if values.starts_with(',') || values.contains(",,") && !values.starts_with('[') {
+                warnings.push(format!(
+                    r#"--vary {name}: one of the values is empty; to confirm that, use a JSON list such as ["", "a"]"#
+                ));
+            }
+        }
         warnings.extend(self.further_assignments());
         warnings.extend(self.replaced_flags());
         warnings.extend(self.replaced_variables());

@@ -165,6 +165,7 @@ fn section_type(section: &str, path: &[String]) -> Option<FieldType> {
         "request" => key_type(&request_keys(), path),
         "single-request" | "step" => match path {
             [_, name] if key == "query" && is_typed_parameter(name) => None,
+            [_] if matches!(key, "dryRun" | "force") => Some(FieldType::Boolean),
             _ => matches!(key, "name" | "query" | "headers").then_some(FieldType::String),
         },
         _ => {

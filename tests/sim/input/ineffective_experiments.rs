@@ -2,7 +2,7 @@
 
 use kperf_tests::kperf;
 
-use super::unused_input::{assert_warnings, profile};
+use super::unused_input::{GET, assert_warnings, profile};
 
 #[track_caller]
 fn assert_printed_warnings(stderr: &str, expected: Option<&str>) {
@@ -81,6 +81,41 @@ fn contexts_with_the_same_server_and_user_are_reported() {
             "--dry-run",
             vary,
         ]);
+        assert_printed_warnings(&output.assert_exit_code(0).stderr, expected);
+    }
+}
+
+#[test]
+fn dropped_keys_and_surprising_values_are_reported() {
+    let kperf = kperf!();
+    let setup =
+        "setup: [manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, spec: {v: $v}}]";
+    let request = "{request: {method: POST, path: /a, body: {}, dryRun: $dry}}";
+    let keys = format!("{{variables: {{v: a, dry: false}}, {setup}, experiment: {{repeat: 2}}, ");
+    kperf.write(
+        "load.yaml",
+        &profile("total: 1")
+            .replace(GET, request)
+            .replacen('{', &keys, 1),
+    );
+    kperf.write("repeat.yaml", "experiment: {repeat: 3}");
+    kperf.write("vary.yaml", "experiment: {vary: {v: [a, b]}}");
+    for (flag, expected) in [
+        ("--experiment=repeat.yaml", None),
+        (
+            "--experiment=vary.yaml",
+            Some("these keys have no effect: repeat"),
+        ),
+        ("--vary=v=,a", Some("one of the values is empty")),
+        (r#"--vary=v=["","a"]"#, None),
+        (
+            "--vary=setup.0.manifest.spec.v=1.29,1.30",
+            Some("a number with other digits"),
+        ),
+        ("--vary=setup.0.manifest.spec.v=1.29,1.31", None),
+        ("--vary=dry=True,False", None),
+    ] {
+        let output = kperf.run(&["run", "load.yaml", "--sim=pods=0", "--dry-run", flag]);
         assert_printed_warnings(&output.assert_exit_code(0).stderr, expected);
     }
 }

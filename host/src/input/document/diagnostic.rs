@@ -38,7 +38,7 @@ impl Problem {
         }
     }
 
-    pub(in crate::input) fn without_file(path: &str, message: impl Into<String>) -> Self {
+    pub fn without_file(path: &str, message: impl Into<String>) -> Self {
         Self {
             file: None,
             position: None,

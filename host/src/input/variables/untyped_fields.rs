@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::manifest_files;
 use crate::{
-    input::{common_keys::CommonKeys, document::Problem, field_types},
+    input::{common_keys::CommonKeys, document::Problem, field_types, overrides::Override},
     plugins::file_access::FileAccess,
 };
 
@@ -39,6 +39,20 @@ impl CommonKeys {
             Some(self.problem(&format!("variables.{name}"), message))
         };
         uses.into_iter().filter_map(warning).collect()
+    }
+
+    /// Like [`Self::untyped_field_warnings`], for an override that sets such a field directly.
+    pub fn untyped_override_warning(&self, item: &Override) -> Option<Problem> {
+        let (file, path) = (&*self.unsubstituted, item.path.as_slice());
+        let parsed = field_types::value_at(file, path).filter(|value| value.is_number())?;
+        let digits = parsed.to_string();
+        let is_changed = item.unquoted_text()? != digits
+            && !is_quantity(path)
+            && is_sent_as_parsed(file, path)
+            && field_types::find(&Value::Null, file, path).is_none();
+        let message = "the type of this field is unknown, so it gets a number with other digits (1.30 becomes 1.3); \
+                       write the shortest form of a number, or put text in double quotes";
+        is_changed.then(|| Problem::without_file(&item.name(), message))
     }
 
     /// Describes the parsed value and the remedy, if the value differs from the text or from the type of the default.
