@@ -8,6 +8,8 @@ mod input_limits;
 mod invalid_input;
 mod large_inputs;
 mod unused_input;
+mod unused_request_keys;
+mod unused_search_input;
 mod unused_variables;
 mod unused_workload_keys;
 mod validate_json;
