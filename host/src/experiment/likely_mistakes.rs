@@ -166,7 +166,8 @@ pub(super) fn dropped_tolerances(in_file: &[String], of_flags: &[String]) -> Vec
     in_file.iter().filter(is_dropped).map(warning).collect()
 }
 
-/// Only a shell expands an environment variable in an argument, or interprets an operator. An argument with spaces may be a script for another program.
+/// Only a shell expands an environment variable in an argument, or interprets an operator.
+/// An argument with spaces may be a script for another program.
 fn missing_shell(command: &CommandSpec) -> Option<String> {
     let is_reference = |word: &String| {
         !word.contains(char::is_whitespace)

@@ -34,7 +34,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// This is no warning, because every profile of kperf has these keys.
+    /// Prints a note instead of a warning, because most kperf profiles set `client` and `conns`.
     pub(super) fn print_minimum_counts(&self, profile: &Profile) {
         let (flags, Some(spec)) = (&self.request.load.spec, profile.specs.first()) else {
             return;
