@@ -4,11 +4,11 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 
-use super::{Input, Mode, RunRequest, input_file::relative_path};
+use super::{Input, Mode, Resolver, RunRequest, input_file::relative_path};
 use crate::{
     input::format_detection::{FileKind, SuiteTest},
     output::live_progress::LiveView,
-    plugins::file_access::FileAccess,
+    plugins::{file_access::FileAccess, opened_files},
     process::{
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
@@ -23,6 +23,10 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
     let has_siblings = runs.len() > 1;
     if has_siblings {
         assign_outputs(&mut runs)?;
+        let checked = check_all(&runs[1..]);
+        earlier_reports::keep();
+        opened_files::take();
+        checked?;
     }
     let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
     for (number, (name, request)) in (1..).zip(runs) {
@@ -46,6 +50,24 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
         worst = worst.combine(result?);
     }
     Ok(worst)
+}
+
+/// Rejects the invalid input of later runs before the first run starts. Each run prints its own warnings.
+fn check_all(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
+    for (name, request) in runs.iter().filter(|(_, run)| run.mode == Mode::Execute) {
+        check(request).map_err(|error| error.exit.with_error(anyhow!("{name}: {error}")))?;
+    }
+    Ok(())
+}
+
+fn check(request: &RunRequest) -> Result<(), ExitError> {
+    let ignore_warning = &mut drop;
+    let mut resolver = Resolver::new(request, request.new_plugins()?, ignore_warning);
+    let kind = resolver.detect_input()?;
+    match split(request, kind.as_ref())? {
+        Some(runs) => check_all(&runs),
+        None => resolver.resolve(kind).map(drop),
+    }
 }
 
 /// Gives each run its own result files. A run that is skipped must not keep the report of an earlier command.
