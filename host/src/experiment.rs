@@ -48,7 +48,7 @@ use crate::{
     },
     output::{
         live_progress::LiveView,
-        run_exporters::{ExportTarget, Exporters, check_outputs, check_table_support},
+        run_exporters::{ExportTarget, Exporters, check_outputs, prepare_for_table},
     },
     plan::{Mode, Outline, RunRequest},
     plugins::file_access::FileAccess,
@@ -200,19 +200,19 @@ impl<'a> Experiment<'a> {
     /// Validates every variant, and then previews or executes the runs.
     pub fn run(&self, live: &LiveView) -> Result<Exit, ExitError> {
         let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
-        let (run_outputs, outputs): (Vec<_>, Vec<_>) = outputs
+        let (run_outputs, mut outputs): (Vec<_>, Vec<_>) = outputs
             .into_iter()
             .partition(ExportTarget::receives_each_run);
-        check_table_support(&outputs)?;
-        check_outputs(&outputs)?;
-        check_outputs(&run_outputs)?;
+        prepare_for_table(&mut outputs)?;
+        let output_warnings = [check_outputs(&outputs)?, check_outputs(&run_outputs)?].concat();
         if self.base.mode == Mode::Execute {
             earlier_reports::track(&outputs);
         }
         // A part of a split number, such as `000`, may be the invalid value.
-        let validated = self
+        let mut validated = self
             .validate(&mut |warning| live.warn(warning))
             .inspect_err(|_| live.warn_all(&self.split_numbers()))?;
+        validated.warnings.extend(output_warnings);
         if self.base.mode == Mode::Preview {
             return self.preview(&validated, live);
         }

@@ -27,6 +27,8 @@ pub struct BeginContext {
     /// `file`, `directory`, `stdout` or `http`.
     pub sink_kind: String,
     pub labels: Vec<Label>,
+    /// Whether the warnings of `begin` go to [`Exporter::config_warnings`] instead of the log.
+    pub holds_warnings: bool,
 }
 
 pub struct Exporter {
@@ -35,6 +37,7 @@ pub struct Exporter {
     exporter: exporter::Guest,
     /// The error that made the instance unusable, if any.
     fatal_error: Option<PluginError>,
+    config_warnings: Vec<String>,
 }
 
 impl fmt::Debug for Exporter {
@@ -63,6 +66,9 @@ impl Plugin {
         let limits = &self.limits;
         let mut guest = Guest::new(identity, limits, None);
         guest.sinks = Some(sinks);
+        if context.holds_warnings {
+            guest.log.hold_warnings();
+        }
         let mut store = guest.into_store(&self.engine, limits.exporter_call_bytes);
         store.set_epoch_deadline(1);
         store.epoch_deadline_async_yield_and_update(1);
@@ -88,6 +94,7 @@ impl Plugin {
             limits.exporter_timeout,
         )?;
         Ok(Exporter {
+            config_warnings: store.data().log.release_warnings(),
             plugin: Arc::clone(self),
             store,
             exporter,
@@ -110,6 +117,12 @@ impl Exporter {
     #[must_use]
     pub fn plugin(&self) -> &Arc<Plugin> {
         &self.plugin
+    }
+
+    /// Empty without [`BeginContext::holds_warnings`].
+    #[must_use]
+    pub fn config_warnings(&self) -> &[String] {
+        &self.config_warnings
     }
 
     /// Passes intervals to the exporter during the run.

@@ -25,6 +25,8 @@ struct LogState {
     message_bytes: usize,
     /// Text printed since the last newline.
     partial_line: Vec<u8>,
+    /// The warnings since [`Log::hold_warnings`], which are not logged.
+    held_warnings: Option<Vec<String>>,
 }
 
 impl Log {
@@ -34,7 +36,17 @@ impl Log {
             messages_left: limits.log_messages,
             message_bytes: limits.log_message_bytes,
             partial_line: Vec::new(),
+            held_warnings: None,
         })))
+    }
+
+    /// Collects the plugin's warnings for [`Log::release_warnings`], instead of logging them.
+    pub(crate) fn hold_warnings(&self) {
+        self.state().held_warnings = Some(Vec::new());
+    }
+
+    pub(crate) fn release_warnings(&self) -> Vec<String> {
+        self.state().held_warnings.take().unwrap_or_default()
     }
 
     fn state(&self) -> MutexGuard<'_, LogState> {
@@ -71,6 +83,7 @@ impl LogState {
                 Level::Trace => tracing::enabled!(target: "plugin", tracing::Level::TRACE),
                 Level::Debug => tracing::enabled!(target: "plugin", tracing::Level::DEBUG),
                 Level::Info => tracing::enabled!(target: "plugin", tracing::Level::INFO),
+                Level::Warn if self.held_warnings.is_some() => true,
                 Level::Warn => tracing::enabled!(target: "plugin", tracing::Level::WARN),
                 Level::Error => tracing::enabled!(target: "plugin", tracing::Level::ERROR),
             }
@@ -86,7 +99,10 @@ impl LogState {
             Level::Trace => tracing::trace!(target: "plugin", plugin, "{line}"),
             Level::Debug => tracing::debug!(target: "plugin", plugin, "{line}"),
             Level::Info => tracing::info!(target: "plugin", plugin, "{line}"),
-            Level::Warn => tracing::warn!(target: "plugin", plugin, "{line}"),
+            Level::Warn => match &mut self.held_warnings {
+                Some(warnings) => warnings.push(line.to_owned()),
+                None => tracing::warn!(target: "plugin", plugin, "{line}"),
+            },
             Level::Error => tracing::error!(target: "plugin", plugin, "{line}"),
         }
         if self.messages_left == 0 {

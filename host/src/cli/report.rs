@@ -18,7 +18,7 @@ use crate::{
     },
     experiment::tabulation,
     input::report_files::{SavedResults, expand_paths, read_saved_results},
-    output::run_exporters::{Exporters, check_table_support},
+    output::run_exporters::{Exporters, prepare_for_table},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run,
@@ -67,9 +67,9 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
         );
     }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
     if run_result::experiment::Table::from_report(&report).is_some() {
-        check_table_support(&outputs)?;
+        prepare_for_table(&mut outputs)?;
     }
     for path in &args.paths {
         for file in expand_paths(slice::from_ref(path)).unwrap_or_default() {

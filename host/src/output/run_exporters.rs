@@ -12,7 +12,7 @@ use anyhow::{Context as _, anyhow};
 use kperf_engine::phase_result::Interval;
 use kperf_report as report;
 use kperf_results::{names::code, report_builder};
-use kperf_runtime::{Plugin, Role};
+use kperf_runtime::{Exporter, Plugin, Role};
 use tokio::sync::mpsc;
 
 pub use self::preflight::check_outputs;
@@ -81,6 +81,15 @@ impl ExportTarget {
         Some((metadata.modified().ok()?, metadata.len()))
     }
 
+    /// Prints and returns the warnings of this output's exporter about its configuration.
+    fn report_warnings(&self, exporter: &Exporter) -> Vec<String> {
+        let messages = exporter.config_warnings().iter();
+        messages
+            .map(|message| format!("output {}: {message}", self.name))
+            .inspect(|warning| terminal::warn(warning))
+            .collect()
+    }
+
     pub fn check(&self) -> Result<(), ExitError> {
         self.destination.check().map_err(|failure| {
             Exit::Usage.with_error(anyhow!(
@@ -106,9 +115,13 @@ impl ExportTarget {
     }
 }
 
-/// Rejects the exporters that would present the table of an experiment as a run without requests.
-pub fn check_table_support(outputs: &[ExportTarget]) -> Result<(), ExitError> {
+/// Announces the table of an experiment to the exporters, and rejects those that would present it as a run without
+/// requests.
+pub fn prepare_for_table(outputs: &mut [ExportTarget]) -> Result<(), ExitError> {
     for output in outputs {
+        output
+            .facts
+            .push(("experiment/table".to_owned(), true.to_string()));
         if !output.writes_tables() {
             return Err(Exit::Usage.with_error(anyhow!(
                 "{}: this exporter cannot write the table of an experiment; use a file that ends in .md, .csv, .json, \
@@ -151,6 +164,8 @@ pub struct Exporters {
     supports_checkpoints: bool,
     /// The command's own outputs that could not be written.
     failures: Vec<&'static str>,
+    /// The printed warnings of the exporters about their configurations.
+    pub config_warnings: Vec<String>,
 }
 
 impl Exporters {
@@ -177,6 +192,7 @@ impl Exporters {
             uses_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
             supports_checkpoints: outputs.iter().any(ExportTarget::supports_checkpoints),
             failures: Vec::new(),
+            config_warnings: Vec::new(),
         };
         if outputs.is_empty() {
             return Ok(exporters);
@@ -189,7 +205,7 @@ impl Exporters {
             .context("cannot start the exporter thread")
             .or_exit(Exit::Failure)?;
         exporters.thread = Some(thread);
-        started_receiver
+        exporters.config_warnings = started_receiver
             .recv()
             .context("the exporter thread exited during startup")
             .or_exit(Exit::Failure)?

@@ -107,6 +107,7 @@ async fn export(
         sink: DESTINATION.to_owned(),
         sink_kind: kind.to_owned(),
         labels: labels.collect(),
+        holds_warnings: false,
     };
     let mut exporter = plugin
         .open_exporter(context, config, sinks)

@@ -87,6 +87,8 @@ impl Run {
         }
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
+        let exporters = Exporters::start_with_labels(outputs, &id, &job.labels)?;
+        job.input_warnings.extend(&exporters.config_warnings);
         let classes = Arc::clone(&job.classes);
         let thresholds = LiveThresholds::new(
             &job.thresholds,
@@ -97,7 +99,7 @@ impl Run {
         Ok(Self {
             period: Period::new(thresholds.clone(), observation.clone()),
             timeout: Timeout::new(job.timeout),
-            exporters: Exporters::start_with_labels(outputs, &id, &job.labels)?,
+            exporters,
             id,
             seed,
             start,

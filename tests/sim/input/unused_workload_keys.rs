@@ -2,6 +2,8 @@
 
 use kperf_tests::{Kperf, kperf};
 
+use super::unused_input::{assert_warnings, warnings};
+
 const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
 
 #[track_caller]
@@ -89,9 +91,9 @@ fn reports_unused_keys_of_kube_burner() {
 fn reports_unused_settings_of_exporters() {
     let kperf = kperf!();
     for (flags, expected) in [
-        ("-o a.json --output-set json.intervalHistograms=true", None),
+        ("--output-set json.intervalHistograms=true", None),
         (
-            "-o a.json --output-set json.intervalHistograms=true --output-set json.intervals=false",
+            "--output-set json.intervalHistograms=true --output-set json.intervals=false",
             Some("intervalHistograms"),
         ),
         (
@@ -111,14 +113,11 @@ fn reports_unused_settings_of_exporters() {
             Some("table"),
         ),
     ] {
-        let command = format!("run --plugin request --total 1 --sim=pods=0 {flags}");
-        let output = kperf.run(&Vec::from_iter(command.split(' ')));
-        let stderr = output.assert_exit_code(0).stderr;
-        let part = format!("{} has no effect", expected.unwrap_or_default());
-        assert_eq!(
-            stderr.contains(&part),
-            expected.is_some(),
-            "{flags}: {stderr}"
+        let command = format!("run --plugin request --total 1 {flags}");
+        let expected = Vec::from_iter(expected.map(|key| format!("{key} has no effect")));
+        assert_warnings(
+            &warnings(&kperf, &command, 0),
+            &Vec::from_iter(expected.iter().map(String::as_str)),
         );
     }
 }

@@ -101,7 +101,7 @@ async fn open_exporter(
         run_id: "r1".into(),
         sink: "out".into(),
         sink_kind: "file".into(),
-        labels: Vec::new(),
+        ..BeginContext::default()
     };
     let config = plugin
         .resolve_config(Some(json!({"misbehave": misbehave})))

@@ -22,12 +22,12 @@ const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
 const INTERVALS_GRACE: Duration = Duration::from_secs(2);
 const CANCELLED: &str = "timed out waiting for a response after the run was interrupted";
 
-/// The body of the exporter thread. Reports through `started` whether all exporters could be opened.
+/// The body of the exporter thread. Sends the exporters' warnings through `started` once all are open.
 pub(super) fn run(
     outputs: Vec<ExportTarget>,
     run_id: &str,
     labels: &[(String, String)],
-    started: &std::sync::mpsc::Sender<anyhow::Result<()>>,
+    started: &std::sync::mpsc::Sender<anyhow::Result<Vec<String>>>,
     inbox: mpsc::UnboundedReceiver<Message>,
 ) -> ExportResult {
     let mut checkpointed = outputs.clone();
@@ -44,7 +44,10 @@ pub(super) fn run(
     });
     match opened {
         Ok((runtime, exporters)) => {
-            started.send(Ok(())).ok();
+            let warnings = exporters
+                .iter()
+                .flat_map(|open| open.target.report_warnings(&open.exporter));
+            started.send(Ok(warnings.collect())).ok();
             runtime.block_on(serve(exporters, &checkpointed, inbox))
         }
         Err(error) => {
@@ -79,6 +82,7 @@ impl OpenExporter {
             sink: ExporterSink::NAME.to_owned(),
             sink_kind: output.destination.kind().to_owned(),
             labels: facts.map(Into::into).collect(),
+            holds_warnings: true,
         };
         let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination.clone());

@@ -17,26 +17,29 @@ use crate::{
 };
 
 /// Rejects an unwritable destination, and an exporter that rejects its configuration or the kind of its destination.
-/// Nothing is written or sent.
-pub fn check_outputs(outputs: &[ExportTarget]) -> Result<(), ExitError> {
+/// Prints and returns the exporters' warnings. Nothing is written or sent.
+pub fn check_outputs(outputs: &[ExportTarget]) -> Result<Vec<String>, ExitError> {
+    let mut warnings = Vec::new();
     for output in outputs {
         output.check()?;
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
-        runtime
+        let messages = runtime
             .block_on(begin(output))
             .with_context(|| format!("output {}", output.name))
             .or_exit(Exit::Plugin)?;
+        warnings.extend(messages);
     }
-    Ok(())
+    Ok(warnings)
 }
 
 /// Only the exporter knows which kinds of destination it supports.
-async fn begin(output: &ExportTarget) -> Result<(), PluginError> {
+async fn begin(output: &ExportTarget) -> Result<Vec<String>, PluginError> {
     let context = BeginContext {
         run_id: "preflight".to_owned(),
         sink: ExporterSink::NAME.to_owned(),
         sink_kind: output.destination.kind().to_owned(),
-        labels: Vec::new(),
+        labels: output.facts.iter().cloned().map(Into::into).collect(),
+        holds_warnings: true,
     };
     let opened = output
         .plugin
@@ -45,8 +48,12 @@ async fn begin(output: &ExportTarget) -> Result<(), PluginError> {
         let code = error.details().plugin_code.as_deref();
         matches!(code, Some("wrong-kind" | "invalid-config"))
     };
-    // The closed sink may be the cause of any other error.
-    opened.await.err().filter(is_rejection).map_or(Ok(()), Err)
+    match opened.await {
+        Ok(exporter) => Ok(output.report_warnings(&exporter)),
+        Err(error) if is_rejection(&error) => Err(error),
+        // The closed sink may be the cause of any other error.
+        Err(_) => Ok(Vec::new()),
+    }
 }
 
 struct ClosedSink;

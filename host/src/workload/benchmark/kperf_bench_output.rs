@@ -106,7 +106,7 @@ impl KperfResult {
             run_id: load_report.run_id.clone(),
             sink: ExporterSink::NAME.to_owned(),
             sink_kind: "stdout".to_owned(),
-            labels: Vec::new(),
+            ..BeginContext::default()
         };
         let memory_sink = Arc::new(MemorySink::default());
         let mut exporter = self

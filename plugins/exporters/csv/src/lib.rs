@@ -51,6 +51,11 @@ impl Exporter for Csv {
     type Config = Config;
 
     fn begin(context: BeginContext, Config { table }: Config) -> Result<Self, Failure> {
+        let mut labels = context.labels.iter();
+        if labels.any(|label| label.key == "experiment/table") && !matches!(table, Table::Requests)
+        {
+            kperf_sdk::warn!("table has no effect, because an experiment has only one table");
+        }
         if context.sink_kind == "http" {
             let message = "the csv exporter cannot write to a URL: expected a file, a directory or standard output";
             return Err(Failure::new("wrong-kind", message).hint("next", "use `--output csv=PATH`"));
@@ -60,9 +65,6 @@ impl Exporter for Csv {
 
     fn finish(self, report: Report) -> Result<(), Failure> {
         let experiment = run_result::experiment::Table::from_report(&report);
-        if experiment.is_some() && !matches!(self.table, Table::Requests) {
-            kperf_sdk::warn!("table has no effect, because an experiment has only one table");
-        }
         let (file, rows) = match (&experiment, self.table) {
             (Some(table), _) => ("experiment.csv", experiment::rows(table)),
             (None, Table::Requests) => ("requests.csv", phase_rows(&report)),
