@@ -140,6 +140,22 @@ impl TableBuilder {
         variants.map(|levels| levels[factor].clone()).collect()
     }
 
+    /// Returns the warnings about the tolerances that are certain before the first run.
+    pub fn tolerance_warnings(columns: &[ColumnSpec], tolerances: &[Tolerance]) -> Vec<String> {
+        let measures = columns.iter().map(|column| column.spec.known_measure());
+        let mut measures: Vec<_> = measures.collect::<Option<_>>().unwrap_or_default();
+        let mut titles = Vec::from_iter(columns.iter().map(|column| &*column.title));
+        if !measures.is_empty() && !measures.contains(&Measure::ErrorRatio) {
+            measures.push(Measure::ErrorRatio);
+            titles.push("errors");
+        }
+        let findings = unused_tolerance_findings(tolerances, &measures, &titles);
+        findings
+            .into_iter()
+            .map(|finding| finding.message)
+            .collect()
+    }
+
     /// Returns a warning for each tolerance that applies to no metric.
     pub fn unused_tolerance_findings(&self) -> Vec<Finding> {
         let mut columns = Vec::new();

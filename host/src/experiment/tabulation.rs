@@ -63,6 +63,11 @@ pub fn validate(
     Ok(columns.filter_map(ColumnSpec::into_threshold).collect())
 }
 
+pub(super) fn tolerance_warnings(options: &TableOptions) -> Vec<String> {
+    let (columns, tolerances) = parse(options).unwrap_or_default();
+    TableBuilder::tolerance_warnings(&columns, &tolerances)
+}
+
 /// Returns the baseline in the spelling of its level: `cache=true` selects the level `True`.
 fn respell_baseline(options: &TableOptions, planned: &[Factor]) -> Option<String> {
     let choice = options.baseline.as_ref()?;

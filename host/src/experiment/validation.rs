@@ -1,14 +1,13 @@
 //! Validates and previews every variant before the first run.
 
 use anyhow::anyhow;
-use kperf_results::compare::Tolerance;
 use kperf_text::flag;
 
 use super::{
     Experiment,
     commands::{self, Stage},
     inputs::Inputs,
-    readiness,
+    readiness, tabulation,
     time_estimate::TimeEstimate,
     variants::{Variant, closest_flag, is_load_flag},
 };
@@ -70,8 +69,7 @@ impl Experiment<'_> {
         warnings.extend(self.likely_mistakes());
         warnings.extend(self.difference_warnings(&plans, &inputs));
         // The table has its own findings about tolerances.
-        let tolerances = self.table.tolerances.iter().flat_map(|text| text.parse());
-        let tolerance_warnings = Tolerance::warnings(&Vec::from_iter(tolerances));
+        let tolerance_warnings = tabulation::tolerance_warnings(&self.table);
         for warning in warnings.iter().cloned().chain(tolerance_warnings) {
             warn(Warning::General(warning));
         }

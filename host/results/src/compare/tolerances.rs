@@ -20,7 +20,7 @@ pub struct Tolerance {
 
 impl Tolerance {
     /// Returns a warning for each tolerance that looks like a ratio, or that a later tolerance replaces.
-    pub fn warnings(tolerances: &[Self]) -> Vec<String> {
+    fn warnings(tolerances: &[Self]) -> Vec<String> {
         let mut warnings = Vec::from_iter(tolerances.iter().filter_map(Self::ratio_warning));
         for (index, tolerance) in tolerances.iter().enumerate() {
             let replaces = |later: &Self| {

@@ -33,6 +33,15 @@ impl ThresholdSpec {
         parse::parse_expression(expression, Limit::Absent)
     }
 
+    /// Returns `None` if the measure depends on the unit that a report gives to the metric.
+    pub(crate) fn known_measure(&self) -> Option<Measure> {
+        let is_duration = matches!(self.subject, Subject::Latency(..)) || self.is_on("workflow");
+        match self.subject {
+            Subject::Errors(_) if self.statistic != Statistic::Rate => Some(self.measure("")),
+            _ => (is_duration && self.is_latency()).then(|| self.measure("seconds")),
+        }
+    }
+
     /// The measure that determines the direction and the tolerance of values in `unit`.
     pub(crate) fn measure(&self, unit: &str) -> Measure {
         let name = self.metric_name().unwrap_or_default();
