@@ -97,7 +97,7 @@ fn to_request(
     )?;
     flags.allow.add_to(&mut request);
     request.given_flags.clone_from(&flags.given.0);
-    request.warnings = warnings.to_vec();
+    request.warnings.extend_from_slice(warnings);
     request.parameters.sets.0.extend_from_slice(overrides);
     request.pools = PoolPlacement {
         affinity: node_affinity_flags::to_map(&flags.vc_affinity),

@@ -9,6 +9,7 @@ use kperf_text::flag;
 
 use crate::{
     input::overrides::{Overrides, Parameters},
+    output::selection::repeated_keys,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::cleanup::CleanupOptions,
 };
@@ -90,6 +91,16 @@ impl LabelArgs {
                 .with_context(|| format!("{}: expected KEY=VALUE", flag("--label", text)))?;
             Ok((key.to_owned(), value.to_owned()))
         })
+    }
+
+    pub fn warnings(&self) -> Vec<String> {
+        let keys = repeated_keys(&self.labels).into_iter();
+        keys.map(|key| {
+            format!(
+                "--label {key} has several values, and only the last applies; remove the others"
+            )
+        })
+        .collect()
     }
 }
 

@@ -84,7 +84,7 @@ impl CommonArgs {
             search: None,
             is_in_experiment: false,
             given_flags: BTreeSet::new(),
-            warnings: Vec::new(),
+            warnings: self.labels.warnings(),
             namespace: None,
             load: LoadOptions {
                 spec: load.to_spec(),

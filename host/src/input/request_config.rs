@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_variables::used_in;
+use kperf_variables::{Token, tokens, used_in};
 use serde_json::Value;
 
 use super::{
@@ -14,8 +14,6 @@ use super::{
     },
 };
 use crate::plugins::{file_access::FileAccess, shorthands};
-
-pub const UNUSED_PAYLOAD: &str = "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key";
 
 /// Returns the text of a request's `file`. The generator reports an unreadable file.
 type ReadFile<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -109,9 +107,21 @@ pub fn remove_unused_variables(config: &mut Value, read: ReadFile<'_>) {
     }
 }
 
-/// Returns whether a template refers to the built-in variable `payload`.
+/// Returns whether a template refers to the variable `payload`.
 pub fn uses_payload(template: &str) -> bool {
-    template.contains("$payload") || template.contains("${payload")
+    let is_payload = |token: &Token<'_>| matches!(token, Token::Variable(variable) if variable.name == "payload");
+    tokens(template, |_| false).iter().any(is_payload)
+}
+
+/// The key `payload` and the built-in variable `$payload` need each other.
+pub fn payload_warning(bytes: Option<u64>, is_used: bool) -> Option<&'static str> {
+    match (bytes, is_used) {
+        (Some(1..), false) => Some(
+            "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key",
+        ),
+        (None, true) => Some("`$payload` is empty; set its length in bytes with the key `payload`"),
+        _ => None,
+    }
 }
 
 /// Returns a warning for each key without an effect. `is_inherited` identifies the variables of the profile.
@@ -120,14 +130,13 @@ pub fn unused_key_warnings(
     files: &FileAccess,
     is_inherited: impl Fn(&str) -> bool,
 ) -> Vec<String> {
-    let has_payload = config["payload"].as_u64() > Some(0);
-    if !has_payload && config["variables"].is_null() {
-        return Vec::new();
-    }
     let Some(text) = template_text(config, &|path| files.read(path).ok()) else {
         return Vec::new();
     };
-    let payload = (has_payload && !uses_payload(&text)).then(|| UNUSED_PAYLOAD.to_owned());
+    let is_declared = !config["variables"]["payload"].is_null() || is_inherited("payload");
+    let payload = payload_warning(config["payload"].as_u64(), uses_payload(&text))
+        .filter(|_| !is_declared)
+        .map(str::to_owned);
     let variables = unused_variables(config, &text)
         .into_iter()
         .filter(|name| !is_inherited(name))

@@ -71,18 +71,16 @@ impl OutputSelection {
 
     /// Returns a warning for each key that has several values. A setting applies to all outputs of its exporter.
     pub fn replaced_settings(&self) -> Vec<String> {
-        let mut values = BTreeMap::<&str, BTreeSet<&str>>::new();
-        for (key, value) in self.settings.iter().filter_map(|text| text.split_once('=')) {
-            values.entry(key).or_default().insert(value);
-        }
-        values.retain(|_, values| values.len() > 1);
         let warning = |key| {
             format!(
                 "--output-set {key} has several values, and the last applies to all outputs of the exporter; \
                  to write another variant, export the saved report with `kperf-host report`"
             )
         };
-        values.into_keys().map(warning).collect()
+        repeated_keys(&self.settings)
+            .into_iter()
+            .map(warning)
+            .collect()
     }
 
     /// Loads the exporters and validates their configurations and destinations.
@@ -103,6 +101,16 @@ impl OutputSelection {
         check_destinations(&outputs).or_exit(Exit::Usage)?;
         Ok(outputs)
     }
+}
+
+/// Returns the keys to which a list of `KEY=VALUE` gives different values.
+pub fn repeated_keys(assignments: &[String]) -> Vec<&str> {
+    let mut values = BTreeMap::<&str, BTreeSet<&str>>::new();
+    for (key, value) in assignments.iter().filter_map(|text| text.split_once('=')) {
+        values.entry(key).or_default().insert(value);
+    }
+    values.retain(|_, values| values.len() > 1);
+    values.into_keys().collect()
 }
 
 /// One `--output-set NAME.KEY=VALUE`.

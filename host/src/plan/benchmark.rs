@@ -15,7 +15,7 @@ use crate::{
     input::{
         benchmark_file::{self, BenchmarkFile},
         file_types::file_types,
-        request_config::{UNUSED_PAYLOAD, uses_payload},
+        request_config::{payload_warning, uses_payload},
     },
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{job::Job, setup::Setup},
@@ -68,11 +68,12 @@ impl Resolver<'_> {
         for key in opt_in.flat_map(|opt_in| &opt_in.templates) {
             let entries = file.config[key].as_array().into_iter().flatten();
             for (index, entry) in entries.enumerate() {
-                if entry["payload"].as_u64() > Some(0)
-                    && !uses_payload(&format!("{entry} {}", file.config["variables"]))
-                {
+                let (bytes, variables) = (entry["payload"].as_u64(), &file.config["variables"]);
+                let is_used = uses_payload(&entry.to_string()) && variables["payload"].is_null()
+                    || bytes.is_some() && uses_payload(&variables.to_string());
+                if let Some(message) = payload_warning(bytes, is_used) {
                     let path = format!("{key}[{index}]");
-                    (self.warn)(Warning::AtKey(file.common.problem(&path, UNUSED_PAYLOAD)));
+                    (self.warn)(Warning::AtKey(file.common.problem(&path, message)));
                 }
             }
         }

@@ -29,7 +29,9 @@ use crate::{
     workload::{
         benchmark::Benchmark,
         load::{
-            kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
+            kind_discovery, object_hints,
+            phases::{check_shards, shards_warning},
+            prepare_phases::prepare_phases,
         },
         threshold_validation::PlannedLoad,
     },
@@ -355,7 +357,14 @@ impl Resolver<'_> {
             load.check_thresholds(&job.thresholds)
                 .or_exit(Exit::Usage)?;
         }
-        for warning in object_hints::warnings(&phases, true) {
+        // Without `--conns`, each step adds the connections that its rate needs.
+        let conns = request.load.spec.conns.and_then(CountOrAuto::fixed);
+        let shards = conns
+            .and_then(|conns| shards_warning(job.load.shards, conns.try_into().ok()?, &phases));
+        for warning in object_hints::warnings(&phases, true)
+            .into_iter()
+            .chain(shards)
+        {
             (self.warn)(Warning::General(warning));
         }
         if request.mode == Mode::Execute {

@@ -54,7 +54,7 @@ pub(super) fn warned_keys(kperf: &Kperf, file: &str) -> Value {
 #[test]
 fn later_spec_warns_only_about_different_connection_keys() {
     let kperf = kperf!();
-    let spec = |keys: &str| format!("{{total: 2, client: 1, {keys}, requests: [{GET}]}}");
+    let spec = |keys: &str| format!("{{total: 2, client: 3, {keys}, requests: [{GET}]}}");
     let specs = [
         "conns: 2, contentType: json",
         "conns: 2, contentType: json, disableHTTP2: false",
@@ -426,5 +426,71 @@ fn disruption_without_a_rate_limit_creates_an_object() {
             .assert_exit_code(0)
             .text();
         assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn reports_replaced_labels_and_unused_http1_connections() {
+    let kperf = kperf!();
+    for (flags, expected) in [
+        ("--label a=1 --label a=1 --label b=2", &[][..]),
+        ("--label a=1 --label a=2", &["--label a has several values"]),
+        ("--conns 4 --client 2", &[]),
+        ("--conns 2 --client 2 --disable-http2", &[]),
+        (
+            "--conns 4 --client 2 --disable-http2",
+            &["at most 2 instead of 4"],
+        ),
+    ] {
+        let command = format!("run --plugin request --total 2 {flags}");
+        assert_warnings(&warnings(&kperf, &command, 0), expected);
+    }
+}
+
+#[test]
+fn reports_payload_without_length() {
+    let kperf = kperf!();
+    for (text, key, count) in [
+        ("$payload", "", 2),
+        ("$payload", "payload: 0,", 0),
+        ("$$payload", "", 0),
+    ] {
+        let map = format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{a: {text}}}}}"
+        );
+        let request = format!("{{{key} path: /version, query: {{a: {text}}}}}");
+        kperf.write(
+            "load.yaml",
+            &format!("{{version: 1, setup: [{{{key} manifest: {map}}}], specs: [{{total: 1, requests: [{{request: {request}}}]}}]}}"),
+        );
+        let expected = vec!["`$payload` is empty"; count];
+        assert_warnings(&warnings(&kperf, "run load.yaml", 0), &expected);
+    }
+}
+
+#[test]
+fn rejects_input_of_a_later_file_before_the_first_run() {
+    let kperf = kperf!();
+    let first =
+        format!("{{version: 1, variables: {{n: 1}}, specs: [{{total: $n, requests: [{GET}]}}]}}");
+    kperf.write("first.yaml", &first);
+    kperf.write("second.yaml", &profile("total: 1"));
+    let output = kperf
+        .run(&["run", "first.yaml", "second.yaml", "--set", "n=2", "--sim"])
+        .assert_exit_code(2);
+    assert!(output.stderr.contains("second.yaml"), "{}", output.stderr);
+    assert!(!output.stdout.contains("RESULT"), "{}", output.stdout);
+}
+
+#[test]
+fn preview_reports_tolerance_that_matches_no_column() {
+    let kperf = kperf!();
+    for (tolerance, is_unused) in [("p50 5%", false), ("failed 1%", false), ("p99 5%", true)] {
+        let arguments =
+            "run --plugin request --total 1 --sim --repeat 2 --vary rate=10,20 --dry-run";
+        let mut arguments = Vec::from_iter(arguments.split(' '));
+        arguments.extend(["--column", "response p50", "--tolerance", tolerance]);
+        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
+        assert_eq!(stderr.contains("has no effect"), is_unused, "{stderr}");
     }
 }

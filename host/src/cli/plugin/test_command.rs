@@ -161,7 +161,7 @@ fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
         SetupEntry::Objects(Box::new(SetupObjects {
             source: ManifestSource::Inline(manifest),
             count: 1,
-            payload_bytes: 0,
+            payload_bytes: None,
             rate_per_sec: 0.0,
             path: format!("{flag}, document {number}"),
             is_literal: false,

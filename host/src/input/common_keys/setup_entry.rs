@@ -56,7 +56,7 @@ pub struct SetupObjects {
     /// Number of copies of each manifest.
     pub count: u64,
     /// The length of `$payload`.
-    pub payload_bytes: u64,
+    pub payload_bytes: Option<u64>,
     /// Objects per second; 0 = no rate limit.
     pub rate_per_sec: f64,
     /// The key path of the source, such as `setup[1].file`.
@@ -96,7 +96,7 @@ impl SetupEntry {
             ManifestSource::File(path) => ("file", json!(path)),
             ManifestSource::Inline(manifest) => ("manifest", manifest.clone()),
         };
-        let mut entry = json!({key: source, "count": objects.count, "payload": objects.payload_bytes, "rate": objects.rate_per_sec});
+        let mut entry = json!({key: source, "count": objects.count, "payload": objects.payload_bytes.unwrap_or(0), "rate": objects.rate_per_sec});
         if objects.is_literal {
             entry["literal"] = true.into();
         }
@@ -158,7 +158,7 @@ impl FieldReader<'_> {
             }
         };
         let count = self.bounded_integer(path, map, "count");
-        let payload = self.bounded_integer(path, map, "payload");
+        let payload_bytes = self.bounded_integer(path, map, "payload");
         let rate_per_sec = self.rate(path, map, "rate").unwrap_or(0.0);
         if rate_per_sec != 0.0 && rate_per_sec < 0.001 {
             let message = "must be at least 0.001 objects per second, or 0 for no rate limit";
@@ -170,7 +170,7 @@ impl FieldReader<'_> {
             ready: self.setup_ready(path, map),
             source: source?,
             count: count.unwrap_or(1),
-            payload_bytes: payload.unwrap_or(0),
+            payload_bytes,
             rate_per_sec,
             path: source_map::key_path(path, key),
         })))

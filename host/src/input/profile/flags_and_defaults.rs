@@ -218,7 +218,30 @@ impl Profile {
             let unused = self.unused_connection_keys(spec, resolved.connections(index));
             resolved.warnings.extend(unused);
         }
+        resolved.warnings.extend(self.unused_http1_conns(&resolved));
         Ok(resolved)
+    }
+
+    /// With HTTP/1.1, a load opens at most one socket per client.
+    fn unused_http1_conns(&self, resolved: &ResolvedProfile) -> Option<Problem> {
+        let max_clients = resolved.phases.iter().map(|phase| phase.clients).max();
+        let (index, spec, clients) = self.specs.iter().enumerate().find_map(|(index, spec)| {
+            let used = resolved.connections(index);
+            let clients = match self.order {
+                PhaseOrder::Concurrent => resolved.phases.get(index)?.clients,
+                _ => max_clients?,
+            };
+            (used.disable_http2 && !used.is_auto && used.count > clients)
+                .then_some((index, spec, clients))
+        })?;
+        let message = format!(
+            "has no effect: with HTTP/1.1 each client has one connection, so the load uses at most {clients} instead of {}; set `client`",
+            resolved.connections(index).count
+        );
+        Some(match self.flags.conns {
+            Some(_) => Problem::without_file("--conns", message),
+            None => self.problem(&source_map::key_path(&spec.path, "conns"), message),
+        })
     }
 
     /// Returns a warning for each key of a spec that differs from the connections that the spec gets.

@@ -55,16 +55,22 @@ impl Resolver<'_> {
         }
     }
 
-    /// Warns if a load in the run's namespace names the kind that `--grow` creates in another namespace.
+    /// Warns if a load in one namespace names the kind that `--grow` creates in another namespace.
     pub(super) fn warn_about_unseen_copies(&mut self, profile: &Profile, manifest: &Value) {
         let kind = manifest["kind"].as_str().unwrap_or_default().to_lowercase();
-        let mut entries = profile.specs.iter().flat_map(|spec| &spec.entries);
-        let names_kind = entries.any(|entry| {
-            let config = entry.config.as_ref().map(Value::to_string);
-            config.unwrap_or_default().to_lowercase().contains(&kind)
+        let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
+        let mut configs = entries.filter_map(|entry| entry.config.as_ref());
+        let misses_copies = configs.any(|config| {
+            let text = config.to_string().to_lowercase();
+            let has_namespace = config["namespace"]
+                .as_str()
+                .is_some_and(|name| !name.is_empty())
+                || text.contains("/namespaces/")
+                || profile.requests_need_namespace();
+            has_namespace && text.contains(&kind)
         });
-        if names_kind && profile.requests_need_namespace() {
-            let message = "--grow creates its objects in a namespace of its own, so requests to `$namespace` do not see them; \
+        if misses_copies {
+            let message = "--grow creates its objects in a namespace of its own, so requests to another namespace do not see them; \
                            to measure their effect on a list, list all namespaces";
             (self.warn)(Warning::General(message.to_owned()));
         }

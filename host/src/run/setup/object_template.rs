@@ -62,7 +62,7 @@ impl Renderer {
                 (false, false) => Substitution::OutsideSchemas,
                 (false, true) => Substitution::Everywhere,
             },
-            payload_bytes: usize::try_from(entry.payload_bytes).unwrap_or(usize::MAX),
+            payload_bytes: usize::try_from(entry.payload_bytes.unwrap_or(0)).unwrap_or(usize::MAX),
             seed: derive_seed(seed, &entry.path),
         }
     }

@@ -5,30 +5,34 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::Setup;
-use crate::input::request_config::{UNUSED_PAYLOAD, uses_payload};
+use crate::input::request_config::{payload_warning, uses_payload};
 
 impl Setup {
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = self.unused_payload_warnings();
+        let mut warnings = self.payload_warnings();
         warnings.extend(self.owner_warning());
         warnings
     }
 
-    fn unused_payload_warnings(&self) -> Vec<String> {
-        let is_in_variables = uses_payload(&Value::from(self.variables.clone()).to_string());
-        let mut is_used_by_entry = BTreeMap::<&str, bool>::new();
-        for (entry, manifest) in self
-            .manifests()
-            .filter(|(entry, _)| entry.payload_bytes > 0)
-        {
-            *is_used_by_entry.entry(&entry.path).or_default() |=
-                !entry.is_literal && (is_in_variables || uses_payload(&manifest.to_string()));
+    fn payload_warnings(&self) -> Vec<String> {
+        if self.variables.contains_key("payload") {
+            return Vec::new();
         }
-        is_used_by_entry
-            .into_iter()
-            .filter(|(_, is_used)| !is_used)
-            .map(|(path, _)| format!("{path}: {UNUSED_PAYLOAD}"))
-            .collect()
+        let is_in_variables = uses_payload(&Value::from(self.variables.clone()).to_string());
+        // The length of the payload of each entry, and whether a manifest uses it.
+        let mut entries = BTreeMap::<&str, (Option<u64>, bool)>::new();
+        for (entry, manifest) in self.manifests() {
+            let may_use_variable = is_in_variables && entry.payload_bytes.is_some();
+            let (_, is_used) = entries
+                .entry(&entry.path)
+                .or_insert((entry.payload_bytes, false));
+            *is_used |=
+                !entry.is_literal && (may_use_variable || uses_payload(&manifest.to_string()));
+        }
+        let warning = |(path, (bytes, is_used))| {
+            payload_warning(bytes, is_used).map(|message| format!("{path}: {message}"))
+        };
+        entries.into_iter().filter_map(warning).collect()
     }
 
     fn owner_warning(&self) -> Option<String> {

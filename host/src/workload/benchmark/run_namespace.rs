@@ -28,7 +28,8 @@ impl Host {
         for (entry, manifest) in self.setup.manifests() {
             self.settings.add_file(&format!(
                 "{} {} {manifest}",
-                entry.count, entry.payload_bytes
+                entry.count,
+                entry.payload_bytes.unwrap_or(0)
             ));
         }
         if self.benchmark.is_dry_run() {
