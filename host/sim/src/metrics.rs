@@ -80,6 +80,10 @@ impl RequestLabels {
 /// the metrics are scraped.
 type SeriesKey = (usize, &'static str, &'static str, &'static str);
 
+fn resource_labels(resource: &Resource) -> (&str, &str, &str) {
+    (&resource.group, &resource.version, &resource.plural)
+}
+
 #[derive(Debug, Default)]
 struct Series {
     resource: Option<Arc<Resource>>,
@@ -129,10 +133,19 @@ impl Metrics {
             .map_or(0, |r| Arc::as_ptr(r).addr());
         let key = (id, labels.verb, labels.subresource, labels.scope);
         let mut requests = self.requests.lock();
-        let series = requests.entry(key).or_default();
-        if series.resource.is_none() {
+        if !requests.contains_key(&key) {
+            // A CRD that is created again has a new address, and continues its series.
+            let name = labels.resource.as_deref().map(resource_labels);
+            let is_predecessor = |other: &SeriesKey, series: &mut Series| {
+                (id, other.1, other.2, other.3) == key
+                    && series.resource.as_deref().map(resource_labels) == name
+            };
+            let predecessor = requests.extract_if(is_predecessor).next();
+            let mut series = predecessor.map(|(_, series)| series).unwrap_or_default();
             series.resource = labels.resource;
+            requests.insert(key, series);
         }
+        let series = requests.entry(key).or_default();
         series.count += 1;
         *series.by_code.entry(code).or_default() += 1;
         let seconds = elapsed.as_secs_f64();
@@ -150,9 +163,11 @@ impl Metrics {
         let mut requests = String::new();
         let mut durations = String::new();
         for ((_, verb, subresource, scope), series) in self.requests.lock().iter() {
-            let (group, version, resource) = series.resource.as_ref().map_or(("", "", ""), |r| {
-                (r.group.as_str(), r.version.as_str(), r.plural.as_str())
-            });
+            let (group, version, resource) = series
+                .resource
+                .as_deref()
+                .map(resource_labels)
+                .unwrap_or_default();
             let verb = if verb.is_empty() { "other" } else { verb };
             let labels = format!(
                 "component=\"apiserver\",dry_run=\"\",group=\"{group}\",resource=\"{resource}\",scope=\"{scope}\",subresource=\"{subresource}\",verb=\"{verb}\",version=\"{version}\""

@@ -547,4 +547,16 @@ async fn serves_custom_resources_while_crd_exists() {
         .delete(&format!("{definitions}/widgets.example.com"))
         .await;
     assert_eq!(client.get(widgets).await.code, 404);
+
+    // The metrics of a CRD that is created again continue its series.
+    assert_eq!(client.post(definitions, &definition).await.code, 201);
+    let widget = json!({"metadata": {"name": "w"}});
+    assert_eq!(client.post(widgets, &widget).await.code, 201);
+    let metrics = client.get("/metrics").await.body;
+    let counts: Vec<_> = (str::from_utf8(&metrics).unwrap().lines())
+        .filter(|line| line.starts_with("apiserver_request_total{code=\"201\""))
+        .filter(|line| line.contains("resource=\"widgets\""))
+        .map(|line| line.rsplit(' ').next())
+        .collect();
+    assert_eq!(counts, [Some("2")]);
 }
