@@ -108,9 +108,17 @@ impl Edit {
                     .iter()
                     .position(|child| *child.segment.token.as_bytes() == *key)
             };
+            let start = out.len();
             match position.map(|position| pending.remove(position)) {
                 Some(child) => child.edit.render(value, slot, iteration, out)?,
                 None => out.extend_from_slice(value),
+            }
+            if is_array && position.is_some() {
+                // An index and a selector may refer to the same element.
+                for child in pending.extract_if(.., |child| child.matches_element(length, value)) {
+                    let edited = out.split_off(start);
+                    child.edit.render(&edited, slot, iteration, out)?;
+                }
             }
             out.push(b',');
             length += 1;

@@ -192,6 +192,11 @@ fn set_changes_only_the_given_fields() {
         body(&edit(set).1.unwrap()),
         json!({"a": {"b/c": null, "d": "}\\\",["}, "e": [1, {"f": 3}, 4], "g": {"h": {"i": "x"}}, "j": [5]})
     );
+    let same_element = json!({"/e/1/f": 3, "/e/[f=2]/k": 4});
+    assert_eq!(
+        body(&edit(same_element).1.unwrap())["e"],
+        json!([1, {"f": 3, "k": 4}])
+    );
     for set in [json!({"/e/2": 1}), json!({"/a/d/x": 1})] {
         assert_eq!(edit(set), (fail("put: invalid value of $object"), None));
     }
