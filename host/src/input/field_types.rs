@@ -43,6 +43,9 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
         node = child(parent, key)?;
         let is_patch = !has_own_keys && matches!(key.as_str(), "body" | "patch" | "update");
         let patches_manifest = key == "update" || key == "body" && parent["verb"] == "patch";
+        if is_patch && let Some(field) = json_patch_field(&parent["manifest"], node, rest) {
+            return Some(field);
+        }
         if is_patch
             && patches_manifest
             && let Some(patch) = with_kind(node, &parent["manifest"])
@@ -56,6 +59,17 @@ fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
         path = rest;
     }
     None
+}
+
+/// The `value` of a JSON Patch operation has the type of the field that its `path` selects.
+fn json_patch_field(manifest: &Value, patch: &Value, path: &[String]) -> Option<Field> {
+    let [index, key, rest @ ..] = path else {
+        return None;
+    };
+    let operation = patch.as_array()?.get(index.parse::<usize>().ok()?)?;
+    let pointer = operation["path"].as_str().filter(|_| key == "value")?;
+    let tokens = Vec::from_iter(pointer.split('/').skip(1));
+    manifest_fields::find_below_pointer(manifest, &tokens, &operation["value"], rest)
 }
 
 /// The `equals` of a set-up entry keeps its text, which is compared with a field of any type.

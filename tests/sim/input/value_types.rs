@@ -185,9 +185,15 @@ fn patches_and_built_in_generators_have_typed_fields() {
             format!("{{apiVersion: {api_version}, kind: ConfigMap, metadata: {{name: a}}}}");
         format!("request: {{verb: patch, manifest: {manifest}, body: {{data: {{a: $v}}}}}}")
     };
+    let json_patch = |pointer: &str| {
+        let body = format!("[{{op: add, path: {pointer}, value: $v}}]");
+        patch("v1").replace("{data: {a: $v}}", &format!("{body}, patchType: json"))
+    };
     for (entry, expected) in [
         (patch("v1"), "a: '1.30'\n"),
         (patch("example.com/v1"), "a: 1.3\n"),
+        (json_patch("/metadata/labels/a"), "value: '1.30'\n"),
+        (json_patch("/spec/ratio"), "value: 1.3\n"),
         (
             "{shares: 1, plugin: stale_get, config: {version: v1, resource: nodes, name: $v}}"
                 .to_owned(),
