@@ -4,6 +4,7 @@ mod manifest_files;
 pub mod manifest_secrets;
 mod misspellings;
 pub mod nested;
+mod null_in_text;
 pub mod report_facts;
 mod substitution;
 mod untyped_fields;

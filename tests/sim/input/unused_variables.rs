@@ -419,3 +419,21 @@ fn template_variable_that_is_varied_under_another_spelling_is_reported() {
         );
     }
 }
+
+#[test]
+fn null_inside_a_string_is_reported() {
+    let kperf = kperf!();
+    kperf.write(
+        "load.yaml",
+        "version: 1\nvariables: {tag: a, r: 100}
+specs: [{rate: $r, total: 1, requests: [request: {path: /version, query: {a: x-$tag}}]}]",
+    );
+    for (flag, expected) in [
+        ("tag=null", &["becomes the word `null`"][..]),
+        (r#"tag="null""#, &[]),
+        ("r=null", &[]),
+    ] {
+        let command = format!("run load.yaml --set {flag}");
+        assert_warnings(&warnings(&kperf, &command, 0), expected);
+    }
+}

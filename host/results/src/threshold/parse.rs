@@ -458,7 +458,7 @@ fn k6_hint(token: &str) -> &'static str {
     let statistic = token.split(['<', '>', '=']).next().unwrap_or_default();
     match statistic {
         "rate" => {
-            "; write an error rate as `errors ratio < 1%`, and throughput as `request_throughput > 100`"
+            "; write an error rate as `errors ratio < 1%`, failed checks as `workflow_error_ratio < 1%`, and throughput as `request_throughput > 100`"
         }
         "abortOnFail" => "; write `abortOnFail` as in `errors ratio < 1% abort`",
         "avg" => "; write the average as in `response mean < 200ms`",

@@ -100,10 +100,9 @@ impl<'a> FieldReader<'a> {
 
     /// Records that the value of a key is not of the `expected` form.
     fn reject<T>(&mut self, path: &str, value: &Yaml, expected: &str) -> Option<T> {
-        self.add_problem(
-            path,
-            format!("must be {expected}, not {}", describe_value(value)),
-        );
+        let hint = self.document.undefined_variable_hint(path);
+        let (actual, hint) = (describe_value(value), hint.unwrap_or_default());
+        self.add_problem(path, format!("must be {expected}, not {actual}{hint}"));
         None
     }
 
@@ -155,18 +154,7 @@ impl<'a> FieldReader<'a> {
     ) -> Option<i64> {
         let value = get_non_null(map, key)?;
         let path = source_map::key_path(path, key);
-        let integer = to_integer(value);
-        if integer.is_none() {
-            let hint = self
-                .document
-                .undefined_variable_hint(&path)
-                .unwrap_or_default();
-            self.add_problem(
-                &path,
-                format!("must be an integer, not {}{hint}", describe_value(value)),
-            );
-        }
-        integer
+        to_integer(value).or_else(|| self.reject(&path, value, "an integer"))
     }
 
     /// Reads a key of type [`Type::Range`]. [`Self::check_keys`] reports a value outside the range.
