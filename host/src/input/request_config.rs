@@ -133,10 +133,8 @@ pub fn unused_key_warnings(
     let Some(text) = template_text(config, &|path| files.read(path).ok()) else {
         return Vec::new();
     };
-    let is_declared = !config["variables"]["payload"].is_null() || is_inherited("payload");
-    let payload = payload_warning(config["payload"].as_u64(), uses_payload(&text))
-        .filter(|_| !is_declared)
-        .map(str::to_owned);
+    let payload =
+        payload_warning(config["payload"].as_u64(), uses_payload(&text)).map(str::to_owned);
     let variables = unused_variables(config, &text)
         .into_iter()
         .filter(|name| !is_inherited(name))

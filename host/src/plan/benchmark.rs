@@ -69,7 +69,7 @@ impl Resolver<'_> {
             let entries = file.config[key].as_array().into_iter().flatten();
             for (index, entry) in entries.enumerate() {
                 let (bytes, variables) = (entry["payload"].as_u64(), &file.config["variables"]);
-                let is_used = uses_payload(&entry.to_string()) && variables["payload"].is_null()
+                let is_used = uses_payload(&entry.to_string())
                     || bytes.is_some() && uses_payload(&variables.to_string());
                 if let Some(message) = payload_warning(bytes, is_used) {
                     let path = format!("{key}[{index}]");

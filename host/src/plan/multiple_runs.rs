@@ -52,7 +52,7 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
     Ok(worst)
 }
 
-/// Rejects the invalid input of later runs before the first run starts. Each run prints its own warnings.
+/// Rejects the invalid input of later runs before the first run starts.
 fn check_all(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
     for (name, request) in runs.iter().filter(|(_, run)| run.mode == Mode::Execute) {
         check(request).map_err(|error| error.exit.with_error(anyhow!("{name}: {error}")))?;

@@ -8,6 +8,10 @@ use crate::{Reference, into_parsed};
 /// The request size limit of API servers.
 pub const MAX_PADDING_BYTES: usize = 3 << 20;
 
+pub const RUN_VARIABLES: [&str; 2] = ["namespace", "run"];
+/// Only templates and the `request` generator substitute these variables.
+pub const OBJECT_VARIABLES: [&str; 5] = ["index", "unique", "random", "payload", "padding"];
+
 /// A variable that is evaluated for each object or iteration. Its value is a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuiltIn {

@@ -23,7 +23,10 @@ mod substitution;
 mod tokenizer;
 mod written_text;
 
-pub use built_in::{BuiltIn, MAX_PADDING_BYTES, derive_seed, first_position, random, unique};
+pub use built_in::{
+    BuiltIn, MAX_PADDING_BYTES, OBJECT_VARIABLES, RUN_VARIABLES, derive_seed, first_position,
+    random, unique,
+};
 pub use embedded_text::is_typed_parameter;
 pub use field_types::{Field, FieldType, equal_values, fill_typed_fields, referenced_value};
 pub use generator_config::local_names;

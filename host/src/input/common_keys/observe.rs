@@ -185,7 +185,11 @@ impl Components {
                 .document
                 .as_ref()
                 .is_some_and(|file| file.position(&path).is_some());
-            let message = if is_in_main_file || !main.variables.contains_key(&name) {
+            let message = if !main.variables.contains_key(&name) {
+                format!(
+                    "keeps its value, because {source} sets `{name}` of the workload, which has no common keys; edit this file instead"
+                )
+            } else if is_in_main_file {
                 format!(
                     "keeps its value, because {source} sets `{name}` of the workload; to set this variable, give it another name"
                 )

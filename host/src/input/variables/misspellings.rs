@@ -1,6 +1,6 @@
 //! Warns about a `$name` that stays literal text, but is probably a misspelt variable.
 
-use kperf_variables::{Token, tokens, used_in};
+use kperf_variables::{OBJECT_VARIABLES, RUN_VARIABLES, Token, tokens, used_in};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -15,9 +15,6 @@ use crate::{
     terminal::did_you_mean::closest_match,
 };
 
-const RUN_VARIABLES: [&str; 2] = ["namespace", "run"];
-/// Only templates and the `request` generator substitute these variables.
-const OBJECT_VARIABLES: [&str; 5] = ["index", "unique", "random", "payload", "padding"];
 /// The keys that reject undefined variables themselves, or that contain scripts, secrets or free text.
 const SKIPPED_KEYS: &str =
     "variables setup experiment manifest request steps description placeholder command args script";
@@ -38,10 +35,10 @@ const SCRIPT_MARKERS: [&str; 8] = [
 impl CommonKeys {
     /// The names of namespaces and of almost all objects have no dollar sign.
     fn literal_in_name(&self, path: &str, text: &str) -> Option<String> {
-        // A third-party generator may have its own variables in `name`.
+        // A third-party generator may have its own variables.
         let is_name = path.contains("requests[")
-            && (path.ends_with(".namespace")
-                || path.ends_with(".name") && !path.contains(".config."));
+            && !path.contains(".config.")
+            && (path.ends_with(".namespace") || path.ends_with(".name"));
         let is_defined =
             |name: &str| self.variables.contains_key(name) || RUN_VARIABLES.contains(&name);
         let is_literal = |token: &Token<'_>| matches!(token, Token::Variable(reference) if !is_defined(reference.name));

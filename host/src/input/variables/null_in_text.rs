@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_variables::{referenced_value, used_in};
+use kperf_variables::{local_names, referenced_value, used_in};
 use serde_json::{Map, Value};
 
 use super::manifest_files;
@@ -37,7 +37,8 @@ fn collect_uses(value: &Value, nulls: &Map<String, Value>, names: &mut BTreeSet<
     match value {
         // `null` is a value of JSON text.
         Value::String(text)
-            if !text.starts_with(['{', '[']) && referenced_value(text, nulls).is_none() =>
+            if !text.trim_start().starts_with(['{', '['])
+                && referenced_value(text, nulls).is_none() =>
         {
             let used = used_in(text, nulls).into_iter();
             names.extend(
@@ -51,8 +52,16 @@ fn collect_uses(value: &Value, nulls: &Map<String, Value>, names: &mut BTreeSet<
             }
         }
         Value::Object(entries) if value["literal"] != true => {
+            // A request's own variables and captures take precedence.
+            let mut nulls = nulls.clone();
+            if entries.contains_key("steps")
+                || entries.contains_key("verb")
+                || entries.contains_key("path")
+            {
+                nulls.retain(|name, _| local_names(value).all(|local| local != name));
+            }
             for child in entries.values() {
-                collect_uses(child, nulls, names);
+                collect_uses(child, &nulls, names);
             }
         }
         _ => {}

@@ -17,16 +17,16 @@ const BOOLEAN_WORDS: [&str; 6] = ["on", "off", "yes", "no", "true", "false"];
 impl CommonKeys {
     /// Returns one warning for each such variable, about its first use. A value may be a secret, so none is quoted.
     pub fn untyped_field_warnings(&self, files: &FileAccess) -> Vec<Problem> {
-        let mut surprising = self.variables.clone();
-        surprising.retain(|name, value| self.surprise(name, value).is_some());
-        if surprising.is_empty() {
+        let mut mismatched = self.variables.clone();
+        mismatched.retain(|name, value| self.type_mismatch(name, value).is_some());
+        if mismatched.is_empty() {
             return Vec::new();
         }
-        let mut uses = untyped_uses(&self.unsubstituted, &surprising, |file, path| {
+        let mut uses = untyped_uses(&self.unsubstituted, &mismatched, |file, path| {
             is_sent_as_parsed(file, path) && field_types::find(&Value::Null, file, path).is_none()
         });
         for (file, manifest) in manifest_files::read(&self.unsubstituted, &self.variables, files) {
-            let found = untyped_uses(&manifest, &surprising, |manifest, path| {
+            let found = untyped_uses(&manifest, &mismatched, |manifest, path| {
                 manifest_fields::find(manifest, path).is_none()
             });
             for (name, path) in found {
@@ -34,8 +34,8 @@ impl CommonKeys {
             }
         }
         let warning = |(name, field): (String, String)| {
-            let surprise = self.surprise(&name, &self.variables[&name])?;
-            let message = format!("the type of {field} is unknown, so that field gets {surprise}");
+            let mismatch = self.type_mismatch(&name, &self.variables[&name])?;
+            let message = format!("the type of {field} is unknown, so that field gets {mismatch}");
             Some(self.problem(&format!("variables.{name}"), message))
         };
         uses.into_iter().filter_map(warning).collect()
@@ -56,7 +56,7 @@ impl CommonKeys {
     }
 
     /// Describes the parsed value and the remedy, if the value differs from the text or from the type of the default.
-    fn surprise(&self, name: &str, value: &Value) -> Option<&'static str> {
+    fn type_mismatch(&self, name: &str, value: &Value) -> Option<&'static str> {
         if written_text(value).is_some() && into_parsed(value.clone()).is_number() {
             return Some(
                 "a number with other digits (1.30 becomes 1.3); for a string, put the variable's default in quotes, \

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use kperf_results::compare::VARIABLE_PREFIX;
-use kperf_variables::{Token, tokens};
+use kperf_variables::{OBJECT_VARIABLES, RUN_VARIABLES, Token, tokens};
+use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::Value;
 
 use crate::{
@@ -13,16 +14,6 @@ use crate::{
     run::job::Job,
     terminal,
 };
-
-const BUILT_IN_VARIABLES: [&str; 7] = [
-    "namespace",
-    "run",
-    "index",
-    "unique",
-    "random",
-    "payload",
-    "padding",
-];
 
 impl Resolver<'_> {
     /// An experiment has its own warning about variants that do not differ.
@@ -55,20 +46,14 @@ impl Resolver<'_> {
         }
     }
 
-    /// Warns if a load in one namespace names the kind that `--grow` creates in another namespace.
+    /// Warns if the load requests the kind that `--grow` creates, but only in other namespaces.
     pub(super) fn warn_about_unseen_copies(&mut self, profile: &Profile, manifest: &Value) {
-        let kind = manifest["kind"].as_str().unwrap_or_default().to_lowercase();
+        let kind = manifest["kind"].as_str().unwrap_or_default();
         let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
-        let mut configs = entries.filter_map(|entry| entry.config.as_ref());
-        let misses_copies = configs.any(|config| {
-            let text = config.to_string().to_lowercase();
-            let has_namespace = config["namespace"]
-                .as_str()
-                .is_some_and(|name| !name.is_empty())
-                || text.contains("/namespaces/")
-                || profile.requests_need_namespace();
-            has_namespace && text.contains(&kind)
-        });
+        let scopes = Vec::from_iter(
+            entries.filter_map(|entry| is_namespaced_request(entry.config.as_ref()?, kind)),
+        );
+        let misses_copies = !scopes.is_empty() && !scopes.contains(&false);
         if misses_copies {
             let message = "--grow creates its objects in a namespace of its own, so requests to another namespace do not see them; \
                            to measure their effect on a list, list all namespaces";
@@ -96,7 +81,8 @@ impl Resolver<'_> {
         }
         let is_variable = |name: &str| {
             let mut facts = job.variable_facts.iter();
-            BUILT_IN_VARIABLES.contains(&name)
+            RUN_VARIABLES.contains(&name)
+                || OBJECT_VARIABLES.contains(&name)
                 || facts.any(|(fact, _)| fact.strip_prefix(VARIABLE_PREFIX) == Some(name))
         };
         // The search replaces these values.
@@ -131,4 +117,28 @@ fn remove_scripts(value: &mut Value) {
         }
         _ => {}
     }
+}
+
+/// Returns whether a request is limited to one namespace, or `None` if it is not for this kind.
+fn is_namespaced_request(config: &Value, kind: &str) -> Option<bool> {
+    if let Some(steps) = config["steps"].as_array() {
+        let scopes = steps
+            .iter()
+            .filter_map(|step| is_namespaced_request(step, kind));
+        return scopes.min();
+    }
+    let plural = ApiResource::from_gvk(&GroupVersionKind::gvk("", "", kind)).plural;
+    let path = config["path"]
+        .as_str()
+        .and_then(|path| path.split('?').next());
+    let segments = Vec::from_iter(path.unwrap_or_default().split('/'));
+    if segments.contains(&plural.as_str()) {
+        return Some(segments.contains(&"namespaces") && plural != "namespaces");
+    }
+    let has_namespace = config["namespace"]
+        .as_str()
+        .is_some_and(|name| !name.is_empty());
+    let has_manifest = config["manifest"]["kind"] == kind;
+    (config["resource"] == plural || config["kind"] == kind || has_manifest)
+        .then_some(has_namespace || has_manifest)
 }

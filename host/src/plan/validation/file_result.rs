@@ -95,6 +95,11 @@ impl FileResult {
         };
         self.add_warning(match warning {
             Warning::AtKey(problem) if is_in_this_file(&problem) => Diagnostic::from(&problem),
+            // The line and the column would refer to the wrong file.
+            Warning::AtKey(problem) => Diagnostic {
+                key: Diagnostic::from(&problem).key,
+                ..Diagnostic::without_location(problem.to_string())
+            },
             other => Diagnostic::without_location(other.to_string()),
         });
     }
@@ -125,13 +130,13 @@ impl FileResult {
                 self.errors.clear();
                 self.description = Some(description.clone());
             }
-            // The errors of a failed dry run precede the error of the command.
+            // The errors of a failed dry run follow the error of the command.
             Err(ExitError { error, .. }) => {
-                self.errors
-                    .extend(match error.downcast_ref::<ProfileError>() {
-                        Some(error) => error.problems.iter().map(Diagnostic::from).collect(),
-                        None => vec![Diagnostic::without_location(format!("{error:#}"))],
-                    });
+                let errors = match error.downcast_ref::<ProfileError>() {
+                    Some(error) => error.problems.iter().map(Diagnostic::from).collect(),
+                    None => vec![Diagnostic::without_location(format!("{error:#}"))],
+                };
+                self.errors.splice(..0, errors);
             }
         }
         self

@@ -15,9 +15,6 @@ impl Setup {
     }
 
     fn payload_warnings(&self) -> Vec<String> {
-        if self.variables.contains_key("payload") {
-            return Vec::new();
-        }
         let is_in_variables = uses_payload(&Value::from(self.variables.clone()).to_string());
         // The length of the payload of each entry, and whether a manifest uses it.
         let mut entries = BTreeMap::<&str, (Option<u64>, bool)>::new();
