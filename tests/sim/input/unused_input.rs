@@ -305,7 +305,7 @@ thresholds: [update_to_reconciled p99 < 1s, controller_peak_memory < 1GiB]
         "json",
     ]);
     let results: Value = serde_json::from_str(&output.assert_exit_code(2).stdout).unwrap();
-    let error = results[0]["errors"][0]["message"].as_str().unwrap();
+    let error = results[0]["errors"][1]["message"].as_str().unwrap();
     assert!(
         error.contains("timeout: expected a positive duration"),
         "{error}"
