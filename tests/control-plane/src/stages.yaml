@@ -90,6 +90,7 @@ spec:
       phase: Running
       startTime: {{ $now | Quote }}
       conditions:
+      - {type: PodReadyToStartContainers, status: "True", lastTransitionTime: {{ $now | Quote }}}
       - {type: Initialized, status: "True", lastTransitionTime: {{ $now | Quote }}}
       - {type: ContainersReady, status: "True", lastTransitionTime: {{ $now | Quote }}}
       - {type: Ready, status: "True", lastTransitionTime: {{ $now | Quote }}}

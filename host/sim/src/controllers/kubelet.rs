@@ -137,9 +137,14 @@ pub(super) fn mark_unschedulable(pod: &mut Value, message: &str, now: &str) {
     set_condition(pod, "PodScheduled", false, reason_and_message, now);
 }
 
-/// Sets the status of a pod with running containers, as KWOK's pod-ready stage does.
+/// Sets the status of a pod with running containers. kube-burner rejects the latencies of a pod that lacks a condition.
 pub(crate) fn mark_running(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
-    for kind in ["Initialized", "Ready", "ContainersReady"] {
+    for kind in [
+        "PodReadyToStartContainers",
+        "Initialized",
+        "Ready",
+        "ContainersReady",
+    ] {
         set_condition(pod, kind, true, ("", ""), now);
     }
     let statuses = |list: &Value, state: Value| -> Vec<Value> {
