@@ -24,9 +24,11 @@ mod cpu_vs_peers;
 mod diagnosis_accuracy;
 mod event_counter;
 mod experiment_overhead;
+mod fixed_cost;
 mod idle_cpu;
 mod memory_usage;
 mod nginx_server;
+mod object_cost;
 mod paired_ratio;
 mod pod_latency_accuracy;
 mod process_measurement;
@@ -50,7 +52,7 @@ struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start`, `peers` and `thresholds` measure both builds.
+    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start`, `fixed-cost`, `peers`, `objects` and `thresholds` measure both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
@@ -137,6 +139,11 @@ enum Benchmark {
         #[arg(long, default_value_t = 3)]
         cold_rounds: usize,
     },
+    /// CPU time and memory of short runs, of 64 loads, and of a dry run of 1,000 variants.
+    FixedCost {
+        #[arg(long, default_value_t = 3)]
+        rounds: usize,
+    },
     /// Latency percentiles at a fixed rate, with and without coalescing (`--pile-up`) and kernel timestamps.
     PileUp {
         #[arg(long, default_value_t = 10_000)]
@@ -157,6 +164,8 @@ enum Benchmark {
     /// CPU time per request of typical loads against a real API server, compared with kperf (Go) and k6.
     #[command(alias = "kperf")]
     Peers(cpu_vs_peers::Arguments),
+    /// CPU time and memory for creating and tracking pods, compared with kube-burner and ClusterLoader2.
+    Objects(object_cost::Arguments),
     /// Pod latencies reported for a workload file, compared with the latencies that kubectl observes. Requires
     /// KUBECONFIG, as in `control-plane with --kwok-nodes 10 -- compare watch FILE`.
     Watch {
@@ -228,10 +237,8 @@ fn main() -> anyhow::Result<()> {
             cli.kperf.display()
         )
     })?;
-    let before = cli
-        .before
-        .as_deref()
-        .map(|path| ("kperf-host before", path));
+    let before = cli.before.map(std::path::absolute).transpose()?;
+    let before = before.as_deref().map(|path| ("kperf-host before", path));
     let builds = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
     match cli.benchmark {
         Benchmark::Cost {
@@ -289,6 +296,7 @@ fn main() -> anyhow::Result<()> {
             startup_and_latency::start(&builds, &Server::start()?, rounds)?;
             cold_start::cold_start(&builds, cold_rounds)
         }
+        Benchmark::FixedCost { rounds } => fixed_cost::measure(&builds, rounds),
         Benchmark::PileUp {
             rate,
             seconds,
@@ -296,6 +304,7 @@ fn main() -> anyhow::Result<()> {
         } => startup_and_latency::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
         Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
         Benchmark::Peers(arguments) => cpu_vs_peers::peers(&builds, &arguments),
+        Benchmark::Objects(arguments) => object_cost::measure(&builds, &arguments),
         Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),
         Benchmark::Thresholds(arguments) => {
             threshold_accuracy::measure(&builds, &arguments);

@@ -3,12 +3,19 @@
 //!
 //! CPU time is reported in two ways: the process total divided by the number of watch events, and the marginal cost of
 //! one event. The baseline for the marginal cost is a second run that creates and deletes as many ConfigMaps with the
-//! same bodies, which no controller acts on.
+//! same bodies, which no controller acts on. The CPU time of the tracker's thread, which includes TLS and HTTP/2, gives the
+//! number of events that one core can track.
 //!
 //! Memory is the increase in peak usage from a small run to the full run. It includes in-flight bodies and the report,
 //! which lists every object.
 
-use std::{path::Path, process::Command, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use kperf_tests::{Kperf, SimServer};
@@ -23,6 +30,7 @@ const BUDGET_BYTES_PER_OBJECT: f64 = 1024.0;
 /// Resource usage of one run.
 struct RunUsage {
     cpu: Duration,
+    tracker_cpu: Duration,
     peak_kib: u64,
     events: f64,
 }
@@ -33,6 +41,7 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
     // The first run compiles the plugin.
     run(&kperf, &sim, "VirtualMachineInstance", BASELINE_OBJECTS)?;
     let (mut total_us, mut marginal_us, mut bytes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut event_rates = Vec::new();
     for _ in 0..rounds {
         let small = run(&kperf, &sim, "VirtualMachineInstance", BASELINE_OBJECTS)?;
         let full = run(&kperf, &sim, "VirtualMachineInstance", objects)?;
@@ -47,6 +56,7 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
             config_maps.events,
             config_maps.cpu.as_secs_f64()
         );
+        event_rates.push(full.events / full.tracker_cpu.as_secs_f64());
         total_us.push(cpu_us(&full) / full.events);
         marginal_us
             .push((cpu_us(&full) - cpu_us(&config_maps)) / (full.events - config_maps.events));
@@ -60,6 +70,10 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
          ({:.2} of the budget of {BUDGET_BYTES_PER_OBJECT})",
         marginal_us / BUDGET_US_PER_EVENT,
         bytes / BUDGET_BYTES_PER_OBJECT
+    );
+    println!(
+        "one core tracks {:.0} events per second",
+        median(event_rates)
     );
     Ok(())
 }
@@ -100,7 +114,10 @@ pub(crate) fn command(
 }
 
 fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Result<RunUsage> {
-    let (usage, peak_kib) = run_monitored(&mut command(kperf, sim, kind, objects)?, |_| {})?;
+    let mut threads = BTreeMap::new();
+    let (usage, peak_kib) = run_monitored(&mut command(kperf, sim, kind, objects)?, |pid| {
+        threads.extend(tracker_cpu_times(pid));
+    })?;
     let report = kperf.json("r.json");
     let metrics = report["metrics"].as_array().into_iter().flatten();
     let events = metrics
@@ -109,7 +126,21 @@ fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Resu
         .context("the report has no watch_events metric")?;
     Ok(RunUsage {
         cpu: usage.user + usage.system,
+        tracker_cpu: threads.into_values().sum(),
         peak_kib,
         events,
+    })
+}
+
+/// Returns the CPU time so far of each tracker thread of a process.
+fn tracker_cpu_times(pid: u32) -> impl Iterator<Item = (PathBuf, Duration)> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task"))
+        .into_iter()
+        .flatten();
+    threads.flatten().filter_map(|thread| {
+        let read = |file| fs::read_to_string(thread.path().join(file)).ok();
+        read("comm").filter(|name| name.trim_end() == "track")?;
+        let cpu_ns = read("schedstat")?.split(' ').next()?.parse().ok()?;
+        Some((thread.path(), Duration::from_nanos(cpu_ns)))
     })
 }
