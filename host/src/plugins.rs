@@ -9,9 +9,8 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_runtime::{
-    Compiler, Limits, Plugin, PluginManifest, PrecompiledCode, Runtime, RuntimeConfig,
-};
+use kperf_plugins::BuiltinPlugin;
+use kperf_runtime::{Compiler, Limits, Plugin, PluginManifest, PrecompiledCode};
 
 /// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
 pub use kperf_runtime::run_as_child;
@@ -25,19 +24,17 @@ pub(crate) mod oci_registry;
 pub mod opened_files;
 mod path_suggestions;
 pub mod plugin_index;
+mod shared_runtime;
 pub mod shorthands;
 mod unknown_plugin;
 
 pub use self::unknown_plugin::suggest_only;
-use self::{oci_registry::Reference, unknown_plugin::UnknownPlugin};
-use crate::{
-    process::untrusted_file,
-    terminal::{self, slow_step::SlowStep},
-};
+use self::{oci_registry::Reference, shared_runtime::SharedRuntime, unknown_plugin::UnknownPlugin};
+use crate::{process::untrusted_file, terminal};
 
 /// Resolves and loads plugins. Each component is loaded once.
 pub struct Plugins {
-    runtime: Runtime,
+    shared: Arc<SharedRuntime>,
     loaded: HashMap<String, Arc<Plugin>>,
     /// Digests of the loaded built-in plugins.
     builtin_digests: HashSet<String>,
@@ -60,7 +57,7 @@ pub struct ResolvedComponent {
 impl Plugins {
     /// Uses the default limits and the user's cache of compiled code.
     pub fn new() -> anyhow::Result<Self> {
-        Self::with_limits(Limits::default())
+        Self::with_memory_bytes(Limits::default().memory_bytes)
     }
 
     /// For commands that send no load, where the speed of generators does not matter.
@@ -81,26 +78,12 @@ impl Plugins {
 
     /// Uses the default limits, except for the memory limit of each plugin.
     pub fn with_memory(mib: u64) -> anyhow::Result<Self> {
-        Self::with_limits(Limits {
-            memory_bytes: mib << 20,
-            ..Limits::default()
-        })
+        Self::with_memory_bytes(mib << 20)
     }
 
-    fn with_limits(limits: Limits) -> anyhow::Result<Self> {
-        let runtime = Runtime::new(RuntimeConfig {
-            cache_dir: cache_dir(),
-            precompiled_dir: std::env::var_os("KPERF_PRECOMPILED_DIR")
-                .filter(|dir| !dir.is_empty())
-                .map(PathBuf::from),
-            child_program: Some(current_executable()),
-            on_compilation: Some(|label| {
-                Box::new(SlowStep::start(format!("compiling plugin {label}")))
-            }),
-            limits,
-        })?;
+    fn with_memory_bytes(bytes: u64) -> anyhow::Result<Self> {
         Ok(Self {
-            runtime,
+            shared: SharedRuntime::get_or_start(bytes)?,
             loaded: HashMap::new(),
             builtin_digests: HashSet::new(),
             generator_compiler: Compiler::Optimizing,
@@ -113,36 +96,47 @@ impl Plugins {
         if let Some(plugin) = self.loaded.get(name) {
             return Ok(Arc::clone(plugin));
         }
-        let component = resolve(name)?;
-        if !component.is_builtin && kperf_plugins::find(&component.label).is_some() {
-            terminal::print_message(format_args!(
-                "plugin {}: using the local file instead of the built-in plugin of the same name",
-                component.label
-            ));
-        }
-        let start = Instant::now();
-        let ResolvedComponent { label, bytes, .. } = &component;
-        let plugin = match self.builtin_compiler(&component) {
-            Some(compiler) => self.runtime.load_builtin(label, bytes, compiler),
-            None => self.runtime.load(label, bytes),
-        }?;
-        self.loading_time += start.elapsed();
-        tracing::debug!("loaded plugin {label}");
-        if component.is_builtin {
-            self.builtin_digests.insert(plugin.sha256().to_owned());
-        }
+        // Resolving a built-in plugin would decompress it. With `.wasm`, a local file takes precedence.
+        let plugin = match kperf_plugins::find(name).filter(|_| !name.ends_with(".wasm")) {
+            Some(builtin) => self.load_builtin(builtin)?,
+            None => self.load_component(&resolve(name)?)?,
+        };
         self.loaded.insert(name.to_owned(), Arc::clone(&plugin));
         Ok(plugin)
     }
 
-    /// Returns `None` for a third-party component.
-    fn builtin_compiler(&self, component: &ResolvedComponent) -> Option<Compiler> {
-        component
-            .is_builtin
-            .then(|| match catalog::builtin_manifest(&component.label) {
-                Some(manifest) if manifest.world.is_generator() => self.generator_compiler,
-                _ => Compiler::Baseline,
-            })
+    fn load_component(&mut self, component: &ResolvedComponent) -> anyhow::Result<Arc<Plugin>> {
+        let label = &component.label;
+        match kperf_plugins::find(label) {
+            Some(builtin) if component.is_builtin => return self.load_builtin(builtin),
+            Some(_) => terminal::print_message(format_args!(
+                "plugin {label}: using the local file instead of the built-in plugin of the same name"
+            )),
+            None => {}
+        }
+        let start = Instant::now();
+        let plugin = self.shared.runtime.load(label, &component.bytes)?;
+        self.loading_time += start.elapsed();
+        tracing::debug!("loaded plugin {label}");
+        Ok(plugin)
+    }
+
+    fn load_builtin(&mut self, builtin: &BuiltinPlugin) -> anyhow::Result<Arc<Plugin>> {
+        let start = Instant::now();
+        let plugin = self
+            .shared
+            .load_builtin(builtin, self.builtin_compiler(builtin.name))?;
+        self.loading_time += start.elapsed();
+        tracing::debug!("loaded plugin {}", builtin.name);
+        self.builtin_digests.insert(plugin.sha256().to_owned());
+        Ok(plugin)
+    }
+
+    fn builtin_compiler(&self, name: &str) -> Compiler {
+        match catalog::builtin_manifest(name) {
+            Some(manifest) if manifest.world.is_generator() => self.generator_compiler,
+            _ => Compiler::Baseline,
+        }
     }
 
     /// The time that [`Plugins::load`] has taken so far, most of it in the compiler.
@@ -154,13 +148,14 @@ impl Plugins {
     /// Returns whether compiled code outlives this process.
     #[must_use]
     pub fn has_cache(&self) -> bool {
-        self.runtime.has_cache()
+        self.shared.runtime.has_cache()
     }
 
     /// Compiles a component for every CPU of this architecture.
     pub fn precompile(&self, component: &ResolvedComponent) -> anyhow::Result<PrecompiledCode> {
-        let compiler = self.builtin_compiler(component);
+        let compiler = (component.is_builtin).then(|| self.builtin_compiler(&component.label));
         Ok(self
+            .shared
             .runtime
             .precompile(&component.label, &component.bytes, compiler)?)
     }
@@ -185,7 +180,7 @@ impl Plugins {
     /// cache.
     pub fn add_manifest(&self, label: &str, component: &[u8]) -> anyhow::Result<Vec<u8>> {
         let component = kperf_runtime::without_manifest(component);
-        let plugin = self.runtime.load(label, &component)?;
+        let plugin = self.shared.runtime.load(label, &component)?;
         Ok(kperf_runtime::with_manifest(&component, plugin.manifest()))
     }
 
@@ -340,16 +335,6 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
         bail!("plugin file {name} not found");
     }
     Err(UnknownPlugin::new(name).into())
-}
-
-/// The path of this program. Prefers `/proc/self/exe`, which works even if the file was replaced or removed.
-fn current_executable() -> PathBuf {
-    let link = PathBuf::from("/proc/self/exe");
-    if link.exists() {
-        link
-    } else {
-        std::env::current_exe().unwrap_or(link)
-    }
 }
 
 /// Returns `$KPERF_CACHE_DIR`, where an empty value disables the cache. The default is `kperf-host/plugins` in

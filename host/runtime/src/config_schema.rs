@@ -61,6 +61,9 @@ impl std::error::Error for ConfigError {}
 
 /// The library requires a URL for each schema.
 const SCHEMA_URL: &str = "kperf:///schema";
+/// The library does not validate a schema with this host against the metaschema, whose compilation is an eighth of the CPU
+/// time of a short run. Nothing is fetched from it.
+const TRUSTED_SCHEMA_URL: &str = "kperf://json-schema.org/schema";
 
 struct NoLoader;
 
@@ -76,7 +79,7 @@ struct Validator {
 }
 
 impl Validator {
-    fn new(schema: &Value) -> Result<Self, String> {
+    fn new(schema: &Value, url: &str) -> Result<Self, String> {
         let mut compiler = Compiler::new();
         compiler.set_default_draft(Draft::V2020_12);
         compiler.enable_format_assertions();
@@ -92,10 +95,10 @@ impl Validator {
         }
         };
         compiler
-            .add_resource(SCHEMA_URL, schema.clone())
+            .add_resource(url, schema.clone())
             .map_err(describe_error)?;
         let index = compiler
-            .compile(SCHEMA_URL, &mut schemas)
+            .compile(url, &mut schemas)
             .map_err(describe_error)?;
         Ok(Self { schemas, index })
     }
@@ -103,6 +106,7 @@ impl Validator {
 
 pub(crate) struct Schema {
     document: Value,
+    url: &'static str,
     /// Compiled when it is first needed.
     validator: OnceLock<Result<Validator, String>>,
 }
@@ -124,7 +128,16 @@ impl Schema {
     pub(crate) fn new(document: Value) -> Self {
         Self {
             document,
+            url: SCHEMA_URL,
             validator: OnceLock::new(),
+        }
+    }
+
+    /// For the schema of a built-in plugin, which is known to be valid.
+    pub(crate) fn trusted(document: Value) -> Self {
+        Self {
+            url: TRUSTED_SCHEMA_URL,
+            ..Self::new(document)
         }
     }
 
@@ -134,7 +147,7 @@ impl Schema {
 
     fn validator(&self) -> Result<&Validator, String> {
         self.validator
-            .get_or_init(|| Validator::new(&self.document))
+            .get_or_init(|| Validator::new(&self.document, self.url))
             .as_ref()
             .map_err(Clone::clone)
     }

@@ -80,12 +80,16 @@ impl Plugin {
 
     /// Fails if the plugin's schema is invalid. In that case [`Plugin::resolve_config`] also fails, for every configuration.
     pub fn check_schema(&self) -> Result<(), PluginError> {
-        self.validate_config(&self.default_config())
-            .map(|_| ())
-            .map_err(|reason| {
-                self.identity
-                    .error(Phase::Describe, "invalid-schema", one_line(&reason, 300))
-            })
+        let config = self.default_config();
+        let problems = match self.subprocess_runner {
+            Some(_) => self.validate_config(&config),
+            // Other calls trust the schema of a built-in plugin.
+            None => Schema::new(self.schema.document().clone()).validate(&config),
+        };
+        problems.map(|_| ()).map_err(|reason| {
+            self.identity
+                .error(Phase::Describe, "invalid-schema", one_line(&reason, 300))
+        })
     }
 
     fn validate_config(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {

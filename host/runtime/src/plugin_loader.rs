@@ -63,6 +63,12 @@ pub struct Runtime {
     baseline: OnceLock<Result<Backend, PluginError>>,
 }
 
+#[derive(Clone, Copy)]
+enum Trust {
+    Builtin,
+    ThirdParty,
+}
+
 /// The wasmtime engine of one compiler, and everything that is tied to that engine.
 struct Backend {
     engine: Engine,
@@ -158,13 +164,7 @@ impl Runtime {
     pub fn load(&self, label: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
         let inspection = Arc::new(inspect_with_limits(label, bytes, &self.limits)?);
         let backend = self.backend(Compiler::Optimizing)?;
-        self.load_with(
-            backend,
-            label,
-            bytes,
-            inspection,
-            self.subprocess_runner.clone(),
-        )
+        self.load_with(backend, label, bytes, inspection, Trust::ThirdParty)
     }
 
     /// Loads a built-in component. It is trusted, so no child process is needed.
@@ -189,7 +189,7 @@ impl Runtime {
                 name,
                 bytes,
                 Arc::clone(&inspection),
-                None,
+                Trust::Builtin,
             )
         })
     }
@@ -200,8 +200,12 @@ impl Runtime {
         label: &str,
         bytes: &[u8],
         inspection: Arc<Inspection>,
-        subprocess_runner: Option<SubprocessRunner>,
+        trust: Trust,
     ) -> Result<Arc<Plugin>, PluginError> {
+        let (subprocess_runner, new_schema): (_, fn(_) -> _) = match trust {
+            Trust::Builtin => (None, Schema::trusted),
+            Trust::ThirdParty => (self.subprocess_runner.clone(), Schema::new),
+        };
         let mut identity = PluginIdentity {
             name: label.to_owned(),
             version: None,
@@ -246,7 +250,7 @@ impl Runtime {
         identity.version = Some(manifest.version.clone());
         Ok(Arc::new(Plugin {
             identity,
-            schema: Schema::new(manifest.config_schema.clone()),
+            schema: new_schema(manifest.config_schema.clone()),
             manifest,
             subprocess_runner,
             engine: backend.engine.clone(),
