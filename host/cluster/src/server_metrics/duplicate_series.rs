@@ -11,7 +11,7 @@ const MAX_DEFERRED_SERIES: usize = 100_000;
 
 #[derive(Default)]
 pub(super) struct Deduplicator {
-    seen: HashSet<u64>,
+    seen: HashSet<u64, foldhash::fast::RandomState>,
     /// The samples with a timestamp, which a later line may supersede.
     deferred: BTreeMap<u64, DeferredSample>,
 }

@@ -6,10 +6,10 @@
 
 use std::{
     borrow::Cow,
-    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash},
+    hash::{BuildHasher as _, Hash},
 };
 
-use memchr::{memchr, memchr2};
+use memchr::memchr;
 
 const MAX_LINE_BYTES: usize = 1 << 20;
 
@@ -74,7 +74,7 @@ impl Sample<'_> {
 }
 
 fn hash(value: impl Hash) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
+    foldhash::quality::FixedState::default().hash_one(value)
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -242,7 +242,9 @@ pub fn parse_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
         if let Some(after) = strip_delimiter(b'}', text) {
             return Ok((labels, after));
         }
-        let (key, after) = memchr(b'=', text.as_bytes())
+        let (key, after) = text
+            .bytes()
+            .position(|byte| byte == b'=')
             .and_then(|index| Some((text.get(..index)?.trim_ascii(), text.get(index + 1..)?)))
             .ok_or("missing closing brace after the labels")?;
         let after = strip_delimiter(b'"', after)
@@ -269,7 +271,9 @@ fn strip_delimiter(delimiter: u8, text: &str) -> Option<&str> {
 fn parse_quoted(mut text: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut value = Cow::Borrowed("");
     loop {
-        let (piece, rest) = text.split_at_checked(memchr2(b'"', b'\\', text.as_bytes())?)?;
+        // Values are too short for `memchr` to pay off.
+        let end = text.bytes().position(|byte| matches!(byte, b'"' | b'\\'))?;
+        let (piece, rest) = text.split_at_checked(end)?;
         value += piece;
         let (unescaped, length) = match rest.as_bytes() {
             [b'"', ..] => return Some((value, rest.get(1..)?)),
