@@ -1,5 +1,7 @@
 //! Validates and previews every variant before the first run.
 
+use std::sync::atomic::Ordering;
+
 use anyhow::anyhow;
 use kperf_text::flag;
 
@@ -32,7 +34,7 @@ pub struct Validated {
 impl Experiment<'_> {
     /// Runs no command, and changes nothing in a cluster.
     pub fn validate(&self, warn: &mut dyn FnMut(Warning)) -> Result<Validated, ExitError> {
-        let _step = SlowStep::start(format!(
+        let (_step, finished) = SlowStep::counted(format!(
             "validating {}",
             kperf_text::count(self.variants.len(), "variant")
         ));
@@ -61,6 +63,7 @@ impl Experiment<'_> {
                 check().map_err(|error| in_variant(self.suggest_flag(error, variant), variant))?;
             durations.push(checked.seconds);
             plans.push(checked.digest);
+            finished.store(plans.len(), Ordering::Relaxed);
         }
         let mut warnings = self.file_warnings.clone();
         warnings.extend(self.unused_override_warnings()?);

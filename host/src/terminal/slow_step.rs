@@ -2,7 +2,8 @@
 
 use std::{
     sync::{
-        atomic::{AtomicBool, Ordering},
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
         mpsc::{self, Receiver, RecvTimeoutError, Sender},
     },
     thread::{self, JoinHandle},
@@ -15,6 +16,7 @@ use super::{has_colours, print_message};
 
 const DELAY: Duration = Duration::from_secs(1);
 const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
+const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 static HAS_SPINNER: AtomicBool = AtomicBool::new(false);
 
@@ -23,7 +25,7 @@ pub fn init(plain: bool) {
     HAS_SPINNER.store(has_colours(plain), Ordering::Relaxed);
 }
 
-/// Shows that a step is in progress, until it is dropped: a spinner on a terminal, or else one line.
+/// Shows that a step is in progress, until it is dropped: a spinner on a terminal, or else a line when its text changes.
 #[derive(Debug)]
 pub struct SlowStep(Option<(Sender<()>, JoinHandle<()>)>);
 
@@ -31,14 +33,28 @@ impl SlowStep {
     /// Shows nothing if warnings are muted, for example by `RUST_LOG=error`.
     #[must_use]
     pub fn start(text: String) -> Self {
+        Self::with_text(move || text.clone())
+    }
+
+    /// Like [`Self::start`], with the number of finished items, which the caller updates.
+    #[must_use]
+    pub fn counted(text: String) -> (Self, Arc<AtomicUsize>) {
+        let finished = Arc::new(AtomicUsize::new(0));
+        let shown = Arc::clone(&finished);
+        let step =
+            Self::with_text(move || format!("{text}: {} done", shown.load(Ordering::Relaxed)));
+        (step, finished)
+    }
+
+    fn with_text(text: impl Fn() -> String + Send + 'static) -> Self {
         if !tracing::enabled!(tracing::Level::WARN) {
             return Self(None);
         }
         Self::after(DELAY, move |ended| {
             if HAS_SPINNER.load(Ordering::Relaxed) {
-                spin(&text, ended);
+                spin(text, ended);
             } else {
-                print_message(text);
+                print_changes(text, ended);
             }
         })
     }
@@ -71,15 +87,28 @@ fn is_running_after(ended: &Receiver<()>, duration: Duration) -> bool {
     ended.recv_timeout(duration) == Err(RecvTimeoutError::Timeout)
 }
 
-fn spin(text: &str, ended: &Receiver<()>) {
+fn print_changes(text: impl Fn() -> String, ended: &Receiver<()>) {
+    let mut printed = text();
+    print_message(&printed);
+    while is_running_after(ended, LINE_INTERVAL) {
+        let current = text();
+        if current != printed {
+            print_message(&current);
+            printed = current;
+        }
+    }
+}
+
+fn spin(text: impl Fn() -> String, ended: &Receiver<()>) {
     let spinner = ProgressBar::new_spinner()
         .with_elapsed(DELAY)
-        .with_message(kperf_text::line(text));
+        .with_message(kperf_text::line(&text()));
     if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed})") {
         spinner.set_style(style);
     }
     spinner.tick();
     while is_running_after(ended, SPINNER_INTERVAL) {
+        spinner.set_message(kperf_text::line(&text()));
         spinner.tick();
     }
     spinner.finish_and_clear();
