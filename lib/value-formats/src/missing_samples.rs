@@ -99,6 +99,9 @@ pub struct MissingSamples {
     pub unfinished: u64,
     /// The numbers of objects that were still in progress when the measurement ended, by their age in milliseconds.
     pub pending: BTreeMap<u64, u64>,
+    /// No object that finished without a timestamp took longer, if this is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_untimed_ns: Option<u64>,
     /// If this is set, the host derives `failed` or `possibly_failed` from the run's requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tracked: Option<TrackedResource>,

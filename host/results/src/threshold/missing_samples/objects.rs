@@ -52,6 +52,11 @@ impl<'a> Population<'a> {
 
     fn add_descriptions(&mut self, descriptions: Vec<MissingSamples>, missing: u64) {
         self.untimed = missing;
+        let bounds = descriptions.iter().map(|missing| missing.max_untimed_ns);
+        let bounds: Option<Vec<u64>> = bounds.collect();
+        if let Some(bound_ns) = bounds.into_iter().flatten().max() {
+            self.max_untimed = self.max_untimed.min(bound_ns as f64 / 1e9);
+        }
         for description in descriptions {
             self.failed = self.failed.saturating_add(description.failed);
             self.possibly_failed = self

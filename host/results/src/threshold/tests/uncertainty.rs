@@ -362,6 +362,10 @@ fn untimed_objects_may_be_fast() {
             ("d p99 < 1m", Passed),
         ],
     );
+    assert_statuses(
+        &object_report(4, 6, serde_json::json!({"max_untimed_ns": 1_500_000_000})),
+        &[("d p99 < 2s", Passed), ("d p99 < 1.2s", NotEvaluated)],
+    );
 }
 
 #[test]

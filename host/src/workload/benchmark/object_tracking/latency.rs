@@ -127,7 +127,7 @@ impl PluginTracker {
             ),
             ..Latencies::default()
         };
-        let mut position = 0;
+        let (mut position, mut max_untimed_ns) = (0, Some(0));
         self.named.for_each(|object| {
             match self.latency_ns(object, &from, to, clock) {
                 Some(latency_ns) => latencies.values_ns.push(latency_ns),
@@ -142,12 +142,24 @@ impl PluginTracker {
                             true => description.unfinished += 1,
                             false => description.add_pending(self.age_ns(object, &from)),
                         }
+                    } else {
+                        let bound_ns = self
+                            .upper_bound_ns(object, to)
+                            .filter(|_| clock == Clock::Received);
+                        max_untimed_ns = max_untimed_ns.zip(bound_ns).map(|(max, ns)| ns.max(max));
                     }
                 }
             }
             position += 1;
         });
+        latencies.description.max_untimed_ns = max_untimed_ns.filter(|ns| *ns > 0);
         Ok(latencies)
+    }
+
+    /// No latency of an object starts before the request that created it.
+    fn upper_bound_ns(&self, object: &ObjectRecord, to: usize) -> Option<u64> {
+        let sent_ns = self.creation_timestamps(object)?.sent_ns;
+        received_ns(object, to)?.checked_sub(sent_ns)
     }
 
     /// Returns for how long an unfinished object is known to have been in progress.

@@ -30,12 +30,13 @@ impl Recorder {
     /// Completes the plugin's description of the next distribution with that of a tracker.
     pub(crate) fn describe_missing_samples(&self, observed: MissingSamples) {
         let next = &mut self.state.lock().next_missing_samples;
-        match next {
-            None => *next = Some(observed),
-            Some(missing) if missing.unfinished == 0 && missing.pending.is_empty() => {
-                (missing.unfinished, missing.pending) = (observed.unfinished, observed.pending);
-            }
-            Some(_) => {}
+        let Some(missing) = next else {
+            *next = Some(observed);
+            return;
+        };
+        missing.max_untimed_ns = observed.max_untimed_ns;
+        if missing.unfinished == 0 && missing.pending.is_empty() {
+            (missing.unfinished, missing.pending) = (observed.unfinished, observed.pending);
         }
     }
 
