@@ -10,7 +10,7 @@
 //! watcher (list, watch: batch) → lines → extract → store → tracker (counts, wait, objects)
 //! ```
 //!
-//! One watch serves a resource, namespace and selector, regardless of the number of objects. It runs on a dedicated
+//! One watch serves a resource, namespace and selector, regardless of the number of objects. Each resource has its own
 //! thread, and bytes are timestamped when they are read, before parsing, so other work does not affect the timestamps.
 //!
 //! Invariants:
@@ -18,7 +18,7 @@
 //!   object.
 //! - A milestone is reached once and stays reached. [`Counts::current`] counts the objects that currently satisfy it.
 //! - An object is missed only if it is both created *and* deleted while the watch is disconnected.
-//! - Events that are read together share one timestamp, because the time between them is unknown.
+//! - An object's events that are read together share the last timestamp, because the time between them is unknown.
 //! - A timestamp that is not the time of the event is flagged: [`MilestoneTimestamp::initial`] (reached before tracking
 //!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist) or [`MilestoneTimestamp::resumed`] (read right
 //!   after a gap).
@@ -29,6 +29,7 @@
 mod compiled_spec;
 mod error;
 mod field_extractor;
+mod json_scanner;
 mod line_splitter;
 mod list_watch_request;
 mod milestone_check;
@@ -41,6 +42,7 @@ mod spec;
 mod string_interner;
 mod tracked_object;
 mod tracker;
+mod tracker_thread;
 mod watch_reader;
 mod watcher;
 

@@ -27,12 +27,10 @@ impl LineSplitter {
         chunk: &[u8],
         mut on_line: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut pieces = chunk.split(|byte| *byte == b'\n');
-        // The last item of `split` is the incomplete line, which is empty if the chunk ends with a newline.
-        let Some(mut piece) = pieces.next() else {
-            return Ok(());
-        };
-        for next in pieces {
+        let mut rest = chunk;
+        while let Some(end) = memchr::memchr(b'\n', rest) {
+            let (piece, after) = rest.split_at(end);
+            rest = after.get(1..).unwrap_or_default();
             if self.partial.len() + piece.len() > self.max_bytes {
                 return Err(LineTooLong.into());
             }
@@ -46,12 +44,11 @@ impl LineSplitter {
                 result
             };
             result?;
-            piece = next;
         }
-        if self.partial.len() + piece.len() > self.max_bytes {
+        if self.partial.len() + rest.len() > self.max_bytes {
             return Err(LineTooLong.into());
         }
-        self.partial.extend_from_slice(piece);
+        self.partial.extend_from_slice(rest);
         Ok(())
     }
 }

@@ -13,7 +13,9 @@ use serde::Deserialize;
 use super::{
     compiled_spec::{self, Plan},
     error::TrackError,
-    field_extractor, milestone_check,
+    field_extractor,
+    json_scanner::unquote,
+    milestone_check,
     options::TrackOptions,
     spec::TrackSpec,
     string_interner::Interner,
@@ -301,9 +303,10 @@ impl ObjectStore {
                 self.counts.alive += 1;
             }
         }
-        let timestamps = object.timestamps.iter().flatten();
-        let last_ns = timestamps.map(|timestamp| timestamp.received_ns).max();
-        let same_burst_ns = last_ns.filter(|last_ns| *last_ns >= read_time.burst_start_ns);
+        let is_in_burst =
+            |timestamp: &MilestoneTimestamp| timestamp.received_ns >= read_time.burst_start_ns;
+        let same_burst = object.timestamps.iter().flatten().any(is_in_burst);
+        let mut has_new_milestone = false;
         let counters = self.counts.reached.iter_mut().zip(&mut self.counts.current);
         for (i, ((milestone, timestamp), (reached, current))) in plan
             .milestones
@@ -324,9 +327,10 @@ impl ObjectStore {
             match timestamp {
                 None if is_satisfied => {
                     *reached += 1;
+                    has_new_milestone = true;
                     *timestamp = Some(MilestoneTimestamp {
-                        received_ns: same_burst_ns.unwrap_or(read_time.at_ns),
-                        same_burst: same_burst_ns.is_some(),
+                        received_ns: read_time.at_ns,
+                        same_burst,
                         api_unix_us: api_unix_us(),
                         initial: origin == UpdateSource::Initial,
                         inferred: origin == UpdateSource::Relist,
@@ -351,6 +355,13 @@ impl ObjectStore {
                 is_satisfied && (milestone.deleted || !is_deleted),
                 current,
             );
+        }
+        if same_burst && has_new_milestone {
+            // A burst lasts as long as the tracker has a backlog, so its first timestamp may predate this event.
+            let timestamps = object.timestamps.iter_mut().flatten();
+            for timestamp in timestamps.filter(|timestamp| is_in_burst(timestamp)) {
+                timestamp.received_ns = read_time.at_ns;
+            }
         }
         let unschedulable_reason = plan
             .unschedulable_slot
@@ -476,11 +487,7 @@ fn update_bit(bits: &mut u64, bit: usize, value: bool, count: &mut u64) {
 }
 
 fn slot_string<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<Cow<'a, str>> {
-    let json = milestone_check::slot_value(slots, slot)?;
-    match milestone_check::as_plain_str(json) {
-        Some(plain) => Some(Cow::Borrowed(plain)),
-        None => serde_json::from_str::<String>(json).ok().map(Cow::Owned),
-    }
+    unquote(milestone_check::slot_value(slots, slot)?)
 }
 
 fn api_time(slots: &[Option<&str>], slot: usize) -> Option<i64> {

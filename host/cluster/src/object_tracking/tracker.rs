@@ -1,6 +1,10 @@
 //! The handle of a running tracker.
 
-use std::{ops::Range, sync::Arc, time::Instant};
+use std::{
+    ops::Range,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use kperf_engine::config::Target;
 use parking_lot::Mutex;
@@ -17,17 +21,20 @@ use super::{
     shared_state::{SharedState, TrackerStatus},
     spec::TrackSpec,
     tracked_object::ObjectRecord,
+    tracker_thread::TrackerThread,
     watcher::Watcher,
 };
 use crate::api::client::{ConnectionMode, connect};
 
-/// A tracker has dedicated connections and a dedicated thread, so that other work does not delay its timestamps.
+/// A tracker has dedicated connections, and shares its thread only with trackers of the same resource, so that other work
+/// does not delay its timestamps.
 ///
 /// Dropping a tracker ends its watch. [`Tracker::stop`] ends the watch and retains the records.
 #[derive(Debug)]
 pub struct Tracker {
     shared: Arc<SharedState>,
     stop: watch::Sender<bool>,
+    backlog: watch::Receiver<Duration>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +44,7 @@ pub struct WaitOutcome {
     pub counts: Counts,
 }
 
-/// Publishes that the tracker has stopped, even if its thread panics.
+/// Publishes that the tracker has stopped, even if its task panics.
 struct ExitGuard(Arc<SharedState>);
 
 impl Drop for ExitGuard {
@@ -65,21 +72,34 @@ impl Tracker {
             stop_reason: None,
         });
         let (stop, stopped) = watch::channel(false);
+        let resource = &spec.resource;
+        let thread_key = format!("{} {}.{}", target.url(), resource.plural, resource.group);
+        let thread = TrackerThread::get_or_start(thread_key)
+            .map_err(|error| start_error(&spec.name, error))?;
         let tracker = Self {
             shared: Arc::new(SharedState {
                 store: Mutex::new(store),
                 status,
             }),
             stop,
+            backlog: thread.backlog.clone(),
         };
-        tracker.spawn(
-            target,
-            spec.name.clone(),
-            collection,
-            options.clone(),
-            epoch,
-            stopped,
-        )?;
+        let (name, watch_options) = (spec.name.clone(), options.clone());
+        let shared = Arc::clone(&tracker.shared);
+        tracker.spawn(thread, stopped, async move {
+            // Connect on the tracker's thread, because the client spawns tasks.
+            match connect(
+                &target,
+                ConnectionMode::KeepAlive(watch_options.ping_interval),
+            ) {
+                Ok(client) => {
+                    Watcher::new(name, client, collection, watch_options, shared, epoch)
+                        .run()
+                        .await
+                }
+                Err(error) => start_error(&name, error),
+            }
+        });
         let started =
             status_receiver.wait_for(|status| status.ready || status.stop_reason.is_some());
         match timeout(options.start_timeout, started).await {
@@ -104,55 +124,28 @@ impl Tracker {
 
     fn spawn(
         &self,
-        target: Target,
-        name: String,
-        collection: Collection,
-        options: TrackOptions,
-        epoch: Instant,
+        thread: Arc<TrackerThread>,
         mut stopped: watch::Receiver<bool>,
-    ) -> Result<(), TrackError> {
-        let start_error = |name: &str, reason: String| TrackError::Start {
-            name: name.to_owned(),
-            reason,
-        };
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|error| start_error(&name, error.to_string()))?;
-        let shared = Arc::clone(&self.shared);
-        let thread_name = name.clone();
-        std::thread::Builder::new()
-            .name("track".into())
-            .spawn(move || {
-                let exit_guard = ExitGuard(Arc::clone(&shared));
-                let stop_reason = runtime.block_on(async {
-                    // Connect inside the runtime, because the client spawns tasks.
-                    let client =
-                        match connect(&target, ConnectionMode::KeepAlive(options.ping_interval)) {
-                            Ok(client) => client,
-                            Err(error) => return start_error(&name, error.to_string()),
-                        };
-                    let watcher = Watcher::new(
-                        name,
-                        client,
-                        collection,
-                        options,
-                        Arc::clone(&shared),
-                        epoch,
-                    );
-                    tokio::select! {
-                        error = watcher.run() => error,
-                        // This also completes when the handle is dropped.
-                        _ = stopped.wait_for(|stop| *stop) => TrackError::Stopped,
-                    }
-                });
-                shared.finish(stop_reason);
-                drop(exit_guard);
-                // Do not wait for DNS lookups that are in progress.
-                runtime.shutdown_background();
-            })
-            .map_err(|error| start_error(&thread_name, error.to_string()))?;
-        Ok(())
+        watcher: impl Future<Output = TrackError> + Send + 'static,
+    ) {
+        let exit_guard = ExitGuard(Arc::clone(&self.shared));
+        thread.runtime.clone().spawn(async move {
+            let stop_reason = tokio::select! {
+                error = watcher => error,
+                // This also completes when the handle is dropped.
+                _ = stopped.wait_for(|stop| *stop) => TrackError::Stopped,
+            };
+            exit_guard.0.finish(stop_reason);
+            // The thread ends with its last tracker.
+            drop((exit_guard, thread));
+        });
+    }
+
+    /// While the tracker cannot keep up with its events, the receiver gets an upper bound of their delay.
+    pub fn backlog(&self) -> watch::Receiver<Duration> {
+        let mut backlog = self.backlog.clone();
+        backlog.mark_unchanged();
+        backlog
     }
 
     pub fn counts(&self) -> Counts {
@@ -230,5 +223,12 @@ impl Tracker {
         let _ = receiver
             .wait_for(|status| status.stop_reason.is_some())
             .await;
+    }
+}
+
+fn start_error(name: &str, reason: impl ToString) -> TrackError {
+    TrackError::Start {
+        name: name.to_owned(),
+        reason: reason.to_string(),
     }
 }

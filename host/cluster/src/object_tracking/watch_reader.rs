@@ -4,7 +4,7 @@ use std::{error::Error, future::poll_fn, pin::Pin, task::Poll, time::Instant};
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use hyper::body::Body;
+use hyper::body::{Body, Frame};
 use kperf_text::with_causes;
 
 #[derive(Debug)]
@@ -12,7 +12,7 @@ pub(crate) struct Chunk {
     pub(crate) bytes: Bytes,
     /// When the bytes were read.
     pub(crate) read_at: Instant,
-    /// The end of the most recent wait for data. The relative arrival times of the bytes read since then are unknown.
+    /// The first read after the watch last had no data. The relative arrival times of the bytes read since then are unknown.
     pub(crate) burst_start: Instant,
 }
 
@@ -23,40 +23,24 @@ const MAX_BATCH_FRAMES: usize = 256;
 /// Waits for data, then reads all available frames and timestamps each before parsing. Returns the result of the body
 /// if it has ended.
 ///
-/// If the future is dropped, the frames read so far remain in `batch`. `burst_start` is unchanged if data was already
-/// available, because that data may have arrived while the previous batch was being parsed.
+/// If the future is dropped, the frames read so far remain in `batch`. `burst_start` is `None` after all available data
+/// was read, because any further data has arrived later.
 pub(crate) async fn read_batch(
     body: &mut (impl Body<Data = Bytes, Error: Error + 'static> + Unpin),
     batch: &mut Vec<Chunk>,
-    burst_start: &mut Instant,
+    burst_start: &mut Option<Instant>,
 ) -> Option<Result<(), String>> {
     let mut bytes = 0;
-    let (mut is_first, mut yielded) = (true, false);
     loop {
-        let ready = poll_fn(|context| {
-            let mut frame = body.frame();
-            Poll::Ready(match Pin::new(&mut frame).poll(context) {
-                Poll::Ready(frame) => Some(frame),
-                Poll::Pending => None,
-            })
-        })
-        .await;
-        let frame = match ready {
-            Some(frame) => frame,
-            None if !yielded => {
-                // The connection is a task on this thread, so yield to let it read more.
-                tokio::task::yield_now().await;
-                yielded = true;
-                continue;
-            }
-            None if is_first => {
-                let frame = body.frame().await;
-                *burst_start = Instant::now();
-                frame
-            }
-            None => return None,
+        let frame = if burst_start.is_none() {
+            body.frame().await
+        } else if let Poll::Ready(frame) = poll_available(body).await {
+            frame
+        } else {
+            *burst_start = None;
+            return None;
         };
-        is_first = false;
+        let read_at = Instant::now();
         match frame {
             None => return Some(Ok(())),
             Some(Err(error)) => {
@@ -67,10 +51,9 @@ pub(crate) async fn read_batch(
                     bytes += data.len();
                     batch.push(Chunk {
                         bytes: data,
-                        read_at: Instant::now(),
-                        burst_start: *burst_start,
+                        read_at,
+                        burst_start: *burst_start.get_or_insert(read_at),
                     });
-                    yielded = false;
                 }
             }
         }
@@ -78,6 +61,19 @@ pub(crate) async fn read_batch(
             return None;
         }
     }
+}
+
+/// Returns the next frame if it has already arrived.
+async fn poll_available<B: Body + Unpin>(
+    body: &mut B,
+) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
+    let first = poll_fn(|context| Poll::Ready(Pin::new(&mut *body).poll_frame(context))).await;
+    if first.is_ready() {
+        return first;
+    }
+    // The connection is a task on this thread, so yield to let it read more.
+    tokio::task::yield_now().await;
+    poll_fn(|context| Poll::Ready(Pin::new(&mut *body).poll_frame(context))).await
 }
 
 #[cfg(test)]

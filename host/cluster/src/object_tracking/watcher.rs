@@ -20,7 +20,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use kperf_engine::non_api_response::ExpectedContent;
 use kperf_text::with_causes;
 use kube::client::Body;
-use tokio::time::timeout;
+use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
     error::TrackError,
@@ -208,13 +208,19 @@ impl Watcher {
             let (body, received_at) = timeout(response_timeout, self.fetch_page(request))
                 .await
                 .map_err(|_| timeout_failure("list", response_timeout))??;
+            let (shared, received_ns) = (
+                Arc::clone(&self.shared),
+                self.nanos_since_epoch(received_at),
+            );
+            // A page takes milliseconds, which would delay the events of the other trackers on this thread.
+            let applied =
+                spawn_blocking(move || shared.store.lock().apply_page(&body, received_ns, origin))
+                    .await
+                    .map_err(|_| WatchFailure::Fatal(TrackError::ThreadExited))?;
             let mut store = self.shared.store.lock();
-            let meta = match store.apply_page(&body, self.nanos_since_epoch(received_at), origin) {
-                Ok(meta) => meta,
-                Err(error) => return Err(self.line_failure(&mut store, error)),
-            };
+            let meta = applied.map_err(|error| self.line_failure(&mut store, error))?;
             if meta.continue_token.is_empty() {
-                store.finish_list(meta.resource_version, self.nanos_since_epoch(received_at));
+                store.finish_list(meta.resource_version, received_ns);
                 store.counts.relists += u64::from(self.state != State::InitialList);
                 self.state = self.state.after_list();
                 self.synced_until = received_at;
@@ -275,7 +281,7 @@ impl Watcher {
 
         let mut body = response.into_body();
         let mut lines = LineSplitter::new(self.options.max_line_bytes);
-        let (mut batch, mut burst_start) = (Vec::new(), opened);
+        let (mut batch, mut burst_start) = (Vec::new(), None);
         let mut parsed_events = 0_u64;
         let (mut catch_up, mut end) = (None, None);
         if gap.is_some_and(|gap| gap > replayed_events::MAX_LIVE_DELAY) {
@@ -355,7 +361,7 @@ impl Watcher {
         &self,
         body: &mut Body,
         batch: &mut Vec<Chunk>,
-        burst_start: &mut Instant,
+        burst_start: &mut Option<Instant>,
     ) -> (Option<u64>, Option<Result<(), String>>) {
         let fetch = async {
             let response = self

@@ -24,6 +24,7 @@ use kperf_runtime::{
     benchmark::{TrackerHandle, TrackerOptions, TrackingHost},
     failure,
 };
+use tokio::sync::watch;
 
 use self::{latency::TrackingPeriod, latency_monitor::LatencyMonitors};
 use super::{
@@ -55,6 +56,11 @@ impl TrackingHost for Host {
         self.session
             .retries()
             .add("list-watch", tracker.counts().failures);
+        tokio::spawn(record_backlog(
+            tracker.backlog(),
+            resource.plural.clone(),
+            Arc::clone(&self.recorder),
+        ));
         let deletions = spec.milestones.iter().filter(|milestone| milestone.deleted);
         let named = Arc::new(NamedTracker {
             tracker,
@@ -117,6 +123,22 @@ impl Host {
                 }
             }
         }
+    }
+}
+
+/// Returns when the tracker's thread ends.
+async fn record_backlog(
+    mut backlog: watch::Receiver<Duration>,
+    resource: String,
+    recorder: Arc<Recorder>,
+) {
+    let message = format!(
+        "the load generator could not keep up with the watch events of {resource}, so their latencies include its own delay; \
+         lower the rate, or use a faster or idle machine"
+    );
+    while backlog.changed().await.is_ok() {
+        recorder.pauses.add_backlog(*backlog.borrow());
+        recorder.add_finding_once(Severity::Warning, code::SELF_CHECK_TRACKER_CPU, &message);
     }
 }
 

@@ -1,4 +1,5 @@
 //! Measures the pauses of this process. A pause delays the timestamps of a benchmark's objects, as send lag delays a load.
+//! The backlog of a tracker has the same effect, and counts as a pause.
 
 use std::{
     sync::Arc,
@@ -29,10 +30,18 @@ struct State {
     next_tick: Option<Instant>,
     /// The end and the length of each pause that no later pause has exceeded, so the lengths decrease.
     pauses: Vec<(SystemTime, Duration)>,
+    max_backlog: Duration,
+}
+
+impl State {
+    fn add(&mut self, pause: Duration) {
+        self.pauses.retain(|(_, earlier)| *earlier > pause);
+        self.pauses.push((SystemTime::now(), pause));
+    }
 }
 
 impl PauseDetector {
-    /// Measures until the returned set is dropped, on the runtime that also receives the watch events.
+    /// Measures until the returned set is dropped.
     pub(super) fn start(self: &Arc<Self>) -> JoinSet<()> {
         /// A detector that has stopped is not overdue.
         struct Running(Arc<PauseDetector>);
@@ -55,10 +64,14 @@ impl PauseDetector {
     fn on_tick(&self) {
         let mut state = self.state.lock();
         if let Some(due) = state.next_tick.replace(Instant::now() + TICK) {
-            let pause = due.elapsed();
-            state.pauses.retain(|(_, earlier)| *earlier > pause);
-            state.pauses.push((SystemTime::now(), pause));
+            state.add(due.elapsed());
         }
+    }
+
+    pub(super) fn add_backlog(&self, backlog: Duration) {
+        let mut state = self.state.lock();
+        state.add(backlog);
+        state.max_backlog = state.max_backlog.max(backlog);
     }
 
     /// Includes a pause that has just ended, and that the detector has not recorded yet.
@@ -69,24 +82,28 @@ impl PauseDetector {
         let recorded = recorded.map(|(_, pause)| *pause);
         recorded.max(overdue).unwrap_or_default()
     }
-}
 
-/// Marks the load generator as degraded in the first bulk operation whose objects a long pause may have delayed.
-pub(super) fn warn_about_pause(phases: &mut [MeasuredPhase]) {
-    let paused = phases
-        .iter_mut()
-        .filter(|phase| !phase.is_load() && !measured::is_setup(&phase.report))
-        .filter_map(|phase| Some((phase.report.metric(metric::SEND_LAG_MAX)?, phase)))
-        .find(|(seconds, _)| *seconds >= NOTICEABLE_SECONDS);
-    if let Some((seconds, phase)) = paused {
-        let message = format!(
-            "kperf-host was paused for {}, which latencies may include; {}",
-            kperf_text::seconds(seconds),
-            Uncertainty::SendLag { seconds }.remedy()
-        );
-        phase
-            .findings
-            .push(Finding::warning(code::SELF_CHECK_SEND_LAG, message));
+    /// Marks the load generator as degraded in the first bulk operation whose objects a long pause may have delayed.
+    pub(super) fn warn_about_pause(&self, phases: &mut [MeasuredPhase]) {
+        let paused = phases
+            .iter_mut()
+            .filter(|phase| !phase.is_load() && !measured::is_setup(&phase.report))
+            .filter_map(|phase| Some((phase.report.metric(metric::SEND_LAG_MAX)?, phase)))
+            .find(|(seconds, _)| *seconds >= NOTICEABLE_SECONDS);
+        let Some((seconds, phase)) = paused else {
+            return;
+        };
         phase.generator_status = phase.generator_status.max(LoadGeneratorStatus::Degraded);
+        // A backlog has its own finding.
+        if seconds > self.state.lock().max_backlog.as_secs_f64() {
+            let message = format!(
+                "kperf-host was paused for {}, which latencies may include; {}",
+                kperf_text::seconds(seconds),
+                Uncertainty::SendLag { seconds }.remedy()
+            );
+            phase
+                .findings
+                .push(Finding::warning(code::SELF_CHECK_SEND_LAG, message));
+        }
     }
 }

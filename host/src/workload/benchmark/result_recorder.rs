@@ -22,7 +22,7 @@ use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
 
 pub(super) use self::run_info::{LoadInfo, RunInfo, RunnerGroupInfo, fact_name};
-use super::pause_detector::{self, PauseDetector};
+use super::pause_detector::PauseDetector;
 
 /// Applies separately to metrics, distributions, findings and phases.
 const MAX_ENTRIES: usize = 10_000;
@@ -258,7 +258,7 @@ impl Recorder {
             ));
         }
         self.add_pauses(&mut state.phases);
-        pause_detector::warn_about_pause(&mut state.phases);
+        self.pauses.warn_about_pause(&mut state.phases);
         if let Some(part) = &state.deciding_part {
             phases::discard_other_self_checks(&mut state.phases, part);
         }

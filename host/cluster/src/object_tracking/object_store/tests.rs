@@ -204,6 +204,8 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
         .map(|record| record.latency_ns(0, 1))
         .collect();
     assert_eq!(latencies, [Some(20), None, Some(0)]);
+    // With the earlier timestamp, the latency since the pod's request would be too low.
+    assert_eq!(records[1].timestamps[1].unwrap().received_ns, 47);
 }
 
 #[test]

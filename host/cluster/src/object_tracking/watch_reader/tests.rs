@@ -25,21 +25,23 @@ impl Body for DelayedBody {
 }
 
 #[tokio::test]
-async fn new_read_burst_starts_only_after_waiting_for_data() {
+async fn new_read_burst_starts_only_after_the_watch_had_no_data() {
     let before = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
     // The reader yields once, so that the connection can read data that has already arrived.
-    for (pending_polls, expects_wait) in [(0, false), (1, false), (2, true)] {
-        let (mut body, mut burst_start) = (DelayedBody(pending_polls), before);
+    for (pending_polls, is_new_burst) in [(0, false), (1, false), (2, true)] {
+        let (mut body, mut burst_start) = (DelayedBody(pending_polls), Some(before));
         let mut batch = Vec::new();
-        assert_eq!(
-            read_batch(&mut body, &mut batch, &mut burst_start).await,
-            None
-        );
-        assert_eq!(batch.len(), MAX_BATCH_FRAMES);
-        assert_eq!(burst_start != before, expects_wait, "{pending_polls}");
+        while batch.len() < MAX_BATCH_FRAMES {
+            assert_eq!(
+                read_batch(&mut body, &mut batch, &mut burst_start).await,
+                None
+            );
+        }
+        assert_eq!(burst_start != Some(before), is_new_burst, "{pending_polls}");
+        // A full batch does not end the burst.
         let first = burst_start;
         batch.clear();
         read_batch(&mut body, &mut batch, &mut burst_start).await;
-        assert!(batch.iter().all(|chunk| chunk.burst_start == first));
+        assert!(batch.iter().all(|chunk| Some(chunk.burst_start) == first));
     }
 }

@@ -156,6 +156,12 @@ impl MeasurementTracker {
     fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<u64> {
         let index = self.milestone_index(condition);
         let mut ages_ns = Vec::new();
+        // Reading all objects is expensive, and usually none is pending.
+        let counts = self.tracker.counts();
+        let reached = index.and_then(|index| counts.milestones.get(index));
+        if reached.is_none_or(|milestone| milestone.reached == counts.seen) {
+            return ages_ns;
+        }
         self.for_each(|object, _| {
             let end_ns = self.deleted_ns(object).unwrap_or(end_ns);
             ages_ns.extend(
