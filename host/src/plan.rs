@@ -346,7 +346,7 @@ impl<'a> Resolver<'a> {
             self.warn_all(common.untyped_override_warning(item).as_slice());
         }
         self.warn_all(&common.untyped_field_warnings(files));
-        self.warn_all(&common.null_in_text_warnings(files));
+        self.warn_all(&common.unintended_text_warnings(files));
         self.warn_all(&common.expanded_credential_warnings());
         self.warn_all(&common.misspelt_variable_warnings());
         self.warn_all(&common.unused_request_key_warnings(files));

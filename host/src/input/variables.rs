@@ -4,9 +4,9 @@ mod manifest_files;
 pub mod manifest_secrets;
 mod misspellings;
 pub mod nested;
-mod null_in_text;
 pub mod report_facts;
 mod substitution;
+mod unintended_text;
 mod untyped_fields;
 
 use serde_json::{Map, Value};

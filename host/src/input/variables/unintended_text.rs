@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl CommonKeys {
-    pub fn null_in_text_warnings(&self, files: &FileAccess) -> Vec<Problem> {
+    pub fn unintended_text_warnings(&self, files: &FileAccess) -> Vec<Problem> {
         let mut nulls = self.variables.clone();
         nulls.retain(|_, value| value.is_null());
         if nulls.is_empty() {
