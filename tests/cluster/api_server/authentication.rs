@@ -66,3 +66,31 @@ fn authenticates_each_credential_type_and_reports_401_and_403() {
     let report = run_with_exit_code(4, &kperf, GET_NODE, &invalid_token, "--total 5");
     assert_eq!(error_counts(&report), [("http/401".to_owned(), 5)]);
 }
+
+#[test]
+#[ignore = "needs a control plane"]
+fn warns_if_an_expected_403_comes_from_rbac() {
+    let plane = kwok_cluster::lock_shared();
+    let kperf = kperf!();
+    kperf.write(
+        "load.yaml",
+        "version: 1\nspecs: [{total: 1, requests: [request: {verb: create, dryRun: true, expect: [201, 403],
+  manifest: {apiVersion: v1, kind: ConfigMap, metadata: {generateName: a-}}}]}]",
+    );
+    let unprivileged = plane.kubeconfig_for_user("nobody", &[]).unwrap();
+    for (kubeconfig, warns) in [(plane.kubeconfig(), false), (unprivileged, true)] {
+        let arguments = [
+            "run",
+            "load.yaml",
+            "--namespace=default",
+            "--kubeconfig",
+            path_str(&kubeconfig),
+        ];
+        let stderr = kperf.run(&arguments).stderr;
+        assert_eq!(
+            stderr.contains("does not come from admission"),
+            warns,
+            "{stderr}"
+        );
+    }
+}

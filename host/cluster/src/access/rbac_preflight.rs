@@ -5,7 +5,7 @@ use k8s_openapi::api::authorization::v1::{
 };
 
 use crate::{
-    access::grant::{Grant, GrantError},
+    access::grant::{Grant, GrantError, Request},
     api::{
         ApiFailure, Cluster, Code, PreparedRequest, Resource, transport,
         typed_objects::IntoJson as _,
@@ -105,6 +105,20 @@ pub async fn find_missing(
         }
     }
     Ok(missing)
+}
+
+/// Returns whether the server confirms that the user may not send this request.
+pub async fn is_denied(cluster: &Cluster, request: Request<'_>) -> bool {
+    let attributes = ResourceAttributes {
+        verb: Some(request.verb.as_str().to_owned()),
+        group: Some(request.group.to_owned()),
+        resource: Some(request.resource.to_owned()),
+        subresource: Some(request.subresource.to_owned()),
+        namespace: request.namespace.map(str::to_owned),
+        name: request.name.map(str::to_owned),
+        ..ResourceAttributes::default()
+    };
+    matches!(review_access(cluster, attributes).await, Ok(false))
 }
 
 /// Returns whether a SelfSubjectAccessReview allows these `resourceAttributes`. Fails with `not-found` if the server

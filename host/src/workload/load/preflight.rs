@@ -3,12 +3,17 @@
 //! If all requests end in 404, the usual cause is a misspelt name. For a plugin that is run with flags, a missing
 //! object is an error. A profile may request missing objects on purpose, so it only gets a warning. Runner groups and
 //! searches skip this check.
+//!
+//! A write that expects 403 tests admission, so it gets a warning if authorization denies it first.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::anyhow;
 use kperf_cluster::{
-    access::grant::{RequestClass, Verb},
+    access::{
+        grant::{RequestClass, Verb},
+        rbac_preflight,
+    },
     api::{
         Cluster, Code, Resource, Scope, group_version,
         json_accessors::{array_items, string_or_empty},
@@ -69,7 +74,15 @@ pub fn check(
     let mut missing = Vec::new();
     let run_checks = async {
         for (entry, request) in &requests {
-            if let Some(message) = describe_missing(&cluster, request).await {
+            if request.expects_denial {
+                if is_unauthorized_write(&cluster, request).await {
+                    live.warn(format_args!(
+                        "{}: you lack the RBAC permission for this request, so its expected 403 does not come from admission; \
+                         check the namespace and your roles",
+                        entry.location
+                    ));
+                }
+            } else if let Some(message) = describe_missing(&cluster, request).await {
                 missing.push((*entry, message));
             }
         }
@@ -101,6 +114,7 @@ struct FirstRequest {
     method: String,
     path: String,
     objects: RequiredObjects,
+    expects_denial: bool,
 }
 
 /// The objects that must exist for the requests of a generator to succeed.
@@ -114,7 +128,7 @@ enum RequiredObjects {
     KeySpace,
 }
 
-/// The generator's first request. `None` if it is meant to be rejected, or if the generator produces no request; the load
+/// The generator's first request. `None` if its object may be missing, or if the generator produces no request; the load
 /// reports that later.
 fn first_request(entry: &WeightedGenerator) -> Option<FirstRequest> {
     let context = OpenContext {
@@ -126,8 +140,13 @@ fn first_request(entry: &WeightedGenerator) -> Option<FirstRequest> {
     let batch = source.next(1).ok()?;
     let row = batch.rows().next()?;
     let template = source.templates().get(row.template as usize)?;
-    let mut expected = template.expect.iter();
-    if expected.any(|expected| expected.contains(403) || expected.contains(404)) {
+    let expects = |status| {
+        template
+            .expect
+            .iter()
+            .any(|expected| expected.contains(status))
+    };
+    if expects(404) && !expects(403) {
         return None;
     }
     let content_type = template.headers.get(http::header::CONTENT_TYPE);
@@ -144,7 +163,17 @@ fn first_request(entry: &WeightedGenerator) -> Option<FirstRequest> {
         method: template.method.to_string(),
         path: request_path(&batch, &row, template).into_owned(),
         objects,
+        expects_denial: expects(403),
     })
+}
+
+async fn is_unauthorized_write(cluster: &Cluster, first: &FirstRequest) -> bool {
+    match RequestClass::parse(&first.method, &first.path) {
+        RequestClass::Resource(request) if first.method != "GET" => {
+            rbac_preflight::is_denied(cluster, request).await
+        }
+        _ => false,
+    }
 }
 
 /// Describes the missing resource or object of a request, with alternatives. `None` if nothing is known to be missing.
@@ -153,6 +182,7 @@ async fn describe_missing(cluster: &Cluster, first: &FirstRequest) -> Option<Str
         method,
         path,
         objects,
+        ..
     } = first;
     let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
         return None;
