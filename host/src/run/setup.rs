@@ -288,6 +288,14 @@ impl Setup {
         self.namespace().filter(|_| self.namespace_exists)
     }
 
+    /// Whether a template is the namespace of `--namespace`, for which the set-up sends no request.
+    fn is_existing_namespace(&self, template: &ObjectTemplate) -> bool {
+        let manifest = template.first();
+        template.count == 1
+            && manifest.kind == "Namespace"
+            && self.existing_namespace() == Some(&manifest.name)
+    }
+
     /// The kinds that the set-up's CRDs define, once for each served version.
     pub fn defined_kinds(&self) -> &[Resource] {
         &self.defined_kinds
@@ -345,6 +353,9 @@ impl Setup {
         lines.extend(steps.map(|step| match step {
             Step::WaitUntilReady { .. } => {
                 "wait until the objects of this entry are ready".to_owned()
+            }
+            Step::Create { template, .. } if self.is_existing_namespace(template) => {
+                format!("leave {} unchanged", template.describe())
             }
             Step::Create { template, .. } => format!("create {}", template.describe()),
             Step::Wait(duration) => format!("wait {}", kperf_text::seconds(duration.as_secs_f64())),
@@ -412,6 +423,7 @@ impl Setup {
                     self.steps.get(steps.clone()).unwrap_or_default(),
                     &[Verb::Get],
                 ),
+                Step::Create { template, .. } if self.is_existing_namespace(template) => continue,
                 _ => (
                     std::slice::from_ref(step),
                     &[Verb::Create, Verb::List, Verb::Delete],

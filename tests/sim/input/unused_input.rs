@@ -494,3 +494,16 @@ fn preview_reports_tolerance_that_matches_no_column() {
         assert_eq!(stderr.contains("has no effect"), is_unused, "{stderr}");
     }
 }
+
+#[test]
+fn labels_for_an_existing_namespace_are_reported() {
+    let kperf = kperf!();
+    let setup = "version: 1, setup: [manifest: {apiVersion: v1, kind: Namespace, metadata: {name: $namespace, labels: {team: a}}}]";
+    kperf.write(
+        "load.yaml",
+        &profile("total: 1").replace("version: 1", setup),
+    );
+    assert_warnings(&warnings(&kperf, "run load.yaml", 0), &[]);
+    let messages = warnings(&kperf, "run load.yaml --namespace default", 0);
+    assert_warnings(&messages, &["labels or annotations: team"]);
+}

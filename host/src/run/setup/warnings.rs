@@ -11,6 +11,7 @@ impl Setup {
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = self.payload_warnings();
         warnings.extend(self.owner_warning());
+        warnings.extend(self.namespace_warning());
         warnings
     }
 
@@ -30,6 +31,23 @@ impl Setup {
             payload_warning(bytes, is_used).map(|message| format!("{path}: {message}"))
         };
         entries.into_iter().filter_map(warning).collect()
+    }
+
+    fn namespace_warning(&self) -> Option<String> {
+        let template = self
+            .templates()
+            .find(|template| self.is_existing_namespace(template))?;
+        let metadata = &template.first().value["metadata"];
+        let keys: Vec<&str> = ["labels", "annotations"]
+            .iter()
+            .filter_map(|field| metadata[field].as_object())
+            .flat_map(|entries| entries.keys().map(String::as_str))
+            .collect();
+        (!keys.is_empty()).then(|| format!(
+            "{}: the run does not change the namespace of --namespace; make sure that it already has these labels or annotations: {}",
+            template.location(),
+            keys.join(", ")
+        ))
     }
 
     fn owner_warning(&self) -> Option<String> {
