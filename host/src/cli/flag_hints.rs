@@ -45,6 +45,7 @@ const HINTS: &[(&[&str], &str, &str)] = &[
     (&["thresholds", "slo", "assert", "check"], "threshold", "'--threshold EXPRESSION' sets a threshold, such as 'response p99 < 1s'"),
     (&["tag", "tags", "labels"], "label", "'--label KEY=VALUE' records a label in the report"),
     (&["e", "env", "var"], "set", "'--set KEY=VALUE' sets a variable"),
+    (&["f", "values", "vars", "env-file"], "variables", "'--variables FILE' reads the values of variables from a file"),
     (&["s", "url", "host", "target", "master"], "in-cluster", "'--server URL' selects the API server"),
     (&["k", "insecure"], "insecure-skip-tls-verify", "'--insecure-skip-tls-verify' disables certificate verification"),
     (&["H", "header"], "token", "'--token TOKEN' sets the bearer token for '--server'"),

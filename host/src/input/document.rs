@@ -192,6 +192,20 @@ impl Document {
         warnings
     }
 
+    /// Warns about each top-level number that loses its text, for a reader that receives only parsed values.
+    pub fn changed_digit_warnings(&self) -> Vec<Problem> {
+        let message = "the value is parsed as a number, and is written with other digits (1.30 becomes 1.3); \
+                       write the shortest form of a number, or put text in quotes";
+        let entries = self.value.as_mapping().into_iter().flatten();
+        entries
+            .filter(|(_, value)| value.is_number())
+            .filter_map(|(name, _)| {
+                let path = source_map::key_path("", name.as_str()?);
+                find_changed_number(self.find_node(&path)?.1).map(|_| self.problem(&path, message))
+            })
+            .collect()
+    }
+
     /// Warns about the first number in a list or mapping that loses its text, unless an override has replaced the
     /// container. The message does not quote the value, which may be a secret.
     pub(super) fn changed_digits(&self, path: &str, container: &Yaml) -> Option<Problem> {

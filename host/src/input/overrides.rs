@@ -55,6 +55,14 @@ impl Parameters {
             .flat_map(|document| document.variable_warnings(""))
             .collect()
     }
+
+    /// Returns the further warnings for the templates of another tool, which reads the files with `rules`.
+    pub fn changed_digit_warnings(&self, rules: Rules) -> Vec<Problem> {
+        (self.variable_files.iter())
+            .filter_map(|path| Document::read_with_rules(path, rules).ok())
+            .flat_map(|document| document.changed_digit_warnings())
+            .collect()
+    }
 }
 
 /// Later overrides take precedence.

@@ -184,6 +184,7 @@ impl<'a> Format<'a> {
             _ if name.contains('[') => {
                 "write the index of a list after a dot, as in `specs.0.rate`".to_owned()
             }
+            _ if name == "namespace" => "use --namespace to set `$namespace`".to_owned(),
             Some(closest) if closest != name => format!("did you mean `{closest}`?"),
             _ if names.is_empty() => {
                 "the file has no `variables`, and no top-level key of this name".to_owned()

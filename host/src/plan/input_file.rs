@@ -191,7 +191,7 @@ impl Resolver<'_> {
 
     /// Returns `--variables` and `--set`. A name that is not a key of the plugin's configuration applies to the workload.
     fn user_overrides(
-        &self,
+        &mut self,
         file_type: &FileType,
         plugin: &Plugin,
     ) -> anyhow::Result<Vec<Override>> {
@@ -203,6 +203,7 @@ impl Resolver<'_> {
         if let Some(prefix) = &file_type.variables {
             let variables = Overrides::read(&parameters.variable_files, file_type.yaml_rules())?;
             overrides.extend(variables.0.into_iter().map(|item| item.below(prefix)));
+            self.warn_all(&parameters.changed_digit_warnings(file_type.yaml_rules()));
         } else if !parameters.variable_files.is_empty() {
             bail!(
                 "--variables is not supported for a {}: this format has no templates",

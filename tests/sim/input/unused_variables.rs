@@ -437,3 +437,57 @@ specs: [{rate: $r, total: 1, requests: [request: {path: /version, query: {a: x-$
         assert_warnings(&warnings(&kperf, &command, 0), expected);
     }
 }
+
+#[test]
+fn text_that_is_probably_unintended_is_reported() {
+    let kperf = kperf!();
+    for (value, label, expected) in [
+        (json!("ci-$run"), "$v", &["`$run` inside the value"][..]),
+        (json!("prod-$tga"), "$v", &["did you mean `$tag`"]),
+        (json!({"a": "b"}), "x-$v.a", &["selects nothing"]),
+        (json!({"a": "b"}), "x-${v.a}", &["selects nothing"]),
+        (json!("prod-$tag-$index"), "$v-$run", &[]),
+        (json!("echo $namespace"), "$v", &[]),
+        (json!(1.5), "$v.a", &[]),
+    ] {
+        let request = json!({"request": {"path": "/version", "query": {"label": label}}});
+        let file = json!({
+            "version": 1, "variables": {"tag": "a", "v": value},
+            "specs": [{"total": 1, "requests": [request]}],
+        });
+        kperf.write("load.yaml", &file.to_string());
+        assert_warnings(&warnings(&kperf, "run load.yaml", 0), expected);
+    }
+}
+
+#[test]
+fn number_in_a_mapping_of_labels_is_reported() {
+    let kperf = kperf!();
+    let request = "{verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $unique, labels: $v}}}";
+    for (value, expected) in [("2", json!(["variables.v"])), ("'2'", json!([]))] {
+        kperf.write(
+            "load.yaml",
+            &format!("version: 1\nvariables: {{v: {{a: {value}}}}}\nspecs: [{{total: 1, requests: [request: {request}]}}]"),
+        );
+        assert_eq!(warned_keys(&kperf, "load.yaml"), expected);
+    }
+}
+
+#[test]
+fn changed_digits_in_the_variables_of_another_tool_are_reported() {
+    let kperf = kperf!();
+    let step = "measurements: [{method: Sleep, identifier: a, params: {duration: {{.CL2_N}}ms}}]";
+    kperf.write("test.yaml", &format!("name: t\nsteps:\n- {step}\n"));
+    for (value, expected) in [
+        ("1.30", &["other digits"][..]),
+        ("010", &["other digits"]),
+        ("1.3", &[]),
+        ("'1.30'", &[]),
+    ] {
+        kperf.write("values.yaml", &format!("CL2_N: {value}"));
+        assert_warnings(
+            &warnings(&kperf, "run test.yaml --variables values.yaml", 0),
+            expected,
+        );
+    }
+}

@@ -61,7 +61,7 @@ impl CommonKeys {
 
     fn find_misspellings(&self, path: &str, value: &Value, warnings: &mut Vec<Problem>) {
         match value {
-            Value::String(text) if !SCRIPT_MARKERS.iter().any(|marker| text.contains(marker)) => {
+            Value::String(text) if !is_script(text) => {
                 let mut messages = used_in(text, &self.variables)
                     .into_iter()
                     .filter_map(|name| misspelling(name, &self.variables));
@@ -91,7 +91,11 @@ fn is_skipped(key: &str, parent: &Value) -> bool {
     }
 }
 
-fn misspelling(name: &str, variables: &Map<String, Value>) -> Option<String> {
+pub(super) fn is_script(text: &str) -> bool {
+    SCRIPT_MARKERS.iter().any(|marker| text.contains(marker))
+}
+
+pub(super) fn misspelling(name: &str, variables: &Map<String, Value>) -> Option<String> {
     if name.len() < 2 || variables.contains_key(name) || DIRECTIVES.contains(&name) {
         return None;
     }

@@ -107,7 +107,7 @@ impl Host {
             Some(existing) => Err(failure(
                 "invalid-config",
                 format!(
-                    "cannot run in namespace {existing}: the benchmark needs its own namespace {name:?}; remove --namespace"
+                    "cannot run in namespace {existing}: the benchmark needs its own namespace {name:?}; remove --namespace, or set the workload's namespace to {existing} if its file has such a key"
                 ),
             )),
         }

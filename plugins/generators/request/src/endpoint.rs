@@ -198,7 +198,7 @@ fn identify<'a>(manifest: &'a Value, scope: &'a Scope) -> Result<&'a Value, Fail
         .get(slot)
         .and_then(|variable| variable.manifest.as_ref());
     captured.ok_or_else(|| {
-        let message = "the variable must be captured with the pointer \"\" by a `verb` on a named object; otherwise, \
+        let message = "the variable must be captured with the pointer \"\" by a `verb` on an object with a `name`, not a `generateName`; otherwise, \
                        identify the object in `manifest` and send the variable as `body`";
         invalid("", message)
     })
