@@ -57,7 +57,7 @@ use crate::{
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{FinishedRun, earlier_reports, job::Job, setup::Setup},
-    workload::benchmark::Benchmark,
+    workload::{benchmark::Benchmark, threshold_validation::server_metric_warning},
 };
 
 /// Resolves and runs a request, which may stand for several runs.
@@ -183,6 +183,8 @@ pub struct Resolver<'a> {
     warn: &'a mut dyn FnMut(Warning),
     /// Whether the format of the file accepts several key paths in one `--set`.
     splits_assignments: bool,
+    /// The number of the job's thresholds that come from the files of `--observe`.
+    observe_file_thresholds: usize,
 }
 
 impl<'a> Resolver<'a> {
@@ -196,6 +198,7 @@ impl<'a> Resolver<'a> {
             plugins,
             warn,
             splits_assignments: false,
+            observe_file_thresholds: 0,
         }
     }
 
@@ -354,17 +357,20 @@ impl<'a> Resolver<'a> {
             self.warn_all(second_document::warning(file).as_slice());
         }
         let components = self.components(common, files)?;
+        self.observe_file_thresholds = components.thresholds.len();
         let thresholds = [
             &common.thresholds[..],
             &components.thresholds,
             &request.thresholds,
         ]
         .concat();
-        for warning in thresholds
-            .iter()
-            .filter_map(|threshold| threshold.ratio_warning())
-        {
-            (self.warn)(Warning::General(warning));
+        for threshold in &thresholds {
+            // A Prometheus query can have any name and labels.
+            let unmeasured =
+                server_metric_warning(threshold, request.server).filter(|_| prometheus.is_none());
+            for warning in threshold.ratio_warning().into_iter().chain(unmeasured) {
+                (self.warn)(Warning::General(warning));
+            }
         }
         Ok(Job {
             labels: request.labels.clone(),

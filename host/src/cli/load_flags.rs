@@ -144,7 +144,7 @@ pub struct EngineArgs {
     pub shards: Option<u32>,
     /// Request timeout, 0 = none.
     ///
-    /// Plugins also send it as the `timeout=` query parameter.
+    /// kperf's request types also send it as the `timeout=` query parameter; `request` and `steps` do not.
     #[arg(
         long,
         alias = "request-timeout",

@@ -33,6 +33,7 @@ use kperf_results::{
     threshold::ThresholdSpec,
 };
 
+pub(crate) use self::report_metrics::QUANTILES;
 use self::request_labels::SeriesClasses;
 use crate::monitoring::diagnosis::{Breakdown, ClientTotals, Diagnosis, Load, LoadShares, Window};
 

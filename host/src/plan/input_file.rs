@@ -148,6 +148,11 @@ impl Resolver<'_> {
             if let Some(message) = set_values::type_warning(&item, &file_type) {
                 (self.warn)(Warning::General(message));
             }
+            if let Some(warning) =
+                declared.and_then(|declared| environment::conflict_warning(&item, declared))
+            {
+                (self.warn)(warning);
+            }
             let item = set_values::keep_varied_digits(item, &file_type);
             overrides.extend(environment::type_varied(item, &file_type, self.warn));
         }

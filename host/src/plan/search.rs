@@ -135,6 +135,7 @@ impl Resolver<'_> {
         let expressions: Vec<&str> = thresholds.iter().map(ThresholdSpec::expression).collect();
         let mut config = json!({
             "limits": expressions, "from": options.from, "to": options.to, "precision": options.precision_percent / 100.0,
+            "keepDefaultLimits": thresholds.len() == self.observe_file_thresholds,
             "stepSeconds": step_seconds, "runners": request.runners.unwrap_or(1),
             "clients": request.load.spec.client.and_then(CountOrAuto::fixed),
             "connections": request.load.spec.conns.and_then(CountOrAuto::fixed),

@@ -28,6 +28,7 @@ use kperf_results::{
 
 pub(crate) use self::components::component_problem;
 use crate::{
+    monitoring::server_metrics::{QUANTILES, ServerMetrics},
     run::run_id,
     terminal::did_you_mean::closest_match,
     workload::load::{
@@ -271,6 +272,33 @@ pub(crate) fn host_metric_problem(
         ));
     }
     label_problem(threshold, name, has_runners).or_else(|| threshold.unit_problem())
+}
+
+/// Returns a warning about a threshold on a metric of the API server that this run cannot have.
+pub(crate) fn server_metric_warning(
+    threshold: &ThresholdSpec,
+    scrapes: ServerMetrics,
+) -> Option<String> {
+    threshold
+        .metric_name()
+        .filter(|name| SERVER_METRICS.contains(&&*name.replace('-', "_")))?;
+    let quantiles = [&QUANTILES.map(|(_, label)| label)[..], &["mean"]].concat();
+    let reason = if scrapes == ServerMetrics::Off {
+        "--server-metrics is off".to_owned()
+    } else if threshold
+        .label("quantile")
+        .is_some_and(|label| !label.is_empty() && !quantiles.contains(&label))
+    {
+        format!("the server's quantiles are {}", quantiles.join(", "))
+    } else if threshold.label("verb")?.contains(char::is_lowercase) {
+        "the server's verbs are in upper case, such as GET".to_owned()
+    } else {
+        return None;
+    };
+    Some(format!(
+        "threshold `{}` cannot be evaluated: {reason}",
+        threshold.expression()
+    ))
 }
 
 fn label_problem(threshold: &ThresholdSpec, name: &str, has_runners: bool) -> Option<String> {

@@ -507,3 +507,27 @@ fn labels_for_an_existing_namespace_are_reported() {
     let messages = warnings(&kperf, "run load.yaml --namespace default", 0);
     assert_warnings(&messages, &["labels or annotations: team"]);
 }
+
+#[test]
+fn server_threshold_that_cannot_be_evaluated_is_reported_before_the_run() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    for (verb, quantile, flag, is_reported) in [
+        ("GET", 0.99, "--seed=1", false),
+        ("GET", 0.99, "--server-metrics=off", true),
+        ("GET", 0.95, "--seed=1", true),
+        ("get", 0.99, "--seed=1", true),
+    ] {
+        let threshold =
+            format!(r#"--threshold=server_latency{{verb="{verb}",quantile="{quantile}"}} < 1s"#);
+        let stderr = kperf
+            .run(&["run", "load.yaml", "--sim", "--dry-run", flag, &threshold])
+            .assert_exit_code(0)
+            .stderr;
+        assert_eq!(
+            stderr.contains("cannot be evaluated"),
+            is_reported,
+            "{stderr}"
+        );
+    }
+}

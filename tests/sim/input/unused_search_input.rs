@@ -1,6 +1,6 @@
 //! A search reports the input that it replaces or does not use.
 
-use kperf_tests::kperf;
+use kperf_tests::{kperf, metrics_endpoint::MetricsEndpoint};
 
 use super::unused_input::{assert_warnings, profile, warnings};
 
@@ -64,5 +64,32 @@ fn search_states_that_it_adds_clients() {
             is_stated,
             "{stderr}"
         );
+    }
+}
+
+#[test]
+fn thresholds_of_an_observe_file_keep_the_defaults_of_a_search() {
+    let kperf = kperf!();
+    let endpoint = MetricsEndpoint::planted(0.5, 100 << 20);
+    kperf.write("load.yaml", &profile("total: 1"));
+    kperf.write(
+        "components.yaml",
+        &format!(
+            "observe: [{{name: app, url: '{}'}}]\nthresholds: [component_memory max < 1GiB]",
+            endpoint.url()
+        ),
+    );
+    for (flag, has_defaults) in [("--seed=1", true), ("--threshold=response p50 < 2s", false)] {
+        let output = kperf.run(&[
+            "search",
+            "load.yaml",
+            "--sim",
+            "--dry-run",
+            "--observe=components.yaml",
+            flag,
+        ]);
+        let text = Vec::from_iter(output.assert_exit_code(0).text().split_whitespace()).join(" ");
+        assert!(text.contains("component_memory max < 1GiB"), "{text}");
+        assert_eq!(text.contains("errors ratio < 0.1%"), has_defaults, "{text}");
     }
 }

@@ -491,3 +491,27 @@ fn changed_digits_in_the_variables_of_another_tool_are_reported() {
         );
     }
 }
+
+#[test]
+fn replaced_environment_variable_is_reported() {
+    let kperf = kperf!();
+    let step = "measurements: [{method: Sleep, identifier: a, params: {duration: {{.CL2_N}}ms}}]";
+    kperf.write("test.yaml", &format!("name: t\nsteps:\n- {step}\n"));
+    kperf.write("values.yaml", "CL2_N: 3");
+    for (value, is_reported) in [("2", true), ("3", false)] {
+        let mut command = kperf.command(&[
+            "run",
+            "test.yaml",
+            "--sim=pods=0",
+            "--dry-run",
+            "--variables=values.yaml",
+        ]);
+        let stderr =
+            String::from_utf8(command.env("CL2_N", value).output().unwrap().stderr).unwrap();
+        assert_eq!(
+            stderr.contains("CL2_N has no effect"),
+            is_reported,
+            "{stderr}"
+        );
+    }
+}

@@ -187,7 +187,7 @@ impl Components {
                 .is_some_and(|file| file.position(&path).is_some());
             let message = if !main.variables.contains_key(&name) {
                 format!(
-                    "keeps its value, because {source} sets `{name}` of the workload, which has no common keys; edit this file instead"
+                    "keeps its value, because {source} sets `{name}` only for the workload's plugin or templates; edit this file instead"
                 )
             } else if is_in_main_file {
                 format!(

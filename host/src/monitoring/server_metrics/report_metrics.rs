@@ -18,7 +18,7 @@ use super::Observations;
 /// Applies separately to request types, rejections, queues, webhooks, etcd operations and object kinds.
 const MAX_ROWS: usize = 40;
 /// Estimates; see [`Buckets::quantile`].
-const QUANTILES: [(f64, &str); 3] = [(0.5, "0.5"), (0.9, "0.9"), (0.99, "0.99")];
+pub(crate) const QUANTILES: [(f64, &str); 3] = [(0.5, "0.5"), (0.9, "0.9"), (0.99, "0.99")];
 
 #[derive(Default)]
 struct MetricsBuilder(Vec<report::Metric>);

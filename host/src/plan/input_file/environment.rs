@@ -37,6 +37,23 @@ pub(super) fn read(environment: &Environment, workload: &Path) -> Option<Overrid
     (!variables.is_empty()).then(|| Override::new(&environment.into, variables, "the environment"))
 }
 
+/// Warns if a flag replaces an environment variable with the tool's own prefix, which was therefore meant for this run.
+pub(super) fn conflict_warning(item: &Override, environment: &Environment) -> Option<Warning> {
+    let [key, name] = item.path.as_slice() else {
+        return None;
+    };
+    if *key != environment.into || !name.starts_with(environment.prefix.as_ref()?) {
+        return None;
+    }
+    let replaced = infer_type(std::env::var(name).ok()?);
+    (item.value(&Value::Null, &Value::Null) != replaced).then(|| {
+        Warning::General(format!(
+            "the environment variable {name} has no effect, because {} sets it too; remove one of them",
+            item.source()
+        ))
+    })
+}
+
 /// Gives an unquoted value of an experiment the type that it would have as an environment variable.
 pub(super) fn type_varied(
     item: Override,

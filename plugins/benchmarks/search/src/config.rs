@@ -32,6 +32,8 @@ pub struct Config {
     pub(crate) grow: Option<scale_step::Grow>,
     /// Thresholds that must pass, in the syntax of --threshold.
     pub(crate) limits: Vec<String>,
+    /// Apply the default thresholds in addition to `limits`.
+    pub(crate) keep_default_limits: bool,
     /// The first rate to try, in requests or pods per second. With `grow`, the first count.
     #[schemars(extend("exclusiveMinimum" = 0))]
     pub(crate) from: f64,
@@ -52,6 +54,21 @@ pub struct Config {
     pub(crate) runners: u32,
 }
 
+impl Config {
+    /// Returns the thresholds of a step.
+    pub(crate) fn thresholds<'a>(
+        &self,
+        defaults: impl IntoIterator<Item = &'a str>,
+    ) -> Vec<String> {
+        let has_defaults = self.limits.is_empty() || self.keep_default_limits;
+        let defaults = defaults.into_iter().filter(|_| has_defaults);
+        defaults
+            .map(str::to_owned)
+            .chain(self.limits.clone())
+            .collect()
+    }
+}
+
 impl Default for Config {
     fn default() -> Self {
         Self {
@@ -62,6 +79,7 @@ impl Default for Config {
             operator: None,
             grow: None,
             limits: Vec::new(),
+            keep_default_limits: false,
             from: 100.0,
             to: 100_000.0,
             precision: 0.03,

@@ -43,10 +43,7 @@ impl OperatorSteps {
         });
         Ok(Self {
             workload,
-            thresholds: match config.limits.as_slice() {
-                [] => vec![DEFAULT_THRESHOLD.to_owned()],
-                limits => limits.to_vec(),
-            },
+            thresholds: config.thresholds([DEFAULT_THRESHOLD]),
             min_step_seconds: config.step_seconds as f64,
             stages,
             creation_rate: CreationRate::new("object"),

@@ -44,11 +44,7 @@ impl PodWorkload {
         Ok(Self {
             pod: pod.clone(),
             namespace: context.name("search"),
-            thresholds: if config.limits.is_empty() {
-                DEFAULT_THRESHOLDS.map(str::to_owned).to_vec()
-            } else {
-                config.limits.clone()
-            },
+            thresholds: config.thresholds(DEFAULT_THRESHOLDS),
             min_step_seconds: config.step_seconds as f64,
             capacity: f64::INFINITY,
             creation_rate: CreationRate::new("pod"),

@@ -104,13 +104,8 @@ impl RequestWorkload {
         };
         let number = |key: &str| spec.get(key).and_then(Value::as_u64).unwrap_or(0);
         let workflows = WorkflowTiming::from_spec(spec);
-        let thresholds = if config.limits.is_empty() {
-            let on_workflows = workflows.map(|_| DEFAULT_WORKFLOW_THRESHOLD);
-            let defaults = DEFAULT_THRESHOLDS.into_iter().chain(on_workflows);
-            defaults.map(str::to_owned).collect()
-        } else {
-            config.limits.clone()
-        };
+        let on_workflows = workflows.map(|_| DEFAULT_WORKFLOW_THRESHOLD);
+        let thresholds = config.thresholds(DEFAULT_THRESHOLDS.into_iter().chain(on_workflows));
         Ok(Self {
             profile: profile.clone(),
             min_clients: number("client"),

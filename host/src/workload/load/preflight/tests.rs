@@ -33,6 +33,7 @@ fn reports_only_missing_objects_and_resources() {
     ];
     let missing = |method: &str, path: &str| {
         let request = FirstRequest {
+            expects_denial: false,
             method: method.to_owned(),
             path: path.to_owned(),
             objects: RequiredObjects::KeySpace,
