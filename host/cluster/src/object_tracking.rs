@@ -18,10 +18,10 @@
 //!   object.
 //! - A milestone is reached once and stays reached. [`Counts::current`] counts the objects that currently satisfy it.
 //! - An object is missed only if it is both created *and* deleted while the watch is disconnected.
-//! - An object's events that are read together share the last timestamp, because the time between them is unknown.
+//! - An object's events that are read together share one timestamp, because the time between them is unknown.
 //! - A timestamp that is not the time of the event is flagged: [`MilestoneTimestamp::initial`] (reached before tracking
-//!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist) or [`MilestoneTimestamp::resumed`] (read right
-//!   after a gap).
+//!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist), [`MilestoneTimestamp::resumed`] (read right
+//!   after a gap) or [`MilestoneTimestamp::backlogged`] (read while the tracker could not keep up).
 //! - Memory use grows with the number of objects, not with the number of events.
 //!
 //! [`ObjectStore`] implements everything except the network I/O.

@@ -61,8 +61,8 @@ impl std::error::Error for ConfigError {}
 
 /// The library requires a URL for each schema.
 const SCHEMA_URL: &str = "kperf:///schema";
-/// The library does not validate a schema with this host against the metaschema, whose compilation is an eighth of the CPU
-/// time of a short run. Nothing is fetched from it.
+/// The library skips the metaschema for a schema whose URL has the host `json-schema.org`. Compiling the metaschema would
+/// take an eighth of the CPU time of a short run. Nothing is fetched from this URL.
 const TRUSTED_SCHEMA_URL: &str = "kperf://json-schema.org/schema";
 
 struct NoLoader;

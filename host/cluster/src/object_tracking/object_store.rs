@@ -23,6 +23,9 @@ use super::{
 };
 use crate::object_tracking::request_timing::fallback_uid;
 
+/// A burst lasts as long as the tracker has a backlog. Sharing an older timestamp would understate a latency.
+const MAX_SHARED_NS: u64 = 100_000_000;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// The number of objects observed so far, including deleted ones.
@@ -303,10 +306,14 @@ impl ObjectStore {
                 self.counts.alive += 1;
             }
         }
-        let is_in_burst =
-            |timestamp: &MilestoneTimestamp| timestamp.received_ns >= read_time.burst_start_ns;
-        let same_burst = object.timestamps.iter().flatten().any(is_in_burst);
-        let mut has_new_milestone = false;
+        let timestamps = object.timestamps.iter().flatten();
+        let first_in_burst_ns = timestamps
+            .map(|timestamp| timestamp.received_ns)
+            .filter(|received_ns| *received_ns >= read_time.burst_start_ns)
+            .min();
+        let backlogged = first_in_burst_ns
+            .is_some_and(|first_ns| read_time.at_ns.saturating_sub(first_ns) > MAX_SHARED_NS);
+        let same_burst_ns = first_in_burst_ns.filter(|_| !backlogged);
         let counters = self.counts.reached.iter_mut().zip(&mut self.counts.current);
         for (i, ((milestone, timestamp), (reached, current))) in plan
             .milestones
@@ -327,10 +334,10 @@ impl ObjectStore {
             match timestamp {
                 None if is_satisfied => {
                     *reached += 1;
-                    has_new_milestone = true;
                     *timestamp = Some(MilestoneTimestamp {
-                        received_ns: read_time.at_ns,
-                        same_burst,
+                        received_ns: same_burst_ns.unwrap_or(read_time.at_ns),
+                        same_burst: same_burst_ns.is_some(),
+                        backlogged,
                         api_unix_us: api_unix_us(),
                         initial: origin == UpdateSource::Initial,
                         inferred: origin == UpdateSource::Relist,
@@ -355,13 +362,6 @@ impl ObjectStore {
                 is_satisfied && (milestone.deleted || !is_deleted),
                 current,
             );
-        }
-        if same_burst && has_new_milestone {
-            // A burst lasts as long as the tracker has a backlog, so its first timestamp may predate this event.
-            let timestamps = object.timestamps.iter_mut().flatten();
-            for timestamp in timestamps.filter(|timestamp| is_in_burst(timestamp)) {
-                timestamp.received_ns = read_time.at_ns;
-            }
         }
         let unschedulable_reason = plan
             .unschedulable_slot
@@ -455,6 +455,7 @@ fn infer_deletion(object: &mut TrackedObject, plan: &Plan, counts: &mut Counts, 
             *timestamp = Some(MilestoneTimestamp {
                 received_ns,
                 same_burst: false,
+                backlogged: false,
                 api_unix_us: None,
                 initial: false,
                 inferred: true,

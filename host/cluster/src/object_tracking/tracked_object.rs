@@ -14,6 +14,8 @@ pub struct MilestoneTimestamp {
     /// The event was read in the same burst as the event of an earlier milestone, and shares its timestamp. The time
     /// between the two events is unknown.
     pub same_burst: bool,
+    /// The event was read in such a burst, but too late to share the timestamp. It may have arrived at any time before.
+    pub backlogged: bool,
     /// The time reported by the API, in microseconds since the Unix epoch, if the spec names a field that contains it.
     pub api_unix_us: Option<i64>,
     /// The milestone was reached before tracking started; `received_ns` is the time of the first list.
@@ -28,7 +30,7 @@ pub struct MilestoneTimestamp {
 impl MilestoneTimestamp {
     /// True if `received_ns` is the time of the event, and not only the time at which it was discovered.
     pub fn is_exact(&self) -> bool {
-        !(self.initial || self.inferred || self.resumed)
+        !(self.initial || self.inferred || self.resumed || self.backlogged)
     }
 }
 

@@ -213,10 +213,16 @@ impl Watcher {
                 self.nanos_since_epoch(received_at),
             );
             // A page takes milliseconds, which would delay the events of the other trackers on this thread.
-            let applied =
-                spawn_blocking(move || shared.store.lock().apply_page(&body, received_ns, origin))
-                    .await
-                    .map_err(|_| WatchFailure::Fatal(TrackError::ThreadExited))?;
+            let apply = spawn_blocking(move || {
+                let mut store = shared.store.lock();
+                let applied = store.apply_page(&body, received_ns, origin);
+                // The counts must agree with the records even if the tracker stops meanwhile.
+                shared.publish(&store);
+                applied
+            });
+            let applied = apply
+                .await
+                .map_err(|_| WatchFailure::Fatal(TrackError::ThreadExited))?;
             let mut store = self.shared.store.lock();
             let meta = applied.map_err(|error| self.line_failure(&mut store, error))?;
             if meta.continue_token.is_empty() {

@@ -324,3 +324,29 @@ impl Drop for PluginTracker {
         self.progress.remove_tracker(&self.named);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn backlog_causes_a_warning_and_counts_as_a_pause() {
+        for seconds in [None, Some(3)] {
+            let (start, recorder) = (SystemTime::now(), Arc::<Recorder>::default());
+            let (sender, receiver) = watch::channel(Duration::ZERO);
+            let backlog = seconds.map(Duration::from_secs);
+            if let Some(backlog) = backlog {
+                sender.send_replace(backlog);
+            }
+            drop(sender);
+            record_backlog(receiver, "pods".to_owned(), Arc::clone(&recorder)).await;
+            assert_eq!(
+                recorder.pauses.max_since(start),
+                backlog.unwrap_or_default()
+            );
+            assert_eq!(recorder.warnings().len(), usize::from(backlog.is_some()));
+        }
+    }
+}

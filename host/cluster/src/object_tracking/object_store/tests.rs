@@ -198,14 +198,20 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
     apply(2, "ADDED", &json!({}), 41, 40);
     apply(2, "MODIFIED", &conditions("True"), 47, 40);
     apply(3, "ADDED", &conditions("True"), 50, 50);
-    let records = store.objects(0..3);
+    // Pod 4: two events in a backlog of three seconds.
+    apply(4, "ADDED", &json!({}), 60, 60);
+    apply(4, "MODIFIED", &conditions("True"), 3_000_000_000, 60);
+    let records = store.objects(0..4);
     let latencies: Vec<_> = records
         .iter()
         .map(|record| record.latency_ns(0, 1))
         .collect();
-    assert_eq!(latencies, [Some(20), None, Some(0)]);
-    // With the earlier timestamp, the latency since the pod's request would be too low.
-    assert_eq!(records[1].timestamps[1].unwrap().received_ns, 47);
+    assert_eq!(latencies, [Some(20), None, Some(0), None]);
+    let backlogged = records[3].timestamps[1].unwrap();
+    assert_eq!(
+        (backlogged.received_ns, backlogged.is_exact()),
+        (3_000_000_000, false)
+    );
 }
 
 #[test]
