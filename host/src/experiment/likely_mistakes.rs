@@ -40,6 +40,8 @@ impl Experiment<'_> {
         warnings.extend(self.further_assignments());
         warnings.extend(self.replaced_flags());
         warnings.extend(self.replaced_variables());
+        warnings.extend(self.replaced_labels());
+        warnings.extend(self.inexact_baseline());
         let commands = self.variants.iter().flat_map(Variant::commands);
         warnings.extend(BTreeSet::from_iter(commands.filter_map(missing_shell)));
         if self.repeat == 1 && !self.table.tolerances.is_empty() {
@@ -83,6 +85,22 @@ impl Experiment<'_> {
             .iter()
             .filter_map(warning)
             .collect()
+    }
+
+    fn replaced_labels(&self) -> impl Iterator<Item = String> {
+        let names = self.base.labels.iter().map(|(name, _)| name);
+        names
+            .filter(|name| self.factors.iter().any(|factor| factor.name == **name))
+            .map(|name| format!("--label {name} has no effect on the runs, because each run gets its varied value as that label; choose another name"))
+    }
+
+    /// The baseline `1.3` also selects the level `1.30`, which may be another version.
+    fn inexact_baseline(&self) -> Option<String> {
+        let (name, value) = self.table.baseline.as_ref()?.split_once('=')?;
+        let factor = self.factors.iter().find(|factor| factor.name == name)?;
+        (!factor.levels.iter().any(|level| level == value)).then(|| {
+            format!("the baseline selects a value of `{name}` that is written differently; write one of {}", factor.levels.join(", "))
+        })
     }
 
     /// Unlike `--set`, `--variables` does not pin a factor of the file.

@@ -29,7 +29,7 @@ use crate::{
             prepare_phases::prepare_phases,
             required_grants,
         },
-        runner_group::{Placement, check_split, run_distributed},
+        runner_group::{Placement, check_split, run_distributed, split_warnings},
         threshold_validation::PlannedLoad,
     },
 };
@@ -251,6 +251,9 @@ impl Resolver<'_> {
             ),
             Some((placement, count)) => {
                 check_split(&phases, count)?;
+                for warning in split_warnings(&profile, &phases, count) {
+                    (self.warn)(Warning::General(warning));
+                }
                 Senders::Runners {
                     profile: Box::new(profile),
                     placement,
@@ -289,6 +292,9 @@ impl Resolver<'_> {
             checked => checked.or_exit(Exit::Usage)?,
         }
         for warning in PlannedLoad::new(phases).abort_warnings(&job.thresholds) {
+            warn(warning);
+        }
+        for warning in PlannedLoad::new(phases).watch_warnings(&job.thresholds) {
             warn(warning);
         }
         for warning in object_hints::warnings(phases, false) {

@@ -22,11 +22,14 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
     if has_siblings {
-        assign_outputs(&mut runs)?;
+        for (number, (name, request)) in (1..).zip(&mut runs) {
+            request.outputs = request.outputs.for_run(number, name);
+        }
         let checked = check_all(&runs[1..]);
         earlier_reports::keep();
         opened_files::take();
         checked?;
+        replace_earlier_reports(&runs)?;
     }
     let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
     for (number, (name, request)) in (1..).zip(runs) {
@@ -55,7 +58,11 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
 /// Rejects the invalid input of later runs before the first run starts.
 fn check_all(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
     for (name, request) in runs.iter().filter(|(_, run)| run.mode == Mode::Execute) {
-        check(request).map_err(|error| error.exit.with_error(anyhow!("{name}: {error}")))?;
+        check(request).map_err(|error| {
+            error.exit.with_error(anyhow!(
+                "nothing was run, because {name} is invalid: {error}"
+            ))
+        })?;
     }
     Ok(())
 }
@@ -70,10 +77,9 @@ fn check(request: &RunRequest) -> Result<(), ExitError> {
     }
 }
 
-/// Gives each run its own result files. A run that is skipped must not keep the report of an earlier command.
-fn assign_outputs(runs: &mut [(String, RunRequest)]) -> Result<(), ExitError> {
-    for (number, (name, request)) in (1..).zip(runs) {
-        request.outputs = request.outputs.for_run(number, name);
+/// A run that is skipped must not keep the report of an earlier command.
+fn replace_earlier_reports(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
+    for (_, request) in runs {
         if request.mode == Mode::Execute {
             earlier_reports::track(&request.outputs.prepare(&mut request.new_plugins()?)?);
             earlier_reports::replace();

@@ -133,9 +133,11 @@ impl Resolver<'_> {
             .map(|threshold| threshold.without_load())
             .collect();
         let expressions: Vec<&str> = thresholds.iter().map(ThresholdSpec::expression).collect();
+        let keeps_defaults =
+            !thresholds.is_empty() && thresholds.len() == self.observe_file_thresholds;
         let mut config = json!({
             "limits": expressions, "from": options.from, "to": options.to, "precision": options.precision_percent / 100.0,
-            "keepDefaultLimits": thresholds.len() == self.observe_file_thresholds,
+            "keepDefaultLimits": keeps_defaults.then_some(true),
             "stepSeconds": step_seconds, "runners": request.runners.unwrap_or(1),
             "clients": request.load.spec.client.and_then(CountOrAuto::fixed),
             "connections": request.load.spec.conns.and_then(CountOrAuto::fixed),

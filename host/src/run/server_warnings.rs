@@ -10,7 +10,7 @@ use kperf_engine::{
 use kperf_report::{Finding, Report};
 use kperf_results::names::code;
 
-use crate::terminal;
+use crate::{output::live_progress::LiveView, terminal};
 
 const MAX_MESSAGE_BYTES: usize = 1000;
 
@@ -31,6 +31,11 @@ pub(super) fn copy_to(report: &mut Report) {
 pub(super) fn move_to(report: &mut Report) {
     copy_to(report);
     *pending() = Warnings::new();
+}
+
+/// Prints the warnings so far, such as an unknown field of the set-up, and keeps them for the report.
+pub(super) fn print_pending(live: &LiveView) {
+    live.warn_all(&messages(&pending()));
 }
 
 /// Prints the warnings of a command that ends without a report.

@@ -35,7 +35,7 @@ pub use coordination::{LOST_INTERVALS, MAX_PROMPT_PODS, PhaseEvent, StreamSummar
 pub use deletion::{delete_empty_namespace, delete_groups, dispose};
 pub use existing_group::report_results;
 pub use launcher::{Launcher, MAX_LOCAL_RUNNERS, Site, Supervision, run_distributed};
-pub use load_split::check_split;
+pub use load_split::{check_split, split_warnings};
 pub use local_processes::{LocalTarget, start_locally};
 pub use lookup::{connect, find_groups};
 pub use placement::Placement;

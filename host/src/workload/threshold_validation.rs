@@ -164,6 +164,25 @@ impl<'a> PlannedLoad<'a> {
             .collect()
     }
 
+    /// Returns a warning for each threshold on the latency of watch events, if the load has no watch.
+    #[must_use]
+    pub fn watch_warnings(&self, thresholds: &[ThresholdSpec]) -> Vec<String> {
+        let mut entries = self.phases.iter().flat_map(|phase| &phase.generators);
+        let may_watch = entries.any(|entry| entry.object_hints.has_watch || !entry.is_builtin);
+        thresholds
+            .iter()
+            .filter(|threshold| {
+                !may_watch && threshold.metric_name() == Some(metric::WATCH_DELIVERY)
+            })
+            .map(|threshold| {
+                format!(
+                    "threshold `{}` cannot be evaluated: the load holds no watch",
+                    threshold.expression()
+                )
+            })
+            .collect()
+    }
+
     /// The duration of one load or of all. `None` if a load has only a `total`.
     fn duration(&self, load: Option<&str>) -> Option<Duration> {
         self.phases

@@ -86,7 +86,7 @@ fn warns_if_an_expected_403_comes_from_rbac() {
             "--kubeconfig",
             path_str(&kubeconfig),
         ];
-        let stderr = kperf.run(&arguments).stderr;
+        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
         assert_eq!(
             stderr.contains("does not come from admission"),
             warns,

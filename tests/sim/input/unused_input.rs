@@ -531,3 +531,63 @@ fn server_threshold_that_cannot_be_evaluated_is_reported_before_the_run() {
         );
     }
 }
+
+#[test]
+fn settings_that_another_setting_cancels_are_reported() {
+    let kperf = kperf!();
+    let watch = |keys: &str| {
+        format!("{{shares: 1, plugin: watch, config: {{version: v1, resource: nodes, {keys}}}}}")
+    };
+    let custom = "{request: {path: /apis/example.com/v1/widgets}}";
+    let (protobuf, runners) = ("--content-type=protobuf", "--local;--runners=2");
+    let delivery = "--threshold=watch_delivery p99 < 1s";
+    for (entry, flags, expected) in [
+        (
+            &*watch("watchers: 2, holdSeconds: 1"),
+            "--seed=1",
+            Some("`holdSeconds` has no effect"),
+        ),
+        (&watch("holdSeconds: 1"), delivery, None),
+        (GET, delivery, Some("holds no watch")),
+        (custom, protobuf, Some("serves custom resources as JSON")),
+        (GET, protobuf, None),
+        (
+            &watch("watchers: 1"),
+            runners,
+            Some("each runner needs a held watch"),
+        ),
+        (
+            GET,
+            "--local;--runners=2;--client=1",
+            Some("each runner needs a client"),
+        ),
+        (GET, runners, None),
+        (
+            GET,
+            "--vary=rate=5,6;--label=rate=x",
+            Some("--label rate has no effect"),
+        ),
+        (
+            GET,
+            "--vary=rate=1.29,1.30;--baseline=rate=1.3",
+            Some("written differently"),
+        ),
+        (
+            GET,
+            "--vary=rate=1.29,1.30;--baseline=rate=1.30;--label=a=x",
+            None,
+        ),
+    ] {
+        kperf.write("load.yaml", &profile("duration: 10").replace(GET, entry));
+        let mut arguments = vec!["run", "load.yaml", "--sim=pods=0", "--dry-run"];
+        arguments.extend(flags.split(';'));
+        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
+        // The simulator of local runners has no access reviews.
+        let stderr = stderr.replace("warning: RBAC", "");
+        assert_eq!(
+            stderr.contains(expected.unwrap_or("warning:")),
+            expected.is_some(),
+            "{entry} {flags}: {stderr}"
+        );
+    }
+}

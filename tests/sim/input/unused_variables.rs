@@ -448,6 +448,7 @@ fn text_that_is_probably_unintended_is_reported() {
         (json!({"a": "b"}), "x-${v.a}", &["selects nothing"]),
         (json!("prod-$tag-$index"), "$v-$run", &[]),
         (json!("echo $namespace"), "$v", &[]),
+        (json!(["a"]), "Zones: $v.", &[]),
         (json!(1.5), "$v.a", &[]),
     ] {
         let request = json!({"request": {"path": "/version", "query": {"label": label}}});
@@ -506,8 +507,9 @@ fn replaced_environment_variable_is_reported() {
             "--dry-run",
             "--variables=values.yaml",
         ]);
-        let stderr =
-            String::from_utf8(command.env("CL2_N", value).output().unwrap().stderr).unwrap();
+        let output = command.env("CL2_N", value).output().unwrap();
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{stderr}");
         assert_eq!(
             stderr.contains("CL2_N has no effect"),
             is_reported,

@@ -70,7 +70,9 @@ impl std::str::FromStr for Tolerance {
                 fraction: number / 100.0,
                 is_bare_number: !percent.ends_with('%'),
             }),
-            _ => Err(format!("`{percent}` is not a non-negative percentage")),
+            _ => Err(format!(
+                "`{percent}` is not a non-negative percentage; write it like `10%` or `p99 10%`"
+            )),
         }
     }
 }

@@ -121,7 +121,8 @@ impl Place<'_> {
             format!("${name}["),
         ]
         .iter()
-        .any(|selector| text.contains(selector));
+        .flat_map(|prefix| text.split(prefix.as_str()).skip(1))
+        .any(|rest| rest.starts_with(char::is_alphanumeric));
         if selects_item && (value.is_object() || value.is_array()) {
             return Some(format!(
                 "`${name}` is always the whole list or mapping, and `.KEY` or `[N]` after it selects nothing; declare a variable for that value"
@@ -152,8 +153,8 @@ impl Place<'_> {
             }
             Value::Object(entries) => {
                 return entries
-                    .values()
-                    .find_map(|item| self.check_literal_names(item));
+                    .iter()
+                    .find_map(|(key, item)| Place { key, ..self }.check_literal_names(item));
             }
             _ => return None,
         };

@@ -15,6 +15,15 @@ use crate::{
     terminal,
 };
 
+/// The kinds without a namespace that are commonly grown. Resolving has no discovery.
+const CLUSTER_SCOPED_KINDS: [&str; 5] = [
+    "Node",
+    "Namespace",
+    "PersistentVolume",
+    "ClusterRole",
+    "ClusterRoleBinding",
+];
+
 impl Resolver<'_> {
     /// An experiment has its own warning about variants that do not differ.
     pub(super) fn warn_about_searched_keys(&mut self, keys: &[String]) {
@@ -54,8 +63,8 @@ impl Resolver<'_> {
             entries.filter_map(|entry| is_namespaced_request(entry.config.as_ref()?, kind)),
         );
         let misses_copies = !scopes.is_empty() && !scopes.contains(&false);
-        if misses_copies {
-            let message = "--grow creates its objects in a namespace of its own, so requests to another namespace do not see them; \
+        if misses_copies && !CLUSTER_SCOPED_KINDS.contains(&kind) {
+            let message = "--grow creates namespaced objects in a namespace of its own, so requests to another namespace do not see them; \
                            to measure their effect on a list, list all namespaces";
             (self.warn)(Warning::General(message.to_owned()));
         }

@@ -5,7 +5,7 @@ use crate::{
     output::live_progress::LiveView,
     process::exit_code::ExitError,
     run::{
-        Run,
+        Run, server_warnings,
         signals::{self, CleanupGuard},
         workload::ActiveRun,
     },
@@ -29,6 +29,7 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
     }
     if has_setup {
         measurement.apply_setup(run, live)?;
+        server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
     }

@@ -16,7 +16,9 @@ impl Setup {
     }
 
     fn payload_warnings(&self) -> Vec<String> {
-        let is_in_variables = uses_payload(&Value::from(self.variables.clone()).to_string());
+        let values = Value::from(self.variables.clone()).to_string();
+        // In a value, a letter may follow the name directly.
+        let is_in_variables = uses_payload(&values) || values.contains("$payload");
         // The length of the payload of each entry, and whether a manifest uses it.
         let mut entries = BTreeMap::<&str, (Option<u64>, bool)>::new();
         for (entry, manifest) in self.manifests() {

@@ -159,6 +159,7 @@ impl<'a> Workload for Load<'a> {
             gate: Arc::new(gate),
             connected: ConcurrentLoads::default(),
             measured: Vec::new(),
+            preflight_warnings: Vec::new(),
         })
     }
 }
@@ -168,6 +169,7 @@ pub struct LoadMeasurement<'a> {
     gate: Arc<Gate>,
     connected: ConcurrentLoads,
     measured: Vec<MeasuredPhase>,
+    preflight_warnings: Vec<String>,
 }
 
 impl LoadMeasurement<'_> {
@@ -211,7 +213,7 @@ impl Measurement for LoadMeasurement<'_> {
         // Skip the preflight in runner groups: every runner would repeat the same requests.
         if self.load.is_standalone() {
             let check = || preflight::check(&self.load.phases, &run.target, &run.job.stop, live);
-            run.target.without_scripted_responses(check)?;
+            self.preflight_warnings = run.target.without_scripted_responses(check)?;
         }
         if let Some(granted) = &run.granted {
             live.print_message(&format!("granted to plugins: {granted}"));
@@ -220,6 +222,7 @@ impl Measurement for LoadMeasurement<'_> {
     }
 
     fn measure(&mut self, run: &mut Run, live: &mut LiveView) -> Result<(), ExitError> {
+        run.job.input_warnings.extend(&self.preflight_warnings);
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
         let opening = self.warm_up(run, live);
         self.wait_for_group(run)?;

@@ -6,6 +6,7 @@ use http::{
     Method,
     header::{ACCEPT, USER_AGENT},
 };
+use kperf_engine::request::{ApiPath, ExchangeKind};
 use kperf_generator::Generator;
 
 use super::{phases::PreparedPhase, run_labelling::may_create};
@@ -21,10 +22,13 @@ const MAX_WARNINGS: usize = 10;
 #[derive(Clone, Debug, Default)]
 pub struct ObjectHints {
     pub may_create: bool,
+    pub has_watch: bool,
     /// Whether all templates have their own `User-Agent`.
     pub sets_user_agent: bool,
     /// Whether all templates have their own header `Accept` for JSON.
     accepts_only_json: bool,
+    /// Whether all templates are for API groups that Kubernetes does not have.
+    has_only_custom_groups: bool,
     /// The path of a template, and its warning.
     repeat_warnings: BTreeSet<(String, String)>,
     config_warnings: BTreeSet<String>,
@@ -58,9 +62,17 @@ impl ObjectHints {
             .take(MAX_WARNINGS);
         Self {
             may_create: creates,
+            has_watch: generator
+                .templates()
+                .iter()
+                .any(|template| matches!(template.kind, ExchangeKind::Watch { .. })),
             accepts_only_json: generator.templates().iter().all(|template| {
                 let accept = template.headers.get(ACCEPT);
                 accept.is_some_and(|value| value.as_bytes().starts_with(b"application/json"))
+            }),
+            has_only_custom_groups: generator.templates().iter().all(|template| {
+                ApiPath::parse(template.path.as_str())
+                    .is_some_and(|path| is_custom_group(path.group))
             }),
             sets_user_agent: (generator.templates().iter())
                 .all(|template| template.headers.contains_key(USER_AGENT)),
@@ -68,6 +80,11 @@ impl ObjectHints {
             repeat_warnings: repeat_warnings.collect(),
         }
     }
+}
+
+/// OpenShift serves many of its groups from aggregated API servers, which support protobuf.
+fn is_custom_group(group: &str) -> bool {
+    group.contains('.') && !group.ends_with(".k8s.io") && !group.ends_with(".openshift.io")
 }
 
 /// Returns the warnings of all generators. `is_repeated` is true if the whole load runs more than once.
@@ -86,6 +103,14 @@ pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String>
                 "the content type `{}` has no effect on {}, because all its requests accept only JSON; \
                  remove their `capture` or their header `Accept`",
                 phase.content_type.as_str(),
+                phase.config.name
+            ));
+        }
+        let is_custom =
+            (phase.generators.iter()).all(|entry| entry.object_hints.has_only_custom_groups);
+        if phase.content_type == ContentType::Protobuf && is_custom && !is_unused {
+            warnings.insert(format!(
+                "the content type `protobuf` has no effect on {}, because Kubernetes serves custom resources as JSON instead; use `json` or `cbor`",
                 phase.config.name
             ));
         }

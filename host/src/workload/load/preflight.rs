@@ -48,7 +48,7 @@ const MAX_SUGGESTIONS: u32 = 5;
 const MAX_SEARCHED_OBJECTS: u32 = 1000;
 
 /// Checks the first request of each of the first [`MAX_ENTRIES`] entries that use built-in plugins. An inconclusive
-/// check is not an error.
+/// check is not an error. Prints the warnings, and returns those that the results would not reveal.
 ///
 /// # Errors
 /// Fails if a plugin that is run with flags requests a missing resource or object. The message suggests alternatives.
@@ -57,7 +57,7 @@ pub fn check(
     target: &RunTarget,
     stop: &StopSignal,
     live: &LiveView,
-) -> Result<(), ExitError> {
+) -> Result<Vec<String>, ExitError> {
     let entries = phases.iter().flat_map(|phase| &phase.generators);
     // Skip replays: a log refers to objects that existed when it was recorded.
     let entries = entries.filter(|entry| entry.is_builtin && !entry.plugin.inspection().arrivals);
@@ -71,14 +71,14 @@ pub fn check(
         .collect();
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
     let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
-    let mut missing = Vec::new();
+    let (mut missing, mut denials) = (Vec::new(), Vec::new());
     let run_checks = async {
         for (entry, request) in &requests {
             if request.expects_denial {
                 if is_unauthorized_write(&cluster, request).await {
-                    live.warn(format_args!(
+                    denials.push(format!(
                         "{}: you lack the RBAC permission for this request, so its expected 403 does not come from admission; \
-                         check the namespace and your roles",
+                         to test admission, check the namespace and your roles",
                         entry.location
                     ));
                 }
@@ -106,7 +106,8 @@ pub fn check(
             entry.location
         ));
     }
-    Ok(())
+    live.warn_all(&denials);
+    Ok(denials)
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -32,6 +32,22 @@ pub fn check_split(phases: &[PreparedPhase], runners: u32) -> Result<(), ExitErr
     Ok(())
 }
 
+/// Returns a warning for each number that the user has set, and that is too low to be split.
+pub fn split_warnings(profile: &Profile, phases: &[PreparedPhase], runners: u32) -> Vec<String> {
+    let clients = profile
+        .specs
+        .iter()
+        .filter_map(|spec| profile.flags.client.or(spec.client)?.fixed());
+    let watches = phases.iter().filter_map(PreparedPhase::min_held_watches);
+    [("client", clients.min()), ("held watch", watches.min().map(i64::from))]
+        .into_iter()
+        .filter_map(|(noun, count)| {
+            let count = count.filter(|count| (1..runners.into()).contains(count))?;
+            Some(format!("--runners: each runner needs a {noun}, so the load has {runners} instead of {count}; use fewer runners"))
+        })
+        .collect()
+}
+
 /// Makes the runners of a split load take turns. With equal schedules, their requests would arrive in bursts.
 pub(super) fn interleave(phases: &mut [PreparedPhase], plan: &Plan, runner: u32) {
     for phase in phases {

@@ -33,7 +33,7 @@ pub struct Config {
     /// Thresholds that must pass, in the syntax of --threshold.
     pub(crate) limits: Vec<String>,
     /// Apply the default thresholds in addition to `limits`.
-    pub(crate) keep_default_limits: bool,
+    pub(crate) keep_default_limits: Option<bool>,
     /// The first rate to try, in requests or pods per second. With `grow`, the first count.
     #[schemars(extend("exclusiveMinimum" = 0))]
     pub(crate) from: f64,
@@ -60,7 +60,7 @@ impl Config {
         &self,
         defaults: impl IntoIterator<Item = &'a str>,
     ) -> Vec<String> {
-        let has_defaults = self.limits.is_empty() || self.keep_default_limits;
+        let has_defaults = self.limits.is_empty() || self.keep_default_limits == Some(true);
         let defaults = defaults.into_iter().filter(|_| has_defaults);
         defaults
             .map(str::to_owned)
@@ -79,7 +79,7 @@ impl Default for Config {
             operator: None,
             grow: None,
             limits: Vec::new(),
-            keep_default_limits: false,
+            keep_default_limits: None,
             from: 100.0,
             to: 100_000.0,
             precision: 0.03,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{
     Query,
-    list::{WatchConfig, with_read_rate_limit},
+    list::{WatchConfig, default_hold_seconds, with_read_rate_limit},
     template,
 };
 
@@ -52,15 +52,22 @@ impl Generator for Watch {
             0 => (Duration::from_secs(config.hold_seconds.into()), None),
             total => (MAX_WATCH_DURATION, Some(share(total))),
         };
-        let cannot_resume = config.resumed > 0 && version.is_empty();
+        let warning = if config.resumed > 0 && version.is_empty() {
+            Some(
+                "`resumed` has no effect without `resourceVersion`; set `resourceVersion`, or remove the key",
+            )
+        } else if config.watchers > 0 && config.hold_seconds != default_hold_seconds() {
+            Some(
+                "`holdSeconds` has no effect, because `watchers` stay open for the whole load; remove one of the keys",
+            )
+        } else {
+            None
+        };
         let mut add = |query: &Query| {
             let base = template("WATCH", "GET", &path, query);
             let mut watch = Template::watch(base.series, base.path, hold);
-            if cannot_resume {
-                watch = watch.hint(
-                    "config-warning",
-                    "`resumed` has no effect without `resourceVersion`; set `resourceVersion`, or remove the key",
-                );
+            if let Some(warning) = warning {
+                watch = watch.hint("config-warning", warning);
             }
             templates.add(with_read_rate_limit(watch, config.bytes_per_second))
         };

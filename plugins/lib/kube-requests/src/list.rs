@@ -98,7 +98,7 @@ config! {
         /// start with the existing objects. 0 means all watches.
         #[serde(default)]
         resumed: u32,
-        /// How long each watch is held open, in seconds. Servers close watches on their own after half an hour or more.
+        /// How long each watch is held open, in seconds, unless `watchers` is set. Servers close watches on their own after half an hour or more.
         #[serde(default = "default_hold_seconds")]
         #[schemars(range(min = 1, max = 86400))]
         hold_seconds: u32,
@@ -121,7 +121,8 @@ pub fn with_read_rate_limit(template: Template, bytes_per_second: u32) -> Templa
     }
 }
 
-fn default_hold_seconds() -> u32 {
+/// The default of `holdSeconds`.
+pub fn default_hold_seconds() -> u32 {
     60
 }
 

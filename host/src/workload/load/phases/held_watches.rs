@@ -33,6 +33,14 @@ pub(super) struct HeldWatches<'a> {
     series: BTreeSet<String>,
 }
 
+impl PreparedPhase {
+    /// Returns the lowest number of watches that one of the generators holds, if any holds watches.
+    pub fn min_held_watches(&self) -> Option<u32> {
+        let entries = HeldWatches::new(self).entries;
+        entries.into_iter().map(|(_, watches)| watches).min()
+    }
+}
+
 impl<'a> HeldWatches<'a> {
     pub(super) fn new(phase: &'a PreparedPhase) -> Self {
         let mut instances = SharedInstances::default();
