@@ -57,7 +57,7 @@ use crate::{
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{FinishedRun, earlier_reports, job::Job, setup::Setup},
-    workload::{benchmark::Benchmark, threshold_validation::server_metric_warning},
+    workload::{benchmark::Benchmark, threshold_validation::threshold_warnings},
 };
 
 /// Resolves and runs a request, which may stand for several runs.
@@ -364,15 +364,7 @@ impl<'a> Resolver<'a> {
             &request.thresholds,
         ]
         .concat();
-        for threshold in &thresholds {
-            // A Prometheus query can have any name and labels.
-            let unmeasured =
-                server_metric_warning(threshold, request.server).filter(|_| prometheus.is_none());
-            for warning in threshold.ratio_warning().into_iter().chain(unmeasured) {
-                (self.warn)(Warning::General(warning));
-            }
-        }
-        Ok(Job {
+        let job = Job {
             labels: request.labels.clone(),
             variable_facts: common.variable_facts(files),
             setup,
@@ -391,6 +383,10 @@ impl<'a> Resolver<'a> {
                 request.engine.clone(),
                 request.seed,
             )
-        })
+        };
+        for warning in threshold_warnings(&job) {
+            (self.warn)(Warning::General(warning));
+        }
+        Ok(job)
     }
 }

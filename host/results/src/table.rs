@@ -279,7 +279,14 @@ impl TableBuilder {
             let repeats_errors = tolerates_failures(&self.tolerances)
                 && !values.is_empty()
                 && values.iter().all(|reading| reading.is_scheduled_rate);
-            let is_result = column.is_result() && !repeats_errors;
+            // A lower throughput is no regression if the experiment has requested it.
+            let planned_rate =
+                |row: usize| readings.get(row)?.iter().flatten().next()?.planned_rate;
+            let lowers_rate = table.rows.iter().enumerate().any(|(index, row)| {
+                let rates = planned_rate(index).zip(row.baseline_row.and_then(planned_rate));
+                rates.is_some_and(|(rate, baseline)| rate < baseline)
+            });
+            let is_result = column.is_result() && !repeats_errors && !lowers_rate;
             let is_gated = !self.tolerances.is_empty()
                 && (is_chosen || is_result && !measure.is_informational(&self.tolerances));
             let share = match index {

@@ -291,10 +291,7 @@ impl Resolver<'_> {
             }
             checked => checked.or_exit(Exit::Usage)?,
         }
-        for warning in PlannedLoad::new(phases).abort_warnings(&job.thresholds) {
-            warn(warning);
-        }
-        for warning in PlannedLoad::new(phases).watch_warnings(&job.thresholds) {
+        for warning in PlannedLoad::new(phases).warnings(job) {
             warn(warning);
         }
         for warning in object_hints::warnings(phases, false) {

@@ -126,7 +126,7 @@ impl GroupRequest {
                 check_untrusted_load(&group).or_exit(Exit::Usage)?;
             }
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
-            let mut warnings = PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds);
+            let mut warnings = PlannedLoad::new(group.phases()).warnings(&job);
             warnings.extend(object_hints::warnings(group.phases(), false));
             warnings.extend(group.setup.warnings());
             warnings.extend(used_features(&launcher).check_flags(&self.run.given_flags)?);

@@ -119,6 +119,11 @@ impl Resolver<'_> {
             let message = "--from has no effect, because it is above --to; the search tries only the value of --to";
             (self.warn)(Warning::General(message.to_owned()));
         }
+        if options.precision_percent < 0.1 {
+            bail_usage!(
+                "--precision is a percentage, and must be at least 0.1; for 5 %, write --precision 5"
+            );
+        }
         let step_seconds = options.step.as_secs().max(1);
         if options.step != Duration::from_secs(step_seconds) {
             let message = format!("--step takes whole seconds, so it is {step_seconds} s");

@@ -1,6 +1,7 @@
 //! Rejects thresholds that can match no result of a load, before the load starts.
 
 mod components;
+mod warnings;
 
 use std::{
     cell::LazyCell,
@@ -26,9 +27,8 @@ use kperf_results::{
     user_results::{USER_LABEL, is_user_result},
 };
 
-pub(crate) use self::components::component_problem;
+pub(crate) use self::{components::component_problem, warnings::threshold_warnings};
 use crate::{
-    monitoring::server_metrics::{QUANTILES, ServerMetrics},
     run::run_id,
     terminal::did_you_mean::closest_match,
     workload::load::{
@@ -155,50 +155,6 @@ impl<'a> PlannedLoad<'a> {
         Ok(())
     }
 
-    /// Returns a warning for each threshold that could abort only after the end of its load.
-    #[must_use]
-    pub fn abort_warnings(&self, thresholds: &[ThresholdSpec]) -> Vec<String> {
-        thresholds
-            .iter()
-            .filter_map(|threshold| threshold.late_abort_warning(self.duration(threshold.load())?))
-            .collect()
-    }
-
-    /// Returns a warning for each threshold on the latency of watch events, if the load has no watch.
-    #[must_use]
-    pub fn watch_warnings(&self, thresholds: &[ThresholdSpec]) -> Vec<String> {
-        let mut entries = self.phases.iter().flat_map(|phase| &phase.generators);
-        let may_watch = entries.any(|entry| entry.object_hints.has_watch || !entry.is_builtin);
-        thresholds
-            .iter()
-            .filter(|threshold| {
-                !may_watch && threshold.metric_name() == Some(metric::WATCH_DELIVERY)
-            })
-            .map(|threshold| {
-                format!(
-                    "threshold `{}` cannot be evaluated: the load holds no watch",
-                    threshold.expression()
-                )
-            })
-            .collect()
-    }
-
-    /// The duration of one load or of all. `None` if a load has only a `total`.
-    fn duration(&self, load: Option<&str>) -> Option<Duration> {
-        self.phases
-            .iter()
-            .filter(|phase| load.is_none_or(|load| load == phase.config.name))
-            .try_fold(Duration::ZERO, |total, phase| {
-                let duration = phase.config.duration?;
-                let is_concurrent = phase.own_connections.is_some();
-                Some(if is_concurrent {
-                    total.max(duration)
-                } else {
-                    total.saturating_add(duration)
-                })
-            })
-    }
-
     fn load_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
         let wanted = threshold.load()?;
         let names: BTreeSet<String> = self
@@ -291,33 +247,6 @@ pub(crate) fn host_metric_problem(
         ));
     }
     label_problem(threshold, name, has_runners).or_else(|| threshold.unit_problem())
-}
-
-/// Returns a warning about a threshold on a metric of the API server that this run cannot have.
-pub(crate) fn server_metric_warning(
-    threshold: &ThresholdSpec,
-    scrapes: ServerMetrics,
-) -> Option<String> {
-    threshold
-        .metric_name()
-        .filter(|name| SERVER_METRICS.contains(&&*name.replace('-', "_")))?;
-    let quantiles = [&QUANTILES.map(|(_, label)| label)[..], &["mean"]].concat();
-    let reason = if scrapes == ServerMetrics::Off {
-        "--server-metrics is off".to_owned()
-    } else if threshold
-        .label("quantile")
-        .is_some_and(|label| !label.is_empty() && !quantiles.contains(&label))
-    {
-        format!("the server's quantiles are {}", quantiles.join(", "))
-    } else if threshold.label("verb")?.contains(char::is_lowercase) {
-        "the server's verbs are in upper case, such as GET".to_owned()
-    } else {
-        return None;
-    };
-    Some(format!(
-        "threshold `{}` cannot be evaluated: {reason}",
-        threshold.expression()
-    ))
 }
 
 fn label_problem(threshold: &ThresholdSpec, name: &str, has_runners: bool) -> Option<String> {

@@ -194,3 +194,23 @@ fn tolerated_errors_do_not_fail_the_throughput_of_an_open_loop() {
         assert_eq!(throughput.unwrap().tolerance.is_some(), is_gated);
     }
 }
+
+#[test]
+fn lower_requested_rate_is_no_throughput_regression() {
+    for (rates, exit_code) in [(["20", "10"], 0), (["20", "20"], 3)] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            let mut report = with_phase(load(20.0 * noise));
+            let phase = &mut report["phases"][0];
+            phase["settings"]["rate"] = json!(rates[index]);
+            phase["length_ns"] = json!([10, 20][index] * 1_000_000_000_u64);
+            with_metric(
+                report,
+                "request_throughput",
+                [20.0, 10.0][index],
+                "requests-per-second",
+                &json!({}),
+            )
+        });
+        tabulate(&kperf, &[BASELINE, "--tolerance=10%"], exit_code);
+    }
+}

@@ -551,6 +551,24 @@ fn settings_that_another_setting_cancels_are_reported() {
         (GET, delivery, Some("holds no watch")),
         (custom, protobuf, Some("serves custom resources as JSON")),
         (GET, protobuf, None),
+        (GET, "--duration=0", Some("counts as unset")),
+        (GET, "--timeout=2s", Some("--timeout interrupts")),
+        (GET, "--timeout=1m;--threshold=failed == 0 over 3s", None),
+        (
+            GET,
+            "--interval=2s;--threshold=failed == 0 over 3s",
+            Some("whole intervals"),
+        ),
+        (
+            GET,
+            "--threshold=status_200 > 1",
+            Some("only requests with `expect`"),
+        ),
+        (
+            "{shares: 1, expect: 200, staleList: {version: v1, resource: nodes}}",
+            "--threshold=status_200 > 1",
+            None,
+        ),
         (
             &watch("watchers: 1"),
             runners,

@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use kperf_formats::latency_component::Component;
 use kperf_report::Report;
-use run_result::{experiment::Bound, named, names::metric};
+use run_result::{experiment::Bound, named, names::metric, rates::measured};
 
 use super::{duration::measured_seconds, footnote::Footnote};
 use crate::{
@@ -56,6 +56,8 @@ pub(super) struct Reading {
     pub(super) is_saturated: bool,
     /// True for a throughput that follows from the schedule and the errors.
     pub(super) is_scheduled_rate: bool,
+    /// Only for a throughput. Infinite for a closed loop.
+    pub(super) planned_rate: Option<f64>,
 }
 
 impl Reading {
@@ -66,6 +68,15 @@ impl Reading {
             ..Self::default()
         }
     }
+}
+
+/// Returns the sum of the rates that the phases of one load, or of all loads, were set to.
+fn planned_rate(report: &Report, load: Option<&str>) -> f64 {
+    measured::phases(&report.phases)
+        .filter(|phase| load.is_none_or(|name| phase.name == name))
+        .filter_map(|phase| phase.setting("rate")?.parse::<f64>().ok())
+        .map(|rate| if rate > 0.0 { rate } else { f64::INFINITY })
+        .sum()
 }
 
 impl ColumnSpec {
@@ -129,13 +140,14 @@ impl ColumnSpec {
         } = spec.column_value(report)?;
         estimate = without_jitter(estimate, report);
         let is_throughput = spec.is_on(metric::REQUEST_THROUGHPUT);
-        let scheduled_rate = (is_throughput || spec.is_on(ITERATION_RATE))
-            .then(|| served_rate(report, spec.load()))
-            .flatten();
+        let is_rate = is_throughput || spec.is_on(ITERATION_RATE);
+        let planned_rate = is_rate.then(|| planned_rate(report, spec.load()));
+        let scheduled_rate = is_rate.then(|| served_rate(report, spec.load())).flatten();
         let is_scheduled_rate = scheduled_rate.is_some();
         if let Some(rate) = scheduled_rate.filter(|_| is_throughput && estimate.is_exact()) {
             return Some(Reading {
                 is_scheduled_rate,
+                planned_rate,
                 ..Reading::exact(rate, &unit)
             });
         }
@@ -172,6 +184,7 @@ impl ColumnSpec {
             },
             is_saturated: is_saturated(report),
             is_scheduled_rate,
+            planned_rate,
             unit,
             estimate: latency.map_or(estimate, |latency| without_jitter(latency, report)),
         })

@@ -409,6 +409,13 @@ impl Resolver<'_> {
         let signed_duration = flags.duration.or(spec.duration).unwrap_or_default();
         if self.is_first && !from_flag && total == 0 && signed_duration.is_zero() {
             total = DEFAULT_TOTAL;
+            if flags.duration.or(spec.duration).is_some() {
+                let message = format!(
+                    "a duration of 0 counts as unset, so the load has the default total of {total}; set a duration or a total"
+                );
+                let warning = self.problem(spec, "duration", flags.duration.is_some(), message);
+                self.warnings.push(warning);
+            }
         }
         // A negative duration counts as unset.
         let mut duration = Duration::try_from(signed_duration).unwrap_or_default();

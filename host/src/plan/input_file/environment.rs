@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use kperf_variables::into_parsed;
 use serde_json::{Map, Value};
 use yaml::Rules;
 
@@ -47,7 +46,7 @@ pub(super) fn conflict_warning(item: &Override, environment: &Environment) -> Op
         return None;
     }
     let replaced = infer_type(std::env::var(name).ok()?);
-    let value = into_parsed(item.value(&Value::Null, &Value::Null));
+    let value = item.value(&Value::Null, &Value::Null);
     // The numbers of a variable file are floats.
     let is_equal = value == replaced || value.is_number() && value.as_f64() == replaced.as_f64();
     (!is_equal).then(|| {

@@ -23,6 +23,7 @@ const MAX_WARNINGS: usize = 10;
 pub struct ObjectHints {
     pub may_create: bool,
     pub has_watch: bool,
+    pub expects_statuses: bool,
     /// Whether all templates have their own `User-Agent`.
     pub sets_user_agent: bool,
     /// Whether all templates have their own header `Accept` for JSON.
@@ -62,6 +63,10 @@ impl ObjectHints {
             .take(MAX_WARNINGS);
         Self {
             may_create: creates,
+            expects_statuses: generator
+                .templates()
+                .iter()
+                .any(|template| template.expect.is_some()),
             has_watch: generator
                 .templates()
                 .iter()
