@@ -33,7 +33,10 @@ mod start_time;
 #[cfg(test)]
 mod tests;
 
-pub use counters::{Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey};
+pub use counters::{
+    Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey,
+    is_extension_group,
+};
 pub use delta::{InstanceDelta, ScrapeDelta};
 pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};

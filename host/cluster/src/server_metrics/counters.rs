@@ -31,13 +31,20 @@ const BUILT_IN_GROUPS: &str = "admissionregistration apiextensions apiregistrati
     certificates coordination discovery events flowcontrol.apiserver internal.apiserver networking node \
     rbac.authorization resource scheduling storage storagemigration";
 
+/// Returns true for an API group of custom resources or of an aggregated API.
+pub fn is_extension_group(group: &str) -> bool {
+    match group.strip_suffix(".k8s.io") {
+        Some(prefix) => BUILT_IN_GROUPS
+            .split(' ')
+            .all(|built_in| built_in != prefix),
+        None => group.contains('.'),
+    }
+}
+
 impl RequestKey {
     /// Returns true for a custom resource, and for a resource of an aggregated API.
     pub fn is_extension(&self) -> bool {
-        match self.group.strip_suffix(".k8s.io") {
-            Some(prefix) => BUILT_IN_GROUPS.split(' ').all(|group| group != prefix),
-            None => self.group.contains('.'),
-        }
+        is_extension_group(&self.group)
     }
 
     /// Returns the resource for display, such as `deployments.apps` or `pods/log`.

@@ -91,8 +91,9 @@ pub(crate) struct Parser {
     /// The start of an incomplete line.
     partial_line: Vec<u8>,
     line: usize,
-    /// The last name that the filter rejected. Most lines have the same name as the previous line.
-    last_skipped_name: Vec<u8>,
+    /// The last name that the filter received, and its result. Most lines have the same name as the previous line.
+    last_name: Vec<u8>,
+    is_last_name_skipped: bool,
     type_declaration: String,
     is_open_metrics: bool,
 }
@@ -123,19 +124,19 @@ impl Parser {
                 joined = std::mem::take(&mut self.partial_line);
                 &joined
             };
-            let after_name = line.strip_prefix(self.last_skipped_name.as_slice());
-            if !self.last_skipped_name.is_empty() && matches!(after_name, Some([b'{', ..])) {
+            let after_name = line.strip_prefix(self.last_name.as_slice());
+            if self.is_last_name_skipped && matches!(after_name, Some([b'{', ..])) {
                 continue;
             }
             if let Some(declaration) = line.strip_prefix(b"# TYPE ") {
                 self.type_declaration = String::from_utf8_lossy(declaration).into_owned();
             }
             let wanted = |name: &str| {
-                let is_wanted = wanted(name);
-                if !is_wanted {
-                    name.as_bytes().clone_into(&mut self.last_skipped_name);
+                if name.as_bytes() != self.last_name {
+                    name.as_bytes().clone_into(&mut self.last_name);
+                    self.is_last_name_skipped = !wanted(name);
                 }
-                is_wanted
+                !self.is_last_name_skipped
             };
             let (declaration, is_open_metrics) = (&self.type_declaration, self.is_open_metrics);
             parse_line(line, declaration, is_open_metrics, wanted, &mut on_sample).map_err(

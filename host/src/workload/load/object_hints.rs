@@ -6,6 +6,7 @@ use http::{
     Method,
     header::{ACCEPT, USER_AGENT},
 };
+use kperf_cluster::server_metrics::is_extension_group;
 use kperf_engine::request::{ApiPath, ExchangeKind};
 use kperf_generator::Generator;
 
@@ -87,9 +88,11 @@ impl ObjectHints {
     }
 }
 
-/// OpenShift serves many of its groups from aggregated API servers, which support protobuf.
+/// The metrics APIs and many groups of OpenShift come from aggregated API servers, which support protobuf.
 fn is_custom_group(group: &str) -> bool {
-    group.contains('.') && !group.ends_with(".k8s.io") && !group.ends_with(".openshift.io")
+    is_extension_group(group)
+        && !group.ends_with("metrics.k8s.io")
+        && !group.ends_with(".openshift.io")
 }
 
 /// Returns the warnings of all generators. `is_repeated` is true if the whole load runs more than once.
