@@ -517,3 +517,33 @@ fn replaced_environment_variable_is_reported() {
         );
     }
 }
+
+#[test]
+fn overridden_variable_of_a_kube_burner_file_is_reported() {
+    let kperf = kperf!();
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {generateName: a-}}",
+    );
+    kperf.write(
+        "test.yaml",
+        "jobs:\n- {name: j, namespace: j, jobIterations: {{.N}}, objects: [{objectTemplate: map.yaml, replicas: 1}]}",
+    );
+    for (key, is_reported) in [("jobIterations", true), ("qps", false)] {
+        let flag = format!("--set=jobs.0.{key}=1");
+        let output = kperf.run(&[
+            "run",
+            "test.yaml",
+            "--sim=pods=0",
+            "--dry-run",
+            "--set=N=3",
+            &flag,
+        ]);
+        let text = output.assert_exit_code(0).text();
+        assert_eq!(
+            text.contains("variable N has no effect"),
+            is_reported,
+            "{text}"
+        );
+    }
+}

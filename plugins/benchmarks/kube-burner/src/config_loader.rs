@@ -20,7 +20,7 @@ use crate::{
     config_file::{ConfigFile, Job},
     file_lookup::SearchPath,
     object_template::ObjectTemplate,
-    unused_input_vars, validate,
+    overridden_variables, unused_input_vars, validate,
 };
 
 /// Everything that is read before the first job runs.
@@ -145,6 +145,30 @@ pub fn read(
             },
         ),
     );
+    if !config.set.is_empty() && !config.variables.is_empty() {
+        let render = |variables: &Value| {
+            // Separate functions leave the random values of the run unchanged.
+            let functions = template_functions(config, context, read_file, &Arc::default());
+            let rendered = Template::parse(path, &text, &functions)
+                .ok()?
+                .render(variables, &options)
+                .ok()?;
+            let document = Node::parse_first(&rendered, Rules::Go).ok()?;
+            let original = document.to_json().ok()?;
+            Some((
+                original,
+                apply_overrides(document, &config.set)
+                    .ok()?
+                    .to_json()
+                    .ok()?,
+            ))
+        };
+        warnings.extend(overridden_variables::warnings(
+            variable_names(),
+            &variables,
+            render,
+        ));
+    }
     let search_path = SearchPath::new(config);
     let (templates, missing_patches) = read_templates(&file, &search_path, &functions, read_file)?;
     warnings.extend(unused_input_vars::warnings(

@@ -48,6 +48,7 @@ mod names;
 mod namespaces;
 mod object_selector;
 mod object_template;
+mod overridden_variables;
 mod preload_images;
 mod prometheus_profiles;
 mod rate_limiter;
