@@ -56,14 +56,11 @@ fn assert_warnings(kperf: &Kperf, arguments: &[&str], expected: &[&str]) {
 fn warns_about_set_values_that_change_or_are_unused() {
     let kperf = write_workloads();
     let (digits, word) = ("is written with other digits", "write `false`");
-    let cases: [(&str, &[&str], &[&str]); 9] = [
+    let cases: [(&str, &[&str], &[&str]); 10] = [
         ("burner.yaml", &["TAG=1.30"], &[digits]),
         ("burner.yaml", &[&format!("{VERSION}=1234e5")], &[digits]),
-        (
-            "burner.yaml",
-            &["TAG=\"1.30\"", "jobs.0.qps=5.0", &format!("{VERSION}=1.3")],
-            &[],
-        ),
+        ("burner.yaml", &["TAG=\"1.30\"", "jobs.0.qps=5.0"], &[]),
+        ("burner.yaml", &[&format!("{VERSION}=1.3")], &[]),
         ("burner.yaml", &["TAGG=1"], &["no template uses: TAGG;"]),
         (
             "burner.yaml",
