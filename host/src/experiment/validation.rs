@@ -18,7 +18,10 @@ use crate::{
     output::live_progress::LiveView,
     plan::{self, Mode, RunPlan, RunRequest, Warning},
     plugins::opened_files,
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+        shutdown,
+    },
     terminal::{line_filter::LineFilter, slow_step::SlowStep},
 };
 
@@ -43,6 +46,7 @@ impl Experiment<'_> {
         let (mut durations, mut plans) = (Vec::new(), Vec::new());
         let mut variable_facts = Vec::new();
         for variant in &self.variants {
+            check_interruption()?;
             self.check_commands(variant, warn)?;
             let mut check = || {
                 let mut request = self.request(variant)?;
@@ -168,6 +172,7 @@ impl Experiment<'_> {
         let mut summary = format!("experiment: {}", self.describe());
         let mut filter = LineFilter::default();
         for (index, variant) in self.variants.iter().enumerate() {
+            check_interruption()?;
             let mut heading = format!("variant {}", variant.name);
             if index > 0 {
                 heading += " (only lines that differ from the first variant)";
@@ -200,6 +205,15 @@ impl Experiment<'_> {
             validated.estimate.total(self.repeat)
         ));
         Ok(Exit::Success)
+    }
+}
+
+fn check_interruption() -> Result<(), ExitError> {
+    match shutdown::is_requested() {
+        true => Err(Exit::Interrupted.with_error(anyhow!(
+            "interrupted before the first run; nothing was changed"
+        ))),
+        false => Ok(()),
     }
 }
 
