@@ -21,7 +21,7 @@
 //! - An object's events that are read together share one timestamp, because the time between them is unknown.
 //! - A timestamp that is not the time of the event is flagged: [`MilestoneTimestamp::initial`] (reached before tracking
 //!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist), [`MilestoneTimestamp::resumed`] (read right
-//!   after a gap) or [`MilestoneTimestamp::backlogged`] (read while the tracker could not keep up).
+//!   after a gap) or [`MilestoneTimestamp::late`] (a first event that waited for the tracker).
 //! - Memory use grows with the number of objects, not with the number of events.
 //!
 //! [`ObjectStore`] implements everything except the network I/O.

@@ -106,6 +106,8 @@ pub(crate) struct ReadTime {
     /// The time at which the first event of this burst was read. A burst consists of events that were available
     /// together.
     pub(crate) burst_start_ns: u64,
+    /// Whether the event may have waited for a pause or a backlog of the tracker.
+    pub(crate) is_late: bool,
 }
 
 impl ReadTime {
@@ -113,6 +115,7 @@ impl ReadTime {
         Self {
             at_ns,
             burst_start_ns: at_ns,
+            is_late: false,
         }
     }
 }
@@ -307,13 +310,13 @@ impl ObjectStore {
             }
         }
         let timestamps = object.timestamps.iter().flatten();
-        let first_in_burst_ns = timestamps
-            .map(|timestamp| timestamp.received_ns)
-            .filter(|received_ns| *received_ns >= read_time.burst_start_ns)
-            .min();
-        let backlogged = first_in_burst_ns
-            .is_some_and(|first_ns| read_time.at_ns.saturating_sub(first_ns) > MAX_SHARED_NS);
-        let same_burst_ns = first_in_burst_ns.filter(|_| !backlogged);
+        let last_ns = timestamps.map(|timestamp| timestamp.received_ns).max();
+        let shared_from_ns = read_time
+            .burst_start_ns
+            .max(read_time.at_ns.saturating_sub(MAX_SHARED_NS));
+        let same_burst_ns = last_ns.filter(|last_ns| *last_ns >= shared_from_ns);
+        object.was_seen_late |= last_ns.is_none() && read_time.is_late;
+        let mut ends_latency = false;
         let counters = self.counts.reached.iter_mut().zip(&mut self.counts.current);
         for (i, ((milestone, timestamp), (reached, current))) in plan
             .milestones
@@ -334,10 +337,12 @@ impl ObjectStore {
             match timestamp {
                 None if is_satisfied => {
                     *reached += 1;
+                    ends_latency |=
+                        last_ns.is_some() && same_burst_ns.is_none() && !milestone.deleted;
                     *timestamp = Some(MilestoneTimestamp {
                         received_ns: same_burst_ns.unwrap_or(read_time.at_ns),
                         same_burst: same_burst_ns.is_some(),
-                        backlogged,
+                        late: false,
                         api_unix_us: api_unix_us(),
                         initial: origin == UpdateSource::Initial,
                         inferred: origin == UpdateSource::Relist,
@@ -362,6 +367,9 @@ impl ObjectStore {
                 is_satisfied && (milestone.deleted || !is_deleted),
                 current,
             );
+        }
+        if ends_latency && object.was_seen_late {
+            flag_creation_as_late(object, plan);
         }
         let unschedulable_reason = plan
             .unschedulable_slot
@@ -425,6 +433,7 @@ impl ObjectStore {
             name: name.into(),
             alive: true,
             is_unschedulable: false,
+            was_seen_late: false,
             list_generation: self.list_generation,
             satisfied: 0,
             timestamps: vec![None; plan.milestones.len()].into(),
@@ -434,6 +443,15 @@ impl ObjectStore {
         self.counts.seen += 1;
         self.counts.alive += 1;
         Ok(index)
+    }
+}
+
+/// A milestone without checks is reached by the object's first event.
+fn flag_creation_as_late(object: &mut TrackedObject, plan: &Plan) {
+    for (milestone, timestamp) in plan.milestones.iter().zip(&mut object.timestamps) {
+        if let Some(timestamp) = timestamp {
+            timestamp.late = milestone.checks.is_empty() && !milestone.deleted;
+        }
     }
 }
 
@@ -455,7 +473,7 @@ fn infer_deletion(object: &mut TrackedObject, plan: &Plan, counts: &mut Counts, 
             *timestamp = Some(MilestoneTimestamp {
                 received_ns,
                 same_burst: false,
-                backlogged: false,
+                late: false,
                 api_unix_us: None,
                 initial: false,
                 inferred: true,

@@ -1,17 +1,21 @@
 //! State shared between the tracker's thread and its handle.
 
+use std::sync::Arc;
+
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
     error::TrackError,
     object_store::{Counts, ObjectStore},
+    tracker_thread::Pauses,
 };
 
 #[derive(Debug)]
 pub(crate) struct SharedState {
     pub(crate) store: Mutex<ObjectStore>,
     pub(crate) status: watch::Sender<TrackerStatus>,
+    pub(crate) pauses: Arc<Mutex<Pauses>>,
 }
 
 /// The status that waiting callers observe.

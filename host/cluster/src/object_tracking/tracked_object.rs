@@ -14,8 +14,8 @@ pub struct MilestoneTimestamp {
     /// The event was read in the same burst as the event of an earlier milestone, and shares its timestamp. The time
     /// between the two events is unknown.
     pub same_burst: bool,
-    /// The event was read in such a burst, but too late to share the timestamp. It may have arrived at any time before.
-    pub backlogged: bool,
+    /// The object's first event was read after a pause or during a backlog, so the latency to a later event would be too low.
+    pub late: bool,
     /// The time reported by the API, in microseconds since the Unix epoch, if the spec names a field that contains it.
     pub api_unix_us: Option<i64>,
     /// The milestone was reached before tracking started; `received_ns` is the time of the first list.
@@ -30,7 +30,7 @@ pub struct MilestoneTimestamp {
 impl MilestoneTimestamp {
     /// True if `received_ns` is the time of the event, and not only the time at which it was discovered.
     pub fn is_exact(&self) -> bool {
-        !(self.initial || self.inferred || self.resumed || self.backlogged)
+        !(self.initial || self.inferred || self.resumed || self.late)
     }
 }
 
@@ -134,6 +134,8 @@ pub(crate) struct TrackedObject {
     pub(crate) alive: bool,
     /// True for a pod that the scheduler cannot place on a node.
     pub(crate) is_unschedulable: bool,
+    /// See [`MilestoneTimestamp::late`].
+    pub(crate) was_seen_late: bool,
     /// The sequence number of the last list that contained the object.
     pub(crate) list_generation: u32,
     /// One bit for each milestone that the object currently satisfies.

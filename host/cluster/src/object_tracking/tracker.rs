@@ -80,6 +80,7 @@ impl Tracker {
             shared: Arc::new(SharedState {
                 store: Mutex::new(store),
                 status,
+                pauses: Arc::clone(&thread.pauses),
             }),
             stop,
             backlog: thread.backlog.clone(),

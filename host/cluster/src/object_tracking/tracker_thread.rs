@@ -18,12 +18,46 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// A thread that is busy for this fraction of an interval has a backlog.
 const SATURATED_RATIO: f64 = 0.9;
 
+/// After a pause, the server needs some round trips to send the events that have waited.
+const CATCH_UP_TIME: Duration = Duration::from_millis(100);
+
+/// Detects that the thread has not run for a while.
+#[derive(Debug, Default)]
+pub(crate) struct Pauses {
+    next_sample: Option<Instant>,
+    last_end: Option<Instant>,
+}
+
+impl Pauses {
+    fn on_sample(&mut self, now: Instant) {
+        if self.is_overdue(now) {
+            self.last_end = Some(now);
+        }
+        self.next_sample = Some(now + SAMPLE_INTERVAL);
+    }
+
+    fn is_overdue(&self, now: Instant) -> bool {
+        self.next_sample
+            .is_some_and(|due| now > due + SAMPLE_INTERVAL)
+    }
+
+    /// Whether data may have waited for longer than a sample interval. Its read can precede the first sample after a pause.
+    pub(super) fn is_late(&self, burst_start: Instant, read_at: Instant) -> bool {
+        read_at > burst_start + SAMPLE_INTERVAL
+            || self.is_overdue(read_at)
+            || self
+                .last_end
+                .is_some_and(|end| burst_start < end + CATCH_UP_TIME)
+    }
+}
+
 /// The thread ends when this handle is dropped.
 pub(super) struct TrackerThread {
     /// Identifies the server and the resource.
     key: String,
     pub(super) runtime: Handle,
     pub(super) backlog: watch::Receiver<Duration>,
+    pub(super) pauses: Arc<Mutex<Pauses>>,
     _stop: oneshot::Sender<()>,
 }
 
@@ -39,11 +73,13 @@ impl TrackerThread {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = oneshot::channel();
         let (backlog_sender, backlog) = watch::channel(Duration::ZERO);
-        runtime.spawn(monitor_backlog(backlog_sender));
+        let pauses = Arc::default();
+        runtime.spawn(monitor(backlog_sender, Arc::clone(&pauses)));
         let thread = Arc::new(Self {
             key,
             runtime: runtime.handle().clone(),
             backlog,
+            pauses,
             _stop: stop,
         });
         std::thread::Builder::new()
@@ -58,12 +94,13 @@ impl TrackerThread {
     }
 }
 
-/// While the current thread is saturated, publishes for how long it has been saturated.
-async fn monitor_backlog(backlog: watch::Sender<Duration>) {
+/// Records the pauses of the current thread. While the thread is saturated, publishes for how long it has been saturated.
+async fn monitor(backlog: watch::Sender<Duration>, pauses: Arc<Mutex<Pauses>>) {
     let metrics = Handle::current().metrics();
     let mut saturated_since = None;
     loop {
         let (start, busy_before) = (Instant::now(), metrics.worker_total_busy_duration(0));
+        pauses.lock().on_sample(start);
         tokio::time::sleep(SAMPLE_INTERVAL).await;
         let busy = metrics
             .worker_total_busy_duration(0)
@@ -80,6 +117,21 @@ async fn monitor_backlog(backlog: watch::Sender<Duration>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn data_is_late_only_after_a_pause_or_in_a_long_burst() {
+        let start = Instant::now();
+        let at = |ms| start + Duration::from_millis(ms);
+        let mut pauses = Pauses::default();
+        pauses.on_sample(at(0));
+        pauses.on_sample(at(260));
+        assert!(!pauses.is_late(at(270), at(280)));
+        assert!(pauses.is_late(at(0), at(280)));
+        assert!(pauses.is_late(at(2000), at(2000)));
+        pauses.on_sample(at(2001));
+        assert!(pauses.is_late(at(2050), at(2050)));
+        assert!(!pauses.is_late(at(2200), at(2200)));
+    }
 
     #[tokio::test]
     async fn only_a_saturated_thread_reports_a_backlog() {

@@ -414,6 +414,11 @@ impl Watcher {
             let read_time = ReadTime {
                 at_ns: self.nanos_since_epoch(chunk.read_at),
                 burst_start_ns: self.nanos_since_epoch(chunk.burst_start),
+                is_late: self
+                    .shared
+                    .pauses
+                    .lock()
+                    .is_late(chunk.burst_start, chunk.read_at),
             };
             let mut origin = |version: &str| match &mut catch_up {
                 Some(catch_up) => catch_up.classify(version, chunk.read_at),

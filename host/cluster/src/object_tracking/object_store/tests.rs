@@ -186,6 +186,7 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
         let read_time = ReadTime {
             at_ns,
             burst_start_ns,
+            is_late: n == 5,
         };
         let line = event_line(kind, &pod(n, 1, status));
         store
@@ -200,18 +201,20 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
     apply(3, "ADDED", &conditions("True"), 50, 50);
     // Pod 4: two events in a backlog of three seconds.
     apply(4, "ADDED", &json!({}), 60, 60);
-    apply(4, "MODIFIED", &conditions("True"), 3_000_000_000, 60);
-    let records = store.objects(0..4);
+    apply(4, "MODIFIED", &conditions("True"), 3_000_000_060, 60);
+    // Pod 5: its first event has waited for a pause.
+    apply(5, "ADDED", &json!({}), 70, 70);
+    apply(5, "MODIFIED", &conditions("True"), 80, 80);
+    let records = store.objects(0..5);
     let latencies: Vec<_> = records
         .iter()
         .map(|record| record.latency_ns(0, 1))
         .collect();
-    assert_eq!(latencies, [Some(20), None, Some(0), None]);
-    let backlogged = records[3].timestamps[1].unwrap();
     assert_eq!(
-        (backlogged.received_ns, backlogged.is_exact()),
-        (3_000_000_000, false)
+        latencies,
+        [Some(20), None, Some(0), Some(3_000_000_000), None]
     );
+    assert!(records[4].timestamps[1].unwrap().is_exact());
 }
 
 #[test]

@@ -30,14 +30,14 @@ pub(super) fn latencies_ns(
     latencies
 }
 
-/// Returns the time from creation to a condition. If both arrived in the same event, or the object is older than the
-/// job, the object's own timestamps are used. kube-burner always uses these timestamps.
+/// Returns the time from creation to a condition. If both arrived in the same event, the creation was observed late, or
+/// the object is older than the job, the object's own timestamps are used. kube-burner always uses these timestamps.
 pub(super) fn elapsed_ns(created: &Stamp, reached: &Stamp, is_preexisting: bool) -> Option<u64> {
     if !is_preexisting {
-        if !created.exact || !reached.exact {
+        if !reached.exact {
             return None;
         }
-        if created.received_ns != reached.received_ns {
+        if created.exact && created.received_ns != reached.received_ns {
             return Some(reached.received_ns.saturating_sub(created.received_ns));
         }
     }

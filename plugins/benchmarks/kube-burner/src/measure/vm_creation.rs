@@ -24,7 +24,10 @@ impl VmCreationTimes {
     }
 
     fn add(&mut self, vm: Tracked) {
-        let created = vm.stamps.first().filter(|created| created.exact);
+        let created = vm
+            .stamps
+            .first()
+            .filter(|created| created.exact || vm.sent_ns > 0);
         if let Some(created) = created.copied() {
             let key = (vm.namespace, vm.name);
             self.0.entry(key).or_default().push(created);

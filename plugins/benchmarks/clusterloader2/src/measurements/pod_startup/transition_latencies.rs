@@ -244,15 +244,15 @@ pub fn is_preexisting(pod: &Tracked, listed_ns: u64) -> bool {
 }
 
 /// Returns an upper bound on the startup latency, from the `ContainersReady` condition: once all containers are ready,
-/// the last one has started. The bound is valid only if creation and `Running` arrived together while the watch was
-/// connected; otherwise `Running` may have come any time later.
+/// the last one has started. The bound is valid only if the watch was connected for `Running`; otherwise `Running`
+/// may have come any time later.
 fn startup_upper_bound_ns(pod: &Tracked) -> Option<u64> {
     const SECOND_NS: u64 = 1_000_000_000;
     let (created, running) = (pod.stamps.get(CREATE)?, pod.stamps.get(RUN)?);
-    let arrived_together =
-        created.exact && running.exact && created.received_ns == running.received_ns;
+    let lacks_only_start =
+        running.exact && (!created.exact || created.received_ns == running.received_ns);
     let condition: Value = serde_json::from_str(pod.captures.get(CONTAINERS_READY)?).ok()?;
-    if !arrived_together || condition.get("status")? != "True" {
+    if !lacks_only_start || condition.get("status")? != "True" {
         return None;
     }
     let ready_us = parse_unix_us(condition.get("lastTransitionTime")?.as_str()?)?;

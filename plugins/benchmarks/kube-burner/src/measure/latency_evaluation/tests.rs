@@ -61,6 +61,10 @@ fn falls_back_to_api_timestamps_when_receive_times_are_equal() {
         ..stamp(5, 12)
     };
     assert_eq!(elapsed_ns(&created, &inexact, false), None);
+    assert_eq!(
+        elapsed_ns(&inexact, &stamp(7, 15), false),
+        Some(3_000_000_000)
+    );
     assert_eq!(elapsed_ns(&created, &inexact, true), Some(2_000_000_000));
 }
 
