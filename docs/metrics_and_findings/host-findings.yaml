@@ -59,6 +59,10 @@
       severity: [warning]
       meaning: "A benchmark's actions started late, because it reached its in-flight limit."
       fix: "Lower its rate, or raise that limit."
+    - code: self-check/bulk-rate
+      severity: [warning]
+      meaning: "The load generator could not produce a benchmark's objects at the planned rate. A minimum rate of objects then cannot fail."
+      fix: "Lower the rate, or use a faster or idle machine."
     - code: self-check/tracker-cpu
       severity: [warning]
       meaning: "The thread that tracks the objects of a resource was saturated for at least 0.5 s, so watch events got late timestamps. Thresholds treat that time as send lag."

@@ -229,7 +229,7 @@ fn pause_makes_a_clusterloader2_threshold_inconclusive() {
         ],
     });
     let text = run_with_pause(&file, "{{.Name}}");
-    assert!(text.contains("kperf-host was paused for"), "{text}");
+    assert!(text.contains("kperf-host was paused"), "{text}");
     assert!(text.contains("RESULT: INCONCLUSIVE"), "{text}");
 }
 

@@ -100,6 +100,8 @@ pub struct BulkOutcome {
     pub already_existing: u64,
     /// Actions that started late because the `in_flight` limit was reached.
     pub late: u64,
+    /// How far the last action was behind its schedule, without the waits for the `in_flight` limit.
+    pub generator_lag: Duration,
     /// Attempts after the first.
     pub retries: u64,
     /// The first error messages of each error class.
@@ -178,6 +180,7 @@ impl Shared {
                 () = timer.sleep_until(scheduled) => {}
             }
         }
+        let due_at = Instant::now();
         let (permit, waited) = match Arc::clone(slots).try_acquire_owned() {
             Ok(permit) => (permit, false),
             Err(_) => tokio::select! {
@@ -190,6 +193,8 @@ impl Shared {
         let is_late = waited && scheduled.is_some_and(|at| Instant::now() > at + LATE_AFTER);
         let mut recorder = self.recorder.lock();
         recorder.started_actions += 1;
+        recorder.slot_wait += due_at.elapsed();
+        recorder.last_lag = scheduled.map_or(Duration::ZERO, |at| at.elapsed());
         recorder.late += u64::from(is_late);
         recorder.starved += u64::from(is_starved && !is_late);
         Some((permit, is_late))

@@ -13,7 +13,7 @@ use crate::{
     estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, served_rate},
     histogram::quantile_seconds,
     lower_bound::{AT_MOST, BOUND_LABEL, lacks_time_before_restart},
-    names::metric,
+    names::{code, metric},
 };
 
 #[derive(Clone, Debug)]
@@ -103,10 +103,17 @@ impl ThresholdSpec {
                 .collect();
         }
         let mut measurements = self.exact_measurements(report);
+        let has_missed_rate =
+            (report.findings.iter()).any(|finding| finding.code == code::SELF_CHECK_BULK_RATE);
         for measurement in &mut measurements {
             let mut estimate = std::mem::take(&mut measurement.estimate);
+            let is_object_rate = measurement.unit == "objects-per-second";
+            if is_object_rate && has_missed_rate && !self.is_upper_bound() {
+                let value = estimate.value;
+                estimate = estimate.widen(value, f64::INFINITY, Uncertainty::UndeliveredLoad);
+            }
             if let Some(generator) = &generator {
-                let is_rate = self.is_rate() || measurement.unit == "objects-per-second";
+                let is_rate = self.is_rate() || is_object_rate;
                 estimate = self.bound_by_generator(estimate, is_rate, generator, report);
             }
             if failures == Failures::CountAsSlow {

@@ -204,7 +204,7 @@ impl PluginThresholds {
             GeneratorEffect::pause_explains(pause, &bulks, latency, limit).then_some(pause)
         })?;
         let message = format!(
-            "kperf-host was paused for {} while it timed objects; {}",
+            "kperf-host was paused or saturated for {} while it timed objects; {}",
             kperf_text::seconds(seconds),
             Uncertainty::SendLag { seconds }.remedy()
         );

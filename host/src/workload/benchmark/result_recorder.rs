@@ -188,9 +188,10 @@ impl Recorder {
 
     pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) -> bool {
         let is_same = |finding: &report::Finding| finding.code == code;
-        let is_new = !self.state.lock().results.findings.iter().any(is_same);
+        let mut state = self.state.lock();
+        let is_new = !state.results.findings.iter().any(is_same);
         if is_new {
-            self.add_finding(severity, code, message.to_owned());
+            state.add_finding(truncated_finding(severity, code, message.to_owned()), None);
         }
         is_new
     }

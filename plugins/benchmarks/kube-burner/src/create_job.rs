@@ -276,8 +276,11 @@ impl<'a> CreateJob<'a> {
         entry.iterations = entry.iterations.max(iteration + 1);
         for replica in 1..=entry.object.replicas {
             let position = (iteration, replica);
+            let start_ns = run::now_ns();
             let object = entry.manifest(self.plan, execution.run_id, position, namespace)?;
-            bulk.push(&mut execution.limiter, Operation::create(&object))?;
+            let operation = Operation::create(&object);
+            bulk.rendering_ns += run::now_ns() - start_ns;
+            bulk.push(&mut execution.limiter, operation)?;
             entry.pushed += 1;
             entry.planned.add(&object, &execution.measurement_selector);
         }

@@ -4,13 +4,15 @@
 use kperf_sdk::benchmark::prelude::*;
 use workload::{background_task, bulk_operations, ms};
 
-use crate::config_file::Job;
+use crate::{config_file::Job, names::code};
 
 /// Number of operations passed to the host in one call.
 const BATCH_SIZE: usize = 64;
 /// While a measurement needs polling, operations are queued at most this long before their scheduled time, because a
 /// full bulk queue would block the polling.
 const MAX_LOOKAHEAD_NS: u64 = 1_000_000_000;
+/// A bulk operation that rendering prolongs by less causes no warning.
+const MAX_RENDERING_DELAY_NS: f64 = 5e8;
 
 /// A token bucket that uses the run's clock.
 #[derive(Debug)]
@@ -66,6 +68,8 @@ pub(crate) struct PacedBulk {
     batch: Vec<Operation>,
     first_push_ns: Option<u64>,
     last_scheduled_ns: u64,
+    /// The time that the caller has spent on rendering the objects.
+    pub(crate) rendering_ns: u64,
 }
 
 impl PacedBulk {
@@ -79,6 +83,7 @@ impl PacedBulk {
             batch: Vec::new(),
             first_push_ns: None,
             last_scheduled_ns: 0,
+            rendering_ns: 0,
         }
     }
 
@@ -138,6 +143,16 @@ impl PacedBulk {
             sleep_until(self.last_scheduled_ns).ok();
         }
         let outcome = self.bulk.finish()?;
+        // The host cannot detect this delay, because an operation is scheduled only once it is rendered.
+        let delay_ns = self.rendering_ns as f64 - self.pushed as f64 * limiter.interval_ns;
+        if delay_ns > MAX_RENDERING_DELAY_NS && self.rendering_ns > outcome.length_ns / 2 {
+            let message = format!(
+                "{}: the load generator rendered only {:.0} objects per second, which is below `qps`; lower `qps`, or use a faster or idle machine",
+                self.name,
+                self.pushed as f64 * 1e9 / self.rendering_ns as f64
+            );
+            findings::warning(code::SELF_CHECK_BULK_RATE, &message);
+        }
         let failures = bulk_operations::failure_message(&self.name, &outcome);
         Ok((outcome, failures))
     }

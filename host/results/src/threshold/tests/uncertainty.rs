@@ -415,3 +415,24 @@ fn restart_of_an_api_server_leaves_only_lower_bounds() {
         assert_eq!(evaluation.decision, decision, "{restarts}: {expression}");
     }
 }
+
+#[test]
+fn rate_that_the_load_generator_limited_does_not_fail() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let mut report = Report {
+        metrics: vec![metric("creation_rate", 150.0, "objects-per-second", &[])],
+        ..Report::default()
+    };
+    assert_statuses(&report, &[("creation_rate >= 400", Failed)]);
+    report.findings.push(kperf_report::Finding::warning(
+        crate::names::code::SELF_CHECK_BULK_RATE,
+        "too slow",
+    ));
+    assert_statuses(
+        &report,
+        &[
+            ("creation_rate >= 400", NotEvaluated),
+            ("creation_rate >= 100", Passed),
+        ],
+    );
+}

@@ -33,6 +33,9 @@ use crate::{
 const MAX_ERROR_MESSAGES: usize = 20;
 /// The ratio of late actions at which the load generator counts as degraded.
 const DEGRADED_LATE_RATIO: f64 = 0.01;
+/// A bulk operation has missed its rate if its lag exceeds both this time and this fraction of its length.
+const MIN_LAG_SECONDS: f64 = 0.5;
+const MIN_LAG_RATIO: f64 = 0.1;
 
 pub(super) struct RunningBulk {
     bulk: Bulk,
@@ -219,7 +222,8 @@ fn phase_settings(
         .collect()
 }
 
-/// The load generator is degraded if too many actions had to wait for in-flight actions or for credentials.
+/// The load generator is degraded if too many actions had to wait for in-flight actions or for credentials, or if
+/// the plugin did not keep up with the rate.
 fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
     let mut findings = Vec::from_iter(check_credentials(&outcome.phase));
     let late_ratio = outcome.late as f64 / outcome.actions.max(1) as f64;
@@ -231,6 +235,17 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
                 "{:.1} % of the bulk operation's actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
                  or the in-flight limit is too low",
                 late_ratio * 100.0
+            ),
+        });
+    }
+    let lag = outcome.generator_lag.as_secs_f64();
+    if lag > MIN_LAG_SECONDS.max(outcome.phase.length.as_secs_f64() * MIN_LAG_RATIO) {
+        findings.push(Finding {
+            severity: Severity::Warning,
+            code: code::SELF_CHECK_BULK_RATE,
+            message: format!(
+                "the load generator fell {} behind the rate of a bulk operation; lower the rate, or use a faster or idle machine",
+                kperf_text::seconds(lag)
             ),
         });
     }
