@@ -286,7 +286,15 @@ impl TableBuilder {
                 let rates = planned_rate(index).zip(row.baseline_row.and_then(planned_rate));
                 rates.is_some_and(|(rate, baseline)| rate < baseline)
             });
-            let is_result = column.is_result() && !repeats_errors && !lowers_rate;
+            let has_kept_up = table
+                .rows
+                .iter()
+                .zip(&readings)
+                .filter(|(row, _)| row.baseline_row.is_some())
+                .flat_map(|(_, readings)| readings.iter().flatten())
+                .all(|reading| reading.is_scheduled_rate);
+            let follows_plan = lowers_rate && has_kept_up;
+            let is_result = column.is_result() && !repeats_errors && !follows_plan;
             let is_gated = !self.tolerances.is_empty()
                 && (is_chosen || is_result && !measure.is_informational(&self.tolerances));
             let share = match index {
