@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Each variable needs another rendering of the file.
+/// Each variable needs two more renderings of the file.
 const MAX_VARIABLES: usize = 32;
 
 /// `render` returns the file for some variables, before and after the overrides.
@@ -14,24 +14,32 @@ pub(crate) fn warnings<'a>(
     let Some((original, overridden)) = render(variables) else {
         return Vec::new();
     };
-    let warning = |name: &String| {
+    // Returns whether another value changes the file before the overrides, and after them.
+    let probe = |name: &str, value: Value| {
         let mut changed = variables.clone();
-        let value = changed.get_mut(name)?;
-        *value = other_value(value)?;
+        *changed.get_mut(name)? = value;
         let (before, after) = render(&changed)?;
-        (before != original && after == overridden).then(|| {
-            format!("the variable {name} has no effect: every value that uses it is overridden; remove one of the settings")
-        })
+        Some((before != original, after != overridden))
     };
-    names.take(MAX_VARIABLES).filter_map(warning).collect()
+    let is_overridden = |name: &&String| {
+        let values = other_values(&variables[name.as_str()]).into_iter();
+        let (before, after): (Vec<bool>, Vec<bool>) =
+            values.filter_map(|value| probe(name, value)).unzip();
+        before.contains(&true) && !after.contains(&true)
+    };
+    names
+        .take(MAX_VARIABLES)
+        .filter(is_overridden)
+        .map(|name| format!("the variable {name} has no effect: every value that uses it is overridden; remove one of the settings"))
+        .collect()
 }
 
-/// A number changes by enough to survive an integer division.
-fn other_value(value: &Value) -> Option<Value> {
-    Some(match value {
-        Value::Bool(value) => (!value).into(),
-        Value::Number(number) => number.as_i64()?.checked_mul(2)?.checked_add(1)?.into(),
-        Value::String(text) => format!("1{text}").into(),
-        _ => return None,
-    })
+/// Returns a lower and a higher value, because a template may compare the variable.
+fn other_values(value: &Value) -> Vec<Value> {
+    match (value, value.as_i64()) {
+        (_, Some(number)) => vec![0.into(), number.saturating_mul(2).saturating_add(1).into()],
+        (Value::Bool(value), _) => vec![(!value).into()],
+        (Value::String(text), _) => vec!["".into(), format!("1{text}").into()],
+        _ => Vec::new(),
+    }
 }
