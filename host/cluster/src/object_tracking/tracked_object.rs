@@ -30,7 +30,7 @@ pub struct MilestoneTimestamp {
 impl MilestoneTimestamp {
     /// True if `received_ns` is the time of the event, and not only the time at which it was discovered.
     pub fn is_exact(&self) -> bool {
-        !(self.initial || self.inferred || self.resumed || self.late)
+        !(self.initial || self.inferred || self.resumed)
     }
 }
 
@@ -52,14 +52,17 @@ pub struct ObjectRecord {
 impl ObjectRecord {
     /// Returns the nanoseconds from one milestone to another, or 0 if the second was reached first.
     ///
-    /// Returns `None` if a timestamp is not exact ([`MilestoneTimestamp::is_exact`]), or if both events were read in
+    /// Returns `None` if a timestamp is not exact ([`MilestoneTimestamp::is_exact`]), the start is late, or both events were read in
     /// the same burst, so that no duration was measured. The exception is an object that was created in that state.
     pub fn latency_ns(&self, from: usize, to: usize) -> Option<u64> {
         let exact_timestamp = |milestone: usize| {
             let timestamp = self.timestamps.get(milestone)?.as_ref()?;
             timestamp.is_exact().then_some(timestamp)
         };
-        let (start, end) = (exact_timestamp(from)?, exact_timestamp(to)?);
+        let (start, end) = (
+            exact_timestamp(from).filter(|start| !start.late)?,
+            exact_timestamp(to)?,
+        );
         let first_ns = self
             .timestamps
             .iter()

@@ -93,7 +93,7 @@ impl Uncertainty {
                      iterationCreationWait"
                 }
                 MissingCause::Untimed => {
-                    "use objects that stay in each state long enough to be observed, or a lower rate"
+                    "use an idle machine, a lower rate, or objects that stay in each state long enough to be observed"
                 }
                 MissingCause::Abandoned => "run the load to its end",
                 MissingCause::NeverSent => "use --client auto, or lower the rate",

@@ -49,6 +49,10 @@ pub fn confirm_violation(
     None
 }
 
+/// Explains why a threshold is not evaluated although all its objects have finished.
+pub const UNTIMED_REASON: &str =
+    "their watch events arrived together or late; lower the rate, or use an idle machine";
+
 /// Announces a threshold of the benchmark's own file. The host lists it as not evaluated if the run ends before
 /// [`set_evaluated`].
 pub fn set_pending(subject: &str) {

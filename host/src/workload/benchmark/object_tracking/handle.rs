@@ -219,6 +219,7 @@ fn to_plugin_stamp(reached: Option<&object_tracking::MilestoneTimestamp>) -> Sta
         api_unix_us: api_unix_us
             .and_then(|micros| u64::try_from(micros).ok())
             .unwrap_or(0),
-        exact: reached.is_some_and(object_tracking::MilestoneTimestamp::is_exact),
+        // The plugin may use the timestamp as the start of a latency.
+        exact: reached.is_some_and(|stamp| stamp.is_exact() && !stamp.late),
     }
 }

@@ -89,15 +89,18 @@ impl ResolvedThresholds {
                 }
                 continue;
             };
-            let samples = latencies.sorted.iter().map(|(ns, _)| ns);
-            let mut bounds_ns =
-                Vec::from_iter(samples.chain(&latencies.missing_upper_bounds_ns).copied());
-            bounds_ns.sort_unstable();
+            let bounded = latencies.sorted.len() + latencies.missing_upper_bounds_ns.len();
             // Objects without an upper bound count as the slowest.
             let rank = ((latencies.sorted.len() + latencies.missing) * percent).div_ceil(100);
-            let latency_ns = bounds_ns.get(rank.saturating_sub(1)).copied();
+            let latency_ns = (rank <= bounded).then(|| latencies.percentile_ns(percent));
             let message = format!("{subject}: {message}");
-            if let Some(message) =
+            // An upper bound above the threshold does not show that an object was slow.
+            if latency_ns.is_some_and(|ns| ns <= threshold_ns) {
+                finding_subjects::report_unevaluated_threshold(
+                    &subject,
+                    &format!("{message}, because {}", finding_subjects::UNTIMED_REASON),
+                );
+            } else if let Some(message) =
                 finding_subjects::confirm_violation(&subject, message, latency_ns, threshold_ns)
             {
                 execution

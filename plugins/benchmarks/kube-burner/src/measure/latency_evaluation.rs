@@ -7,27 +7,68 @@ use kperf_text::Amount;
 use super::{MeasurementTracker, vm_creation::VmCreationTimes};
 use crate::config_file::Threshold;
 
-/// Returns the time that each object took to reach a condition, omitting objects for which it is unknown.
-pub(super) fn latencies_ns(
+/// The resolution of an object's own timestamps.
+const API_RESOLUTION_NS: u64 = 1_000_000_000;
+
+/// The latencies of the objects that have reached a condition. Objects of which nothing is known are omitted.
+#[derive(Default)]
+pub(super) struct Samples {
+    pub(super) values_ns: Vec<u64>,
+    /// The bounds differ from the value if it comes from the object's own timestamps.
+    pub(super) lower_bounds_ns: Vec<u64>,
+    pub(super) upper_bounds_ns: Vec<u64>,
+}
+
+impl Samples {
+    pub(super) fn exact(values_ns: Vec<u64>) -> Self {
+        Self {
+            lower_bounds_ns: values_ns.clone(),
+            upper_bounds_ns: values_ns.clone(),
+            values_ns,
+        }
+    }
+
+    /// `sent_ns` is the time of the request that created the object, or 0.
+    fn add(&mut self, sent_ns: u64, created: &Stamp, reached: &Stamp, is_preexisting: bool) {
+        let Some(value_ns) = elapsed_ns(created, reached, is_preexisting) else {
+            return;
+        };
+        let (mut lower_ns, mut upper_ns) = (value_ns, value_ns);
+        if !is_preexisting && !is_observed(created, reached) {
+            let observed_ns = reached.received_ns.saturating_sub(created.received_ns);
+            lower_ns = value_ns.saturating_sub(API_RESOLUTION_NS).max(observed_ns);
+            upper_ns =
+                (value_ns + API_RESOLUTION_NS).min(reached.received_ns.saturating_sub(sent_ns));
+        }
+        self.values_ns.push(value_ns);
+        self.lower_bounds_ns.push(lower_ns);
+        self.upper_bounds_ns.push(upper_ns);
+    }
+}
+
+fn is_observed(created: &Stamp, reached: &Stamp) -> bool {
+    created.exact && created.received_ns != reached.received_ns
+}
+
+pub(super) fn samples(
     tracked: &MeasurementTracker,
     condition: &str,
     vms: &VmCreationTimes,
-) -> Vec<u64> {
+) -> Samples {
     let (definition, tracker) = (tracked.definition, &tracked.tracker);
     let milestones = tracker.counts().milestones;
     let index = milestones
         .iter()
         .position(|milestone| milestone.name == condition);
-    let mut latencies = Vec::new();
+    let mut samples = Samples::default();
     tracked.for_each(|object, is_preexisting| {
-        let latency_ns = || {
-            let reached = object.stamps.get(index?)?;
-            let start = vms.start_time(object, definition.vm_name(object))?;
-            elapsed_ns(&start, reached, is_preexisting)
-        };
-        latencies.extend(latency_ns());
+        let reached = index.and_then(|index| object.stamps.get(index));
+        let start = vms.start_time(object, definition.vm_name(object));
+        if let Some((start, reached)) = start.zip(reached) {
+            samples.add(object.sent_ns, &start, reached, is_preexisting);
+        }
     });
-    latencies
+    samples
 }
 
 /// Returns the time from creation to a condition. If both arrived in the same event, the creation was observed late, or
@@ -37,7 +78,7 @@ pub(super) fn elapsed_ns(created: &Stamp, reached: &Stamp, is_preexisting: bool)
         if !reached.exact {
             return None;
         }
-        if created.exact && created.received_ns != reached.received_ns {
+        if is_observed(created, reached) {
             return Some(reached.received_ns.saturating_sub(created.received_ns));
         }
     }

@@ -6,7 +6,7 @@ use workload::{MissingSamples, finding_subjects, label};
 
 use super::{
     JobMeasurements, MeasurementTracker, SERVICE_LATENCY,
-    latency_evaluation::{self, evaluate, latencies_ns},
+    latency_evaluation::{self, Samples, evaluate},
     vm_creation::VmCreationTimes,
 };
 use crate::config_file::Threshold;
@@ -29,8 +29,9 @@ impl JobMeasurements {
         tracked: &MeasurementTracker,
         threshold: &Threshold,
         latency: &Latency,
-        samples_ns: &[u64],
+        samples: &Samples,
     ) -> Option<String> {
+        let samples_ns = &samples.lower_bounds_ns;
         let measurement = tracked.definition.name;
         let subject = format!("{}: {measurement}", self.job);
         let RelatedCreations { known, possible } = tracked.creations;
@@ -55,6 +56,14 @@ impl JobMeasurements {
         }
         let reason = "custom resources that may own such objects could not be created";
         if let Some(message) = add_missing(possible.possibly_absent_objects(total), reason) {
+            finding_subjects::report_unevaluated_threshold(&subject, &message);
+        } else if let Some(message) =
+            evaluate(measurement, threshold, &planned, &samples.upper_bounds_ns)
+        {
+            let message = format!(
+                "{message}; some objects were not timed, because {}",
+                finding_subjects::UNTIMED_REASON
+            );
             finding_subjects::report_unevaluated_threshold(&subject, &message);
         } else {
             let (metric, condition) = (&threshold.metric, &threshold.condition_type);
@@ -114,9 +123,12 @@ impl JobMeasurements {
                 });
                 workload::report_latencies(distribution, &labels, &samples_ns, missing);
                 let latency = latency_evaluation::summarise(&samples_ns, total);
-                violations.extend(applicable.iter().filter_map(|threshold| {
-                    self.evaluate(tracked, threshold, &latency, &samples_ns)
-                }));
+                let samples = Samples::exact(samples_ns);
+                violations.extend(
+                    applicable.iter().filter_map(|threshold| {
+                        self.evaluate(tracked, threshold, &latency, &samples)
+                    }),
+                );
                 continue;
             }
             if reached.is_none_or(|count| count.reached == 0) {
@@ -133,8 +145,9 @@ impl JobMeasurements {
                 continue;
             }
             let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
-            let samples_ns = needs_samples.then(|| latencies_ns(tracked, name, vms));
-            let samples_ns = samples_ns.unwrap_or_default();
+            let samples = needs_samples.then(|| latency_evaluation::samples(tracked, name, vms));
+            let samples = samples.unwrap_or_default();
+            let samples_ns = &samples.values_ns;
             let is_optional = applicable.is_empty() && *name != definition.ready_condition;
             if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
                 continue;
@@ -145,14 +158,13 @@ impl JobMeasurements {
                 tracker.report_latency(distribution, &labels, from, name, clock)?
             } else {
                 let missing = (total as usize).saturating_sub(samples_ns.len());
-                workload::report_latencies(distribution, &labels, &samples_ns, missing);
-                latency_evaluation::summarise(&samples_ns, total)
+                workload::report_latencies(distribution, &labels, samples_ns, missing);
+                latency_evaluation::summarise(samples_ns, total)
             };
             let to_evaluate = applicable.into_iter();
             violations.extend(
-                to_evaluate.filter_map(|threshold| {
-                    self.evaluate(tracked, threshold, &latency, &samples_ns)
-                }),
+                to_evaluate
+                    .filter_map(|threshold| self.evaluate(tracked, threshold, &latency, &samples)),
             );
         }
         Ok(violations)

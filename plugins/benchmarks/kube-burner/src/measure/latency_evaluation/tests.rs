@@ -94,3 +94,25 @@ fn threshold_passes_only_if_missing_samples_cannot_exceed_it() {
         "podLatency: Avg of Ready is 1.00s, above its threshold of 999ms"
     );
 }
+
+#[test]
+fn latency_from_whole_seconds_has_bounds() {
+    const MS: u64 = 1_000_000;
+    let stamp = |received_ms, seconds: u64, exact| Stamp {
+        received_ns: received_ms * MS,
+        api_unix_us: seconds * 1_000_000,
+        exact,
+    };
+    let mut samples = super::Samples::default();
+    let ready = stamp(9000, 10, true);
+    // Observed; arrived together, without and with a create request; first observed after a pause.
+    samples.add(0, &stamp(8950, 10, true), &ready, false);
+    samples.add(0, &stamp(9000, 10, true), &ready, false);
+    samples.add(8900 * MS, &stamp(9000, 9, true), &ready, false);
+    samples.add(0, &stamp(8950, 6, false), &ready, false);
+    assert_eq!(samples.lower_bounds_ns, [50, 0, 0, 3000].map(|ms| ms * MS));
+    assert_eq!(
+        samples.upper_bounds_ns,
+        [50, 1000, 100, 5000].map(|ms| ms * MS)
+    );
+}
