@@ -61,7 +61,7 @@
       fix: "Lower its rate, or raise that limit."
     - code: self-check/bulk-rate
       severity: [warning]
-      meaning: "The load generator could not produce a benchmark's objects at the planned rate. A minimum rate of objects then cannot fail."
+      meaning: "The load generator could not produce a benchmark's objects at the planned rate, or was often paused while it had no rate limit. A missed threshold on an object rate is then inconclusive."
       fix: "Lower the rate, or use a faster or idle machine."
     - code: self-check/tracker-cpu
       severity: [warning]

@@ -100,7 +100,7 @@ pub struct BulkOutcome {
     pub already_existing: u64,
     /// Actions that started late because the `in_flight` limit was reached.
     pub late: u64,
-    /// How far the last action was behind its schedule, without the waits for the `in_flight` limit.
+    /// How far the last action was behind its schedule, without the waits for earlier actions to finish.
     pub generator_lag: Duration,
     /// Attempts after the first.
     pub retries: u64,
@@ -141,6 +141,8 @@ struct Shared {
     recorder: Mutex<Recorder>,
     /// Actions that were pushed and have not finished.
     unfinished: Arc<AtomicU64>,
+    /// The session's `bulk_wait` when this bulk started.
+    earlier_wait: Duration,
 }
 
 impl Shared {
@@ -193,11 +195,18 @@ impl Shared {
         let is_late = waited && scheduled.is_some_and(|at| Instant::now() > at + LATE_AFTER);
         let mut recorder = self.recorder.lock();
         recorder.started_actions += 1;
-        recorder.slot_wait += due_at.elapsed();
-        recorder.last_lag = scheduled.map_or(Duration::ZERO, |at| at.elapsed());
+        let lag = scheduled.map_or(Duration::ZERO, |at| at.elapsed());
+        recorder.generator_lag = lag.saturating_sub(self.add_wait(due_at));
         recorder.late += u64::from(is_late);
         recorder.starved += u64::from(is_starved && !is_late);
         Some((permit, is_late))
+    }
+
+    /// Records a wait for earlier actions. Returns the waits of all bulks since this bulk started.
+    fn add_wait(&self, since: Instant) -> Duration {
+        let mut total = self.session.bulk_wait.lock();
+        *total += since.elapsed();
+        total.saturating_sub(self.earlier_wait)
     }
 
     /// Returns the result of a push to a bulk that has stopped.
@@ -238,6 +247,7 @@ impl Bulk {
             stop_on_failure: options.stop_on_failure,
             recorder: Mutex::new(Recorder::new(pacing)),
             unfinished: Arc::default(),
+            earlier_wait: *session.bulk_wait.lock(),
         });
         let (queue, actions) = mpsc::channel(QUEUE_CAPACITY);
         let dispatcher = tokio::spawn(dispatch(Arc::clone(&shared), pacing, in_flight, actions));
@@ -291,11 +301,13 @@ impl Bulk {
             self.shared.recorder.lock().actions += 1;
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
             let memory = Arc::clone(&self.shared.session.action_memory);
+            let requested_at = Instant::now();
             let memory_permit = tokio::select! {
-                            biased;
-                            () = self.shared.stopped() => return self.shared.stopped_push(),
-            acquired = memory.acquire_many_owned(action.size_kib()) => acquired,
-                        };
+                biased;
+                () = self.shared.stopped() => return self.shared.stopped_push(),
+                acquired = memory.acquire_many_owned(action.size_kib()) => acquired,
+            };
+            self.shared.add_wait(requested_at);
             // The semaphore is never closed.
             let Ok(memory_permit) = memory_permit else {
                 return self.shared.stopped_push();

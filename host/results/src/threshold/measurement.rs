@@ -83,6 +83,17 @@ impl Measurement {
     }
 }
 
+/// Whether a benchmark that missed its rate may have limited a rate of objects. A rate below half of what its largest bulk
+/// operation has delivered has another bottleneck.
+fn is_limited_by_generator(rate: f64, report: &Report) -> bool {
+    let mut findings = report.findings.iter();
+    let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
+    let largest = bulks.max_by_key(|bulk| (bulk.overall.sent, bulk.length_ns));
+    findings.any(|finding| finding.code == code::SELF_CHECK_BULK_RATE)
+        && largest
+            .is_none_or(|bulk| 2.0 * rate * bulk.length_ns as f64 / 1e9 >= bulk.overall.sent as f64)
+}
+
 impl ThresholdSpec {
     /// All values that the threshold applies to, except those of observed components.
     pub(super) fn measurements(&self, report: &Report, failures: Failures) -> Vec<Measurement> {
@@ -103,12 +114,13 @@ impl ThresholdSpec {
                 .collect();
         }
         let mut measurements = self.exact_measurements(report);
-        let has_missed_rate =
-            (report.findings.iter()).any(|finding| finding.code == code::SELF_CHECK_BULK_RATE);
         for measurement in &mut measurements {
             let mut estimate = std::mem::take(&mut measurement.estimate);
             let is_object_rate = measurement.unit == "objects-per-second";
-            if is_object_rate && has_missed_rate && !self.is_upper_bound() {
+            if is_object_rate
+                && !self.is_upper_bound()
+                && is_limited_by_generator(estimate.value, report)
+            {
                 let value = estimate.value;
                 estimate = estimate.widen(value, f64::INFINITY, Uncertainty::UndeliveredLoad);
             }

@@ -17,6 +17,8 @@ use run_result::rates::measured;
 use tokio::task::JoinSet;
 
 const TICK: Duration = Duration::from_millis(50);
+/// A shorter delay of a tick is the jitter of any machine.
+const MIN_COUNTED_PAUSE: Duration = Duration::from_millis(20);
 /// As for a load, a shorter pause causes no warning.
 const NOTICEABLE_SECONDS: f64 = 0.5;
 
@@ -31,6 +33,7 @@ struct State {
     /// The end and the length of each pause that no later pause has exceeded, so the lengths decrease.
     pauses: Vec<(SystemTime, Duration)>,
     max_backlog: Duration,
+    total: Duration,
 }
 
 impl State {
@@ -64,7 +67,11 @@ impl PauseDetector {
     fn on_tick(&self) {
         let mut state = self.state.lock();
         if let Some(due) = state.next_tick.replace(Instant::now() + TICK) {
-            state.add(due.elapsed());
+            let pause = due.elapsed();
+            state.add(pause);
+            if pause >= MIN_COUNTED_PAUSE {
+                state.total += pause;
+            }
         }
     }
 
@@ -72,6 +79,11 @@ impl PauseDetector {
         let mut state = self.state.lock();
         state.add(backlog);
         state.max_backlog = state.max_backlog.max(backlog);
+    }
+
+    /// Returns a lower bound of the sum of all pauses, which reveals the many short pauses of a CPU limit.
+    pub(super) fn total(&self) -> Duration {
+        self.state.lock().total
     }
 
     /// Includes a pause that has just ended, and that the detector has not recorded yet.

@@ -65,10 +65,7 @@ pub(super) struct Recorder {
     pub(super) started_actions: u64,
     pub(super) late: u64,
     pub(super) starved: u64,
-    /// The total wait for in-flight slots.
-    pub(super) slot_wait: Duration,
-    /// How far the latest action was behind its schedule.
-    pub(super) last_lag: Duration,
+    pub(super) generator_lag: Duration,
     pacing: Pacing,
     /// The reason why the bulk ended early.
     pub(super) error: Option<ApiFailure>,
@@ -230,7 +227,7 @@ impl Recorder {
             failed: sum(|series| series.failed),
             already_existing: self.already_existing,
             late: self.late,
-            generator_lag: self.last_lag.saturating_sub(self.slot_wait),
+            generator_lag: self.generator_lag,
             retries: sum(retries),
             messages: self.messages,
             error: self.error,

@@ -1,6 +1,6 @@
 //! A benchmark's bulk operation: validates and forwards its operations, and reports its measurements as a phase.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
     Operation as ApiOperation, OperationType,
@@ -47,6 +47,8 @@ pub(super) struct RunningBulk {
     work: Option<MeasuredWork>,
     observation: Option<Arc<Observation>>,
     classes: Arc<SeriesClasses>,
+    /// The sum of the process's pauses before the bulk.
+    earlier_pauses: Duration,
 }
 
 impl RunningBulk {
@@ -78,6 +80,7 @@ impl RunningBulk {
             work,
             observation: host.observation.clone(),
             classes: Arc::clone(&host.loads.classes),
+            earlier_pauses: host.recorder.pauses.total(),
             bulk,
             options: session_options,
             recorder: Arc::clone(&host.recorder),
@@ -141,6 +144,14 @@ impl BulkHandle for RunningBulk {
         // Actions are queued before they are due. The run has already failed, so they must not fail other thresholds.
         if self.thresholds.has_aborted() {
             outcome.phase.counters.insert(counter::DROPPED, 0);
+        }
+        // Without a schedule to catch up with, every pause lowers the rate.
+        if !self.options.scheduled && self.options.rate_per_sec == 0.0 && self.work.is_some() {
+            outcome.generator_lag = self
+                .recorder
+                .pauses
+                .total()
+                .saturating_sub(self.earlier_pauses);
         }
         let mut phase = to_phase(&self.options, &outcome);
         if self.work.is_none() {
@@ -233,7 +244,7 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
             code: code::SELF_CHECK_BULK_LATE,
             message: format!(
                 "{:.1} % of the bulk operation's actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
-                 or the in-flight limit is too low",
+                 kperf-host was paused, or the in-flight limit is too low",
                 late_ratio * 100.0
             ),
         });
@@ -244,7 +255,7 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
             severity: Severity::Warning,
             code: code::SELF_CHECK_BULK_RATE,
             message: format!(
-                "the load generator fell {} behind the rate of a bulk operation; lower the rate, or use a faster or idle machine",
+                "the load generator delayed a bulk operation by {}, which lowered its rate; lower the rate, or use a faster or idle machine",
                 kperf_text::seconds(lag)
             ),
         });
