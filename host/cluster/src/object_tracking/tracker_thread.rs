@@ -18,8 +18,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// A thread that is busy for this fraction of an interval has a backlog.
 const SATURATED_RATIO: f64 = 0.9;
 
-/// After a pause, the server needs some round trips to send the events that have waited.
-const CATCH_UP_TIME: Duration = Duration::from_millis(100);
+/// After a pause, the events that have waited and the burst of overdue requests delay new events.
+const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 
 /// Detects that the thread has not run for a while.
 #[derive(Debug, Default)]
@@ -130,7 +130,8 @@ mod tests {
         assert!(pauses.is_late(at(2000), at(2000)));
         pauses.on_sample(at(2001));
         assert!(pauses.is_late(at(2050), at(2050)));
-        assert!(!pauses.is_late(at(2200), at(2200)));
+        pauses.on_sample(at(2260));
+        assert!(!pauses.is_late(at(2600), at(2600)));
     }
 
     #[tokio::test]
