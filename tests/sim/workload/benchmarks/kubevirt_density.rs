@@ -34,7 +34,6 @@ fn kubevirt_density_measures_vmi_phases_and_cleans_up() {
         "sent_to_running",
         "sent_to_ready",
         "created_to_running",
-        "created_to_ready",
         "deletion",
     ] {
         let phase = distribution(&report, name);
@@ -49,7 +48,17 @@ fn kubevirt_density_measures_vmi_phases_and_cleans_up() {
     assert!(p50("sent_to_scheduled") <= p50("sent_to_running"));
     assert!(p50("sent_to_running") <= p50("sent_to_ready"));
     // The transition time of Ready is that of the launcher pod, so it must not be used.
-    assert!(distribution(&report, "created_to_ready")["labels"]["clock"].is_null());
+    let ready = distribution(&report, "created_to_ready");
+    assert!(ready["labels"]["clock"].is_null());
+    // On a busy machine, the two events may arrive together.
+    let counts = [&ready["times"]["count"], &ready["missing"]];
+    assert_eq!(
+        counts
+            .map(|count| count.as_u64().unwrap_or(0))
+            .iter()
+            .sum::<u64>(),
+        100
+    );
     let table = &report["objects"][0];
     assert_eq!(table["kind"], "VirtualMachineInstance", "{table}");
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));

@@ -80,7 +80,7 @@ impl Group {
         } else if milestone.is_timed_by_watch && self.latency_origin == "sent" {
             self.describe_missing_samples(0);
             self.tracker
-                .report_latency(&name, &labels, "answered", to, clock::RECEIVED)?;
+                .report_latency(&name, &labels, "created", to, clock::RECEIVED)?;
         }
         Ok(())
     }
