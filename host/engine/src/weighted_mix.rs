@@ -2,7 +2,8 @@
 //! shares. The same seed gives the same sequence.
 //!
 //! The mix ends when the first source ends. A source that only holds watches is exempt, because its watches accompany
-//! the other sources' load.
+//! the other sources' load. Watches for the whole phase never fall behind their share, so that they start on time with
+//! every seed.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ pub struct Mix {
     /// Cumulative sums of the entries' shares. A random number below the last sum selects an entry.
     cumulative_shares: Vec<u64>,
     rng: SplitMix64,
+    /// The entries that have yet to start watches for the whole phase.
+    starting_watches: Vec<StartingWatches>,
     /// The entry that was selected while it had no request ready. The next request must come from this entry.
     pending_entry: Option<usize>,
     is_done: bool,
@@ -31,6 +34,13 @@ struct MixEntry {
     wants_outcomes: bool,
     holds_watches: bool,
     prefetched: BatchCursor,
+}
+
+struct StartingWatches {
+    entry: usize,
+    shares: i64,
+    /// Grows by `shares` with each request of the mix, and shrinks by the sum of all shares with each watch.
+    credit: i64,
 }
 
 /// A batch from one entry, and the position of the next request in it.
@@ -85,10 +95,18 @@ impl Mix {
         }
         let mut templates = Vec::new();
         let mut entries = Vec::with_capacity(sources.len());
-        for (_, source) in sources {
+        let mut starting_watches = Vec::new();
+        for (shares, source) in sources {
             let first_template = u32::try_from(templates.len()).unwrap_or(u32::MAX);
             templates.extend_from_slice(source.templates());
             let mut kinds = source.templates().iter().map(|template| template.kind);
+            if shares > 0 && kinds.clone().all(ExchangeKind::is_whole_phase_watch) {
+                starting_watches.push(StartingWatches {
+                    entry: entries.len(),
+                    shares: shares.into(),
+                    credit: 0,
+                });
+            }
             entries.push(MixEntry {
                 first_template,
                 template_count: u32::try_from(source.templates().len()).unwrap_or(u32::MAX),
@@ -103,6 +121,7 @@ impl Mix {
             templates,
             cumulative_shares,
             rng: SplitMix64::new(seed ^ (u64::from(shard) + 1).wrapping_mul(GOLDEN_GAMMA)),
+            starting_watches,
             pending_entry: None,
             is_done: false,
         })
@@ -110,13 +129,31 @@ impl Mix {
 
     fn pick_entry(&mut self) -> usize {
         let total = self.cumulative_shares.last().copied().unwrap_or_default();
-        let point = self.rng.below(total);
-        self.cumulative_shares
-            .partition_point(|cumulative| *cumulative <= point)
+        let due = self
+            .starting_watches
+            .iter()
+            .find(|watches| watches.credit >= 0);
+        let picked = due.map_or_else(
+            || {
+                let point = self.rng.below(total);
+                self.cumulative_shares
+                    .partition_point(|cumulative| *cumulative <= point)
+            },
+            |watches| watches.entry,
+        );
+        for watches in &mut self.starting_watches {
+            watches.credit += watches.shares;
+            if watches.entry == picked {
+                watches.credit -= total.cast_signed();
+            }
+        }
+        picked
     }
 
     /// Excludes an entry from selection. Returns false if no other entry remains.
     fn exclude(&mut self, index: usize) -> bool {
+        self.starting_watches
+            .retain(|watches| watches.entry != index);
         let previous = index
             .checked_sub(1)
             .and_then(|previous| self.cumulative_shares.get(previous))

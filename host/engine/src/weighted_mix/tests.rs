@@ -50,25 +50,36 @@ fn mix_ends_when_selected_request_source_is_exhausted() {
     assert_eq!(templates.iter().filter(|&&t| t == 0).count(), 5);
 }
 
+/// Five watches for the whole phase.
+fn watch() -> Box<dyn Source> {
+    let kind = ExchangeKind::Watch {
+        hold: std::time::Duration::MAX,
+    };
+    let template = Template {
+        kind,
+        ..template("watch")
+    };
+    Box::new(FixedSource::new(vec![template], 5))
+}
+
+#[test]
+fn held_watches_start_on_time_with_every_seed() {
+    for seed in 0..100 {
+        let mix = Mix::new(vec![(9, entry("a", u64::MAX)), (1, watch())], seed, 0).unwrap();
+        let (templates, _) = collect(mix, 1);
+        assert_eq!(templates[..=40].iter().sum::<u32>(), 5, "seed {seed}");
+    }
+}
+
 #[test]
 fn exhausted_watch_sources_do_not_end_the_mix() {
-    let watch = || {
-        let kind = ExchangeKind::Watch {
-            hold: std::time::Duration::MAX,
-        };
-        let template = Template {
-            kind,
-            ..template("watch")
-        };
-        Box::new(FixedSource::new(vec![template], 5))
-    };
     let sources: Vec<(u32, Box<dyn Source>)> =
         vec![(1, entry("a", 500)), (1, watch()), (1, watch())];
     let (templates, done) = collect(Mix::new(sources, 1, 0).unwrap(), 100);
     assert!(done);
     let count = |id| templates.iter().filter(|&&t| t == id).count();
     assert_eq!([count(0), count(1), count(2)], [500, 5, 5]);
-    let only_watches = vec![(1, watch() as Box<dyn Source>), (1, watch())];
+    let only_watches = vec![(1, watch()), (1, watch())];
     assert_eq!(
         collect(Mix::new(only_watches, 1, 0).unwrap(), 100).0.len(),
         10
