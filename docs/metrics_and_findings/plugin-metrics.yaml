@@ -66,7 +66,7 @@
     [latency definition](../migrating/clusterloader2.md#pod-startup-latency-definitions). `TYPE` is `clusterip`,
     `nodeport`, `loadbalancer` or `ingress`.
   metrics:
-    - {name: pod_startup, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the creation of a pod until a watch observes that it runs."}
+    - {name: pod_startup, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the first watch event of a pod (its creation with `api-2024`) until a watch observes that it runs, as in ClusterLoader2."}
     - {name: create_to_schedule, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the creation of a pod to its scheduling."}
     - {name: schedule_to_run, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the scheduling of a pod until its containers run."}
     - {name: run_to_watch, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the start of the containers until a watch observes it."}

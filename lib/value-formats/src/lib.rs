@@ -10,4 +10,5 @@ pub mod missing_samples;
 pub mod quantity;
 pub mod report_names;
 pub mod rfc3339;
+pub mod start_delay;
 pub mod status_pattern;

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::start_delay::StartDelay;
+
 /// A JSON array of [`MissingSamples`].
 pub const DOCUMENT: &str = "missing-samples";
 /// The host does not add this document to the report.
@@ -102,6 +104,9 @@ pub struct MissingSamples {
     /// No object that finished without a timestamp took longer, if this is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_untimed_ns: Option<u64>,
+    /// How much the samples may lack, because they start at an object's first watch event instead of its creation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub start_delay: Option<StartDelay>,
     /// If this is set, the host derives `failed` or `possibly_failed` from the run's requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tracked: Option<TrackedResource>,

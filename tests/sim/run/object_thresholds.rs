@@ -390,6 +390,7 @@ fn undescribed_objects_stay_unfinished_in_a_merged_report() {
     };
     // An earlier release does not describe its objects, which are the majority only in this report.
     set_missing(&mut report, 7);
+    report["documents"] = json!([]);
     kperf.write("old.json", &report.to_string());
     set_missing(&mut report, 1);
     let untimed = json!([{"distribution": "pod_latency", "labels": labels}]);
@@ -418,4 +419,28 @@ fn warns_about_a_measurement_that_is_never_gathered() {
     assert!(!warns(&workload));
     workload.file["steps"].as_array_mut().unwrap().pop();
     assert!(warns(&workload));
+}
+
+#[test]
+fn object_may_be_as_old_as_its_create_request() {
+    let (kperf, workload) = (kperf!(), kube_burner(true, "1h"));
+    kperf.write("file.yaml", &workload.file.to_string());
+    kperf.write("object.yaml", &workload.template);
+    let _ = kperf
+        .run(&["run", "file.yaml", HEALTHY, "--output=json=r.json"])
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let mut distributions = report["distributions"].as_array().unwrap().iter();
+    let ready = distributions
+        .find(|latency| latency["labels"]["condition"] == "Ready")
+        .unwrap();
+    let above_samples = format!(
+        "{}us",
+        ready["times"]["max_ns"].as_u64().unwrap() / 1000 + 1
+    );
+    for (limit, result) in [(&*above_samples, "INCONCLUSIVE"), ("1h", "PASS")] {
+        let threshold = format!("--threshold={} max < {limit}", workload.distribution);
+        let text = kperf.run(&["merge", "r.json", &threshold]).text();
+        assert!(text.contains(&format!("RESULT: {result}")), "{text}");
+    }
 }

@@ -27,6 +27,8 @@ pub enum Uncertainty {
     HistogramBucket,
     /// A latency is the difference of two timestamps in whole seconds.
     TimestampResolution,
+    /// A latency starts at an object's first watch event, which follows its creation.
+    LateFirstEvent,
     /// A scrape was late or failed.
     ScrapeGap,
     /// The first scrape of the API servers ended after a part of the load had been served.
@@ -107,6 +109,9 @@ impl Uncertainty {
             Self::TimestampResolution => {
                 "use a latency between watch events, or leave a margin of 1 s to the limit"
             }
+            Self::LateFirstEvent => {
+                "create the objects in smaller bursts, or leave a wider margin to the limit"
+            }
             Self::ScrapeGap | Self::PartialPeriod => {
                 "check the warnings about the scrapes, or scrape more often during a longer run"
             }
@@ -168,6 +173,9 @@ impl fmt::Display for Uncertainty {
             Self::HistogramBucket => f.write_str("a histogram shows only the bucket of a quantile"),
             Self::TimestampResolution => {
                 f.write_str("the objects' timestamps have only whole seconds")
+            }
+            Self::LateFirstEvent => {
+                f.write_str("the objects were first seen some time after their create requests")
             }
             Self::ScrapeGap => f.write_str("the metric was not sampled throughout the run"),
             Self::LateScrape => f.write_str("the first scrape missed a part of the load"),

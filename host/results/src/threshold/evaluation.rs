@@ -283,6 +283,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::RecoveryNotObserved
         | Uncertainty::UncertainImpact
         | Uncertainty::TooFewResponses
+        | Uncertainty::LateFirstEvent
         | Uncertainty::SearchPrecision => None,
     }
 }

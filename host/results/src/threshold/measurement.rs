@@ -215,6 +215,19 @@ impl ThresholdSpec {
             let measured = estimate.value;
             estimate = estimate.within_a_second(measured);
         }
+        let delays_ns = population
+            .start_delays
+            .iter()
+            .map(|delay| match self.statistic {
+                Statistic::Quantile(q) => delay.quantile_ns(q),
+                Statistic::Min => delay.quantile_ns(0.0),
+                Statistic::Max => delay.quantile_ns(1.0),
+                _ => delay.mean_ns,
+            });
+        if let Some(delay_ns) = delays_ns.max() {
+            let (lower, upper) = (estimate.lower, estimate.value + delay_ns as f64 / 1e9);
+            estimate = estimate.widen(lower, upper, Uncertainty::LateFirstEvent);
+        }
         Some(estimate)
     }
 

@@ -9,7 +9,7 @@ mod missing_work;
 mod never_sent;
 mod objects;
 
-use kperf_formats::report_names::MetricName;
+use kperf_formats::{report_names::MetricName, start_delay::StartDelay};
 use kperf_report::{Distribution, Histogram, Report, Series};
 use run_result::{
     rates::measured,
@@ -46,6 +46,8 @@ pub(crate) struct Population<'a> {
     pub(super) latencies: Latencies<'a>,
     /// The samples are differences of timestamps in whole seconds.
     pub(crate) has_whole_seconds: bool,
+    /// A merged report has one for each run.
+    pub(super) start_delays: Vec<StartDelay>,
     /// Samples that are only a lower bound of the latency.
     timed_out: u64,
     /// Failures without a sample.
@@ -102,6 +104,7 @@ impl<'a> Population<'a> {
                 requests: 1.0,
             },
             has_whole_seconds: false,
+            start_delays: Vec::new(),
             timed_out: 0,
             failed: 0,
             possibly_failed: 0,

@@ -64,6 +64,8 @@ impl TrackingHost for Host {
         let deletions = spec.milestones.iter().filter(|milestone| milestone.deleted);
         let named = Arc::new(NamedTracker {
             tracker,
+            creation_milestone: (spec.milestones.iter())
+                .position(|milestone| milestone.checks.is_empty() && !milestone.deleted),
             deletion_milestones: deletions.map(|milestone| milestone.name.clone()).collect(),
             milestones: spec
                 .milestones
@@ -147,6 +149,8 @@ async fn record_backlog(
 pub(super) struct NamedTracker {
     name: String,
     milestones: Vec<String>,
+    /// The milestone that an object reaches with its first watch event.
+    creation_milestone: Option<usize>,
     deletion_milestones: Vec<String>,
     tracker: Tracker,
 }

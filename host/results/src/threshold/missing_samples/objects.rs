@@ -58,6 +58,7 @@ impl<'a> Population<'a> {
             self.max_untimed = self.max_untimed.min(bound_ns as f64 / 1e9);
         }
         for description in descriptions {
+            self.start_delays.extend(description.start_delay);
             self.failed = self.failed.saturating_add(description.failed);
             self.possibly_failed = self
                 .possibly_failed

@@ -7,7 +7,10 @@ use std::{
 };
 
 use kperf_cluster::object_tracking::ObjectRecord;
-use kperf_formats::missing_samples::MissingSamples;
+use kperf_formats::{
+    missing_samples::MissingSamples,
+    start_delay::{self, StartDelay},
+};
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 
@@ -128,9 +131,25 @@ impl PluginTracker {
             ..Latencies::default()
         };
         let (mut position, mut max_untimed_ns) = (0, Some(0));
+        let first_event = self.named.creation_milestone.filter(|creation| {
+            clock == Clock::Received
+                && matches!(from, StartPoint::Milestone(from) if from == *creation)
+        });
+        let mut upper_bounds_ns = Vec::new();
         self.named.for_each(|object| {
             match self.latency_ns(object, &from, to, clock) {
-                Some(latency_ns) => latencies.values_ns.push(latency_ns),
+                Some(latency_ns) => {
+                    latencies.values_ns.push(latency_ns);
+                    if first_event.is_some() {
+                        let api_ns = self.latency_ns(object, &from, to, Clock::Api);
+                        let since_request_ns = self.upper_bound_ns(object, to);
+                        upper_bounds_ns.push(start_delay::upper_bound_ns(
+                            latency_ns,
+                            since_request_ns,
+                            api_ns,
+                        ));
+                    }
+                }
                 None if self.is_preexisting(object, &from) => latencies.preexisting += 1,
                 None => {
                     latencies.missing += 1;
@@ -153,6 +172,8 @@ impl PluginTracker {
             position += 1;
         });
         latencies.description.max_untimed_ns = max_untimed_ns.filter(|ns| *ns > 0);
+        latencies.description.start_delay = first_event
+            .and_then(|_| StartDelay::from_bounds(latencies.values_ns.clone(), upper_bounds_ns));
         Ok(latencies)
     }
 

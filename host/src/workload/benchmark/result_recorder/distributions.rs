@@ -35,6 +35,7 @@ impl Recorder {
             return;
         };
         missing.max_untimed_ns = observed.max_untimed_ns;
+        missing.start_delay = observed.start_delay;
         if missing.unfinished == 0 && missing.pending.is_empty() {
             (missing.unfinished, missing.pending) = (observed.unfinished, observed.pending);
         }
@@ -66,7 +67,7 @@ impl Recorder {
 }
 
 impl RecorderState {
-    /// Stores the description of a new distribution, if the distribution lacks any object.
+    /// Stores the description of a new distribution, unless the distribution is complete and exact.
     fn add_missing_samples(&mut self, mut missing: MissingSamples, latency: &report::Distribution) {
         if let Some(tracked) = missing.tracked.take() {
             let existing = latency.times.count.saturating_add(latency.missing);
@@ -78,8 +79,12 @@ impl RecorderState {
                 missing.failed = known.absent_objects(existing);
             }
         }
+        if latency.missing == 0 {
+            // Without a bound, this description would void those of the other runs of a merged report.
+            missing.max_untimed_ns = Some(0);
+        }
         let absent = [missing.failed, missing.possibly_failed, missing.uncreated];
-        if latency.missing > 0 || absent != [0; 3] {
+        if latency.missing > 0 || absent != [0; 3] || missing.start_delay.is_some() {
             missing.distribution.clone_from(&latency.name);
             missing.labels.clone_from(&latency.labels);
             self.missing_samples.push(missing);

@@ -1,20 +1,20 @@
 //! Computes latencies and evaluates thresholds on them.
 
-use kperf_formats::go_duration;
+use kperf_formats::{
+    go_duration,
+    start_delay::{self, API_RESOLUTION_NS, StartDelay},
+};
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
 
 use super::{MeasurementTracker, vm_creation::VmCreationTimes};
 use crate::config_file::Threshold;
 
-/// The resolution of an object's own timestamps.
-const API_RESOLUTION_NS: u64 = 1_000_000_000;
-
 /// The latencies of the objects that have reached a condition. Objects of which nothing is known are omitted.
 #[derive(Default)]
 pub(super) struct Samples {
     pub(super) values_ns: Vec<u64>,
-    /// The bounds differ from the value if it comes from the object's own timestamps.
+    /// A value is inexact, because it starts at a watch event or comes from the object's own timestamps.
     pub(super) lower_bounds_ns: Vec<u64>,
     pub(super) upper_bounds_ns: Vec<u64>,
 }
@@ -28,13 +28,25 @@ impl Samples {
         }
     }
 
+    pub(super) fn start_delay(&self) -> Option<StartDelay> {
+        StartDelay::from_bounds(self.values_ns.clone(), self.upper_bounds_ns.clone())
+    }
+
     /// `sent_ns` is the time of the request that created the object, or 0.
     fn add(&mut self, sent_ns: u64, created: &Stamp, reached: &Stamp, is_preexisting: bool) {
         let Some(value_ns) = elapsed_ns(created, reached, is_preexisting) else {
             return;
         };
         let (mut lower_ns, mut upper_ns) = (value_ns, value_ns);
-        if !is_preexisting && !is_observed(created, reached) {
+        if !is_preexisting && is_observed(created, reached) {
+            let since_request_ns =
+                (sent_ns > 0).then(|| reached.received_ns.saturating_sub(sent_ns));
+            upper_ns = start_delay::upper_bound_ns(
+                value_ns,
+                since_request_ns,
+                api_elapsed_ns(created, reached),
+            );
+        } else if !is_preexisting {
             let observed_ns = reached.received_ns.saturating_sub(created.received_ns);
             lower_ns = value_ns.saturating_sub(API_RESOLUTION_NS).max(observed_ns);
             upper_ns =
@@ -82,6 +94,10 @@ pub(super) fn elapsed_ns(created: &Stamp, reached: &Stamp, is_preexisting: bool)
             return Some(reached.received_ns.saturating_sub(created.received_ns));
         }
     }
+    api_elapsed_ns(created, reached)
+}
+
+fn api_elapsed_ns(created: &Stamp, reached: &Stamp) -> Option<u64> {
     let is_known = created.api_unix_us > 0 && reached.api_unix_us > 0;
     is_known.then(|| reached.api_unix_us.saturating_sub(created.api_unix_us) * 1_000)
 }

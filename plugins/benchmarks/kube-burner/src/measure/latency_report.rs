@@ -17,7 +17,9 @@ impl JobMeasurements {
     pub(super) fn report_without_samples(&self, tracked: &MeasurementTracker, condition: &str) {
         if !condition.is_empty() && condition == tracked.definition.ready_condition {
             let labels = [self.labels(), vec![label("condition", condition)]].concat();
-            tracked.describe_missing_samples(condition, self.has_given_up);
+            workload::describe_missing_samples(
+                &tracked.missing_samples(condition, self.has_given_up),
+            );
             let missing = tracked.count() as usize;
             workload::report_latencies(tracked.definition.distribution, &labels, &[], missing);
         }
@@ -54,14 +56,17 @@ impl JobMeasurements {
                 &subject, violation, threshold, &planned, samples_ns,
             );
         }
+        let upper_bounds_ns = &samples.upper_bounds_ns;
+        let highest = latency_evaluation::summarise(
+            upper_bounds_ns,
+            total + known.absent_objects(total) + possible.possibly_absent_objects(total),
+        );
         let reason = "custom resources that may own such objects could not be created";
         if let Some(message) = add_missing(possible.possibly_absent_objects(total), reason) {
             finding_subjects::report_unevaluated_threshold(&subject, &message);
-        } else if let Some(message) =
-            evaluate(measurement, threshold, &planned, &samples.upper_bounds_ns)
-        {
+        } else if let Some(message) = evaluate(measurement, threshold, &highest, upper_bounds_ns) {
             let message = format!(
-                "{message}; some objects were not timed, because {}",
+                "at worst, {message}; some objects were not timed exactly, because {}",
                 finding_subjects::UNTIMED_REASON
             );
             finding_subjects::report_unevaluated_threshold(&subject, &message);
@@ -152,7 +157,10 @@ impl JobMeasurements {
             if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
                 continue;
             }
-            tracked.describe_missing_samples(name, self.has_given_up);
+            workload::describe_missing_samples(&MissingSamples {
+                start_delay: samples.start_delay(),
+                ..tracked.missing_samples(name, self.has_given_up)
+            });
             let latency = if uses_tracker_statistics {
                 let (from, clock) = ("created", clock::RECEIVED);
                 tracker.report_latency(distribution, &labels, from, name, clock)?

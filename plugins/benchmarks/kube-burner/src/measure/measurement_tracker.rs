@@ -193,7 +193,7 @@ impl MeasurementTracker {
     }
 
     /// Explains the missing samples of the next distribution.
-    pub(super) fn describe_missing_samples(&self, condition: &str, has_given_up: bool) {
+    pub(super) fn missing_samples(&self, condition: &str, has_given_up: bool) -> MissingSamples {
         let plural = plural(self.definition.kind);
         let mut description = MissingSamples::for_resource(&plural, self.start_unix_us, false);
         description.uncreated = self.count_uncreated();
@@ -203,7 +203,7 @@ impl MeasurementTracker {
                 false => description.add_pending(age_ns),
             }
         }
-        workload::describe_missing_samples(&description);
+        description
     }
 
     /// Gives the youngest objects, for which the job may not have waited, as much time as the thresholds allow.

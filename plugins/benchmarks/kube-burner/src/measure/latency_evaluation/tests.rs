@@ -116,3 +116,18 @@ fn latency_from_whole_seconds_has_bounds() {
         [50, 1000, 100, 5000].map(|ms| ms * MS)
     );
 }
+
+#[test]
+fn upper_bound_starts_at_the_create_request() {
+    let stamp = |received_ns| Stamp {
+        received_ns,
+        api_unix_us: 1,
+        exact: true,
+    };
+    let mut samples = Samples::default();
+    samples.add(1, &stamp(10), &stamp(56), false);
+    assert_eq!(
+        (samples.values_ns, samples.upper_bounds_ns),
+        (vec![46], vec![55])
+    );
+}
