@@ -1,5 +1,6 @@
 //! Input files: their formats, limits and errors, and `validate`.
 
+mod cancelled_settings;
 mod file_encodings;
 mod file_types;
 mod ineffective_experiments;

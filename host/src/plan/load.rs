@@ -251,7 +251,7 @@ impl Resolver<'_> {
             ),
             Some((placement, count)) => {
                 check_split(&phases, count)?;
-                for warning in split_warnings(&profile, &phases, count) {
+                for warning in split_warnings(&profile, &phases, 1, count) {
                     (self.warn)(Warning::General(warning));
                 }
                 Senders::Runners {

@@ -352,6 +352,7 @@ impl Resolver<'_> {
             Setup::from_profile(&profile)?,
         )?;
         let phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
+        self.warn_about_counts_per_runner(&phases);
         check_shards(None, resolved.conns, &phases, false)?;
         // With `--grow`, steps have more metrics than those of the load.
         if options.grow.is_none() {

@@ -74,23 +74,32 @@ fn warns_if_an_expected_403_comes_from_rbac() {
     let kperf = kperf!();
     kperf.write(
         "load.yaml",
-        "version: 1\nspecs: [{total: 1, requests: [request: {verb: create, dryRun: true, expect: [201, 403],
+        "version: 1\nspecs: [{total: 2, requests: [request: {verb: create, dryRun: true, expect: [201, 403],
   manifest: {apiVersion: v1, kind: ConfigMap, metadata: {generateName: a-}}}]}]",
     );
     let unprivileged = plane.kubeconfig_for_user("nobody", &[]).unwrap();
     for (kubeconfig, warns) in [(plane.kubeconfig(), false), (unprivileged, true)] {
-        let arguments = [
+        for command in [
             "run",
-            "load.yaml",
-            "--namespace=default",
-            "--kubeconfig",
-            path_str(&kubeconfig),
-        ];
-        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
-        assert_eq!(
-            stderr.contains("does not come from admission"),
-            warns,
-            "{stderr}"
-        );
+            "run --local --runners=2",
+            "search --from=100 --to=100 --step=1s --threshold=failed==0",
+        ] {
+            let mut arguments = Vec::from_iter(command.split(' '));
+            arguments.extend([
+                "load.yaml",
+                "--namespace=default",
+                "--output=json=report.json",
+                "--kubeconfig",
+                path_str(&kubeconfig),
+            ]);
+            let stderr = kperf.run(&arguments).stderr;
+            for text in [stderr, kperf.json("report.json")["findings"].to_string()] {
+                assert_eq!(
+                    text.contains("does not come from admission"),
+                    warns,
+                    "{command}: {text}"
+                );
+            }
+        }
     }
 }

@@ -13,6 +13,7 @@ use crate::{
     process::exit_code::{ExitError, bail_usage},
     run::job::Job,
     terminal,
+    workload::load::phases::PreparedPhase,
 };
 
 /// The kinds without a namespace that are commonly grown. Resolving has no discovery.
@@ -25,6 +26,26 @@ const CLUSTER_SCOPED_KINDS: [&str; 5] = [
 ];
 
 impl Resolver<'_> {
+    /// `run` splits these numbers between its runners.
+    pub(super) fn warn_about_counts_per_runner(&mut self, phases: &[PreparedPhase]) {
+        let (Some(runners @ 2..), spec) = (self.request.runners, &self.request.load.spec) else {
+            return;
+        };
+        let watches = phases.iter().find_map(PreparedPhase::min_held_watches);
+        for (setting, count) in [
+            ("--client", spec.client.and_then(CountOrAuto::fixed)),
+            ("--conns", spec.conns.and_then(CountOrAuto::fixed)),
+            ("the number of held watches", watches.map(i64::from)),
+        ] {
+            if let Some(count) = count {
+                let total = count.saturating_mul(runners.into());
+                (self.warn)(Warning::General(format!(
+                    "in a search, {setting} applies to each runner, so the load has {total} instead of {count}; divide the intended number by --runners"
+                )));
+            }
+        }
+    }
+
     /// An experiment has its own warning about variants that do not differ.
     pub(super) fn warn_about_searched_keys(&mut self, keys: &[String]) {
         let request = self.request;

@@ -50,7 +50,7 @@ use crate::{
             phases::{LoadSettings, PreparedPhase, shards_warning},
             prepare_phases::prepare_phases,
         },
-        runner_group::check_split,
+        runner_group::{check_split, split_warnings},
     },
 };
 
@@ -94,6 +94,9 @@ impl LoadHost for Host {
         LoadLimits::default().acquire(&request.name, runners, senders)?;
         if self.benchmark.split_between.is_some() {
             check_split(&specs, runners).map_err(|error| invalid_load(&request.name, error))?;
+            for warning in split_warnings(&request.profile, &specs, request.runners, runners) {
+                self.warn_about_load(warning);
+            }
             self.loads.standby.lock().announce(&request);
             self.warn_about_late_intervals(runners);
         }

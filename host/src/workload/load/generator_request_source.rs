@@ -46,6 +46,8 @@ pub struct WeightedGenerator {
     pub impersonates: bool,
     /// Whether all requests are watches that last until the end of the phase.
     pub only_holds_watches: bool,
+    /// Whether 403 is an expected status of a request.
+    pub expects_denial: bool,
     pub object_hints: super::object_hints::ObjectHints,
     /// The user to impersonate in all requests.
     pub user: Option<HeaderValue>,

@@ -4,7 +4,8 @@
 //! object is an error. A profile may request missing objects on purpose, so it only gets a warning. Runner groups and
 //! searches skip this check.
 //!
-//! A write that expects 403 tests admission, so it gets a warning if authorization denies it first.
+//! A write that expects 403 tests admission, so it gets a warning if authorization denies it first. That check applies
+//! to every load that uses the user's credentials.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -73,16 +74,11 @@ pub fn check(
     let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
     let (mut missing, mut denials) = (Vec::new(), Vec::new());
     let run_checks = async {
+        denials = denial_warnings(&cluster, phases).await;
         for (entry, request) in &requests {
-            if request.expects_denial {
-                if is_unauthorized_write(&cluster, request).await {
-                    denials.push(format!(
-                        "{}: you lack the RBAC permission for this request, so its expected 403 does not come from admission; \
-                         to test admission, check the namespace and your roles",
-                        entry.location
-                    ));
-                }
-            } else if let Some(message) = describe_missing(&cluster, request).await {
+            if !request.expects_denial
+                && let Some(message) = describe_missing(&cluster, request).await
+            {
                 missing.push((*entry, message));
             }
         }
@@ -168,13 +164,33 @@ fn first_request(entry: &WeightedGenerator) -> Option<FirstRequest> {
     })
 }
 
-async fn is_unauthorized_write(cluster: &Cluster, first: &FirstRequest) -> bool {
-    match RequestClass::parse(&first.method, &first.path) {
-        RequestClass::Resource(request) if first.method != "GET" => {
-            rbac_preflight::is_denied(cluster, request).await
+/// Returns a warning for each kind of write whose expected 403 comes from authorization.
+pub async fn denial_warnings(cluster: &Cluster, phases: &[PreparedPhase]) -> Vec<String> {
+    let writes: BTreeSet<FirstRequest> = phases
+        .iter()
+        .flat_map(|phase| &phase.generators)
+        .filter(|entry| entry.is_builtin && entry.expects_denial)
+        .take(MAX_ENTRIES)
+        .filter_map(first_request)
+        .filter(|first| first.expects_denial && first.method != "GET")
+        .collect();
+    let mut warnings = BTreeSet::new();
+    let review = async {
+        for FirstRequest { method, path, .. } in &writes {
+            let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
+                continue;
+            };
+            let resource = request.resource;
+            if rbac_preflight::is_denied(cluster, request).await {
+                warnings.insert(format!(
+                    "{method} {resource}: you lack the RBAC permission for this request, so its expected 403 does not come \
+                     from admission; to test admission, check the namespace and your roles"
+                ));
+            }
         }
-        _ => false,
-    }
+    };
+    tokio::time::timeout(TIMEOUT, review).await.ok();
+    Vec::from_iter(warnings)
 }
 
 /// Describes the missing resource or object of a request, with alternatives. `None` if nothing is known to be missing.

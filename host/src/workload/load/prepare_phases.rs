@@ -186,6 +186,7 @@ fn load_generator(
         is_from_file: profile.is_from_file(),
         impersonates: false,
         only_holds_watches: false,
+        expects_denial: false,
         object_hints: ObjectHints::default(),
         user: None,
         name: entry.name.clone(),
@@ -201,6 +202,11 @@ fn load_generator(
     let mut kinds = opened.templates().iter().map(|template| template.kind);
     generator.only_holds_watches =
         !opened.owns_arrivals() && kinds.all(ExchangeKind::is_whole_phase_watch);
+    let mut expected = opened
+        .templates()
+        .iter()
+        .flat_map(|template| &template.expect);
+    generator.expects_denial = expected.any(|statuses| statuses.contains(403));
     generator.object_hints = ObjectHints::new(&opened);
     Ok(generator)
 }
@@ -238,10 +244,15 @@ fn open_once(
     loaded: &WeightedGenerator,
     instances: &mut SharedInstances,
 ) -> Result<Generator, ExitError> {
+    let written = entry.config.iter().filter_map(|config| config.as_object());
+    let written_keys: Vec<&str> = written.flatten().map(|(key, _)| key.as_str()).collect();
     let context = OpenContext {
         shards: 1,
-        // Only this call has the label, so that a generator can print its warnings once, before the run.
-        labels: vec![("preflight", "true").into()],
+        // Only this call has these labels, so that a generator can print its warnings once, before the run.
+        labels: vec![
+            ("preflight", "true").into(),
+            ("written-keys", written_keys.join(",")).into(),
+        ],
         files: Some(Arc::clone(&loaded.files)),
         ..OpenContext::default()
     };

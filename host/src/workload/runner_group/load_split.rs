@@ -32,12 +32,19 @@ pub fn check_split(phases: &[PreparedPhase], runners: u32) -> Result<(), ExitErr
     Ok(())
 }
 
-/// Returns a warning for each number that the user has set, and that is too low to be split.
-pub fn split_warnings(profile: &Profile, phases: &[PreparedPhase], runners: u32) -> Vec<String> {
+/// Returns a warning for each number that the user has set, and that is too low to be split. The runners share
+/// `copies` times the clients of the profile.
+pub fn split_warnings(
+    profile: &Profile,
+    phases: &[PreparedPhase],
+    copies: u32,
+    runners: u32,
+) -> Vec<String> {
     let clients = profile
         .specs
         .iter()
-        .filter_map(|spec| profile.flags.client.or(spec.client)?.fixed());
+        .filter_map(|spec| profile.flags.client.or(spec.client)?.fixed())
+        .map(|clients| clients.saturating_mul(copies.into()));
     let watches = phases.iter().filter_map(PreparedPhase::min_held_watches);
     [("client", clients.min()), ("held watch", watches.min().map(i64::from))]
         .into_iter()

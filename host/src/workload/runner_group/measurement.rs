@@ -202,9 +202,17 @@ impl Measurement for GroupMeasurement {
             && matches!(self.workload.launcher.site, Site::Cluster { .. })
     }
 
-    fn prepare(&mut self, run: &Run, _: &LiveView) -> Result<(), ExitError> {
+    fn prepare(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
+        let group = &mut self.workload.group;
         if run.job.containers.namespaces.len() <= MAX_PLAN_NAMESPACES {
-            self.workload.group.bundle.plan.containers = run.job.containers.clone();
+            group.bundle.plan.containers = run.job.containers.clone();
+        }
+        // Pods have a service account with the permissions that their requests need.
+        if matches!(self.workload.launcher.site, Site::Local(_)) {
+            let review = load::preflight::denial_warnings(run.session()?.cluster(), group.phases());
+            let warnings = run.runtime()?.block_on(review);
+            live.warn_all(&warnings);
+            group.bundle.plan.input_warnings.extend(warnings);
         }
         Ok(())
     }

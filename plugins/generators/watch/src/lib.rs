@@ -9,7 +9,7 @@ use std::time::Duration;
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{
     Query,
-    list::{WatchConfig, default_hold_seconds, with_read_rate_limit},
+    list::{WatchConfig, with_read_rate_limit},
     template,
 };
 
@@ -52,11 +52,12 @@ impl Generator for Watch {
             0 => (Duration::from_secs(config.hold_seconds.into()), None),
             total => (MAX_WATCH_DURATION, Some(share(total))),
         };
+        let mut written_keys = context.label("written-keys").unwrap_or_default().split(',');
         let warning = if config.resumed > 0 && version.is_empty() {
             Some(
                 "`resumed` has no effect without `resourceVersion`; set `resourceVersion`, or remove the key",
             )
-        } else if config.watchers > 0 && config.hold_seconds != default_hold_seconds() {
+        } else if config.watchers > 0 && written_keys.any(|key| key == "holdSeconds") {
             Some(
                 "`holdSeconds` has no effect, because `watchers` stay open for the whole load; remove one of the keys",
             )

@@ -121,8 +121,7 @@ pub fn with_read_rate_limit(template: Template, bytes_per_second: u32) -> Templa
     }
 }
 
-/// The default of `holdSeconds`.
-pub fn default_hold_seconds() -> u32 {
+fn default_hold_seconds() -> u32 {
     60
 }
 

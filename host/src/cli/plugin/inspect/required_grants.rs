@@ -145,6 +145,7 @@ fn generator_grants(
             // No requests are sent.
             impersonates: false,
             only_holds_watches: false,
+            expects_denial: false,
             object_hints: Default::default(),
             user: None,
             name: None,

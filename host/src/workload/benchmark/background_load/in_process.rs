@@ -48,6 +48,7 @@ impl Host {
         let loads = &self.loads;
         let (specs, config) = self.prepare_to_start(request)?;
         self.check_load_grants(&request.name, &request.profile, &specs)?;
+        self.warn_about_denials(&specs).await;
         let senders = Senders::in_process(&specs, &config);
         let permit = loads
             .limits

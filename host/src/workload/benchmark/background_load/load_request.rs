@@ -11,7 +11,10 @@ use kperf_runtime::{Failure, failure};
 
 use crate::{
     input::profile::{self, ParsedProfile, PluginRef, Profile, ResolvedProfile},
-    workload::benchmark::host_state::Host,
+    workload::{
+        benchmark::host_state::Host,
+        load::{phases::PreparedPhase, preflight},
+    },
 };
 
 /// Limited because the report stores every profile.
@@ -92,16 +95,27 @@ impl Host {
     /// The warnings about the user's own profile were reported when the run was resolved.
     pub(super) fn warn_about_profile(&self, message: String) {
         if !self.benchmark.has_user_profile {
-            // A plugin may start a load without validating it, and that start begins the run.
-            if !self.benchmark.is_dry_run() {
-                self.progress.warn(&message);
-            }
-            self.benchmark
-                .profile_warnings
-                .lock()
-                .insert(message.clone());
-            self.recorder
-                .add_distinct_finding(Severity::Warning, code::INPUT_WARNING, message);
+            self.warn_about_load(message);
+        }
+    }
+
+    pub(super) fn warn_about_load(&self, message: String) {
+        // A plugin may start a load without validating it, and that start begins the run.
+        if !self.benchmark.is_dry_run() {
+            self.progress.warn(&message);
+        }
+        self.benchmark
+            .profile_warnings
+            .lock()
+            .insert(message.clone());
+        self.recorder
+            .add_distinct_finding(Severity::Warning, code::INPUT_WARNING, message);
+    }
+
+    /// Applies to loads that use the user's credentials.
+    pub(super) async fn warn_about_denials(&self, phases: &[PreparedPhase]) {
+        for warning in preflight::denial_warnings(self.session.cluster(), phases).await {
+            self.warn_about_load(warning);
         }
     }
 }

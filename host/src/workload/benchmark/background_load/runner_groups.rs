@@ -86,6 +86,9 @@ impl Host {
         let mut group = self.prepare(placement, request).await?;
         self.configure_streaming(&mut group, request);
         self.check_load_grants(&request.name, &request.profile, group.phases())?;
+        if matches!(placement, Placement::Local(_)) {
+            self.warn_about_denials(group.phases()).await;
+        }
         let is_builtin = group
             .phases()
             .iter()
