@@ -22,6 +22,7 @@ use crate::{
 
 pub mod bench;
 pub mod capacity_search;
+pub mod check;
 pub mod cleanup;
 pub mod cluster_connection;
 pub mod common_flags;
@@ -40,6 +41,7 @@ pub mod merge;
 mod misplaced_arguments;
 mod namespace_flag;
 pub mod net;
+pub mod new_test;
 pub mod node_affinity_flags;
 pub mod output_flags;
 pub mod plugin;
@@ -91,6 +93,12 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Measure a control plane under a light load for a minute.
+    ///
+    /// Times GET, LIST, create, patch, delete, watch delivery and the admission of a pod, and applies the limits of the
+    /// Kubernetes SLOs. Needs only the role `edit` in one namespace, starts no pod, and leaves nothing behind. The result
+    /// shows neither the capacity of the cluster nor its compliance with the SLOs.
+    Check(Box<check::CheckArgs>),
     /// Run a load test or a benchmark, and report the results.
     ///
     /// A load test is defined by a profile or a generator plugin.
@@ -151,6 +159,10 @@ pub enum Command {
     },
     /// Make a managed control plane scale up before you measure.
     Warmup(Box<warmup::WarmupArgs>),
+    /// Write an example test, or list the examples.
+    ///
+    /// Never overwrites a file.
+    New(new_test::NewArgs),
     /// Validate input files without running them.
     ///
     /// Needs no cluster.
@@ -172,7 +184,8 @@ impl Command {
     fn may_run_test(&self) -> bool {
         matches!(
             self,
-            Self::Run(_)
+            Self::Check(_)
+                | Self::Run(_)
                 | Self::Search(_)
                 | Self::Bench(_)
                 | Self::Runner { .. }
@@ -198,6 +211,7 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         signals::start_listener();
     }
     let result = match cli.command {
+        Command::Check(args) => check::run(&args, live),
         Command::Run(args) => run::run(&args, live),
         Command::Search(args) => capacity_search::run(&args, live),
         Command::Bench(args) => bench::run(&args, live),
@@ -213,6 +227,7 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         Command::Data { command } => data_command::run(command, &live),
         Command::Vc { command } => virtual_cluster::run(command, &live),
         Command::Warmup(args) => warmup::run(&args, &live),
+        Command::New(args) => new_test::run(&args),
         Command::Validate(args) => validate::run(&args, &live),
         Command::Plugin { command } => plugin::run(&command),
         Command::Sim(args) => sim::run(&args),

@@ -8,6 +8,7 @@
 //! can be resolved again for another run.
 
 mod benchmark;
+mod check;
 mod digest;
 pub mod generator_config;
 mod input_file;
@@ -32,6 +33,7 @@ use kperf_runtime::{Plugin, World};
 
 pub use self::{
     benchmark::declared_grants,
+    check::CheckOptions,
     load::Load,
     outline::Outline,
     request::{Input, LoadOptions, RunRequest, TargetRequest},
@@ -233,6 +235,7 @@ impl<'a> Resolver<'a> {
             return self.search(options);
         }
         let input = match self.source(kind)? {
+            Source::Check(options) => return self.check(options),
             Source::Profile(path) => {
                 let profile = self.read_profile(&path)?;
                 return self.load(profile, load::Schedule::Profile);

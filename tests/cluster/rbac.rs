@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/guides/rbac.md` with exactly the documented roles, and compares the roles with the audit
+//! Runs the commands of `docs/reference/rbac.md` with exactly the documented roles, and compares the roles with the audit
 //! log. The commands whose pods must run are in `tests/nodes`.
 
 mod cases;

@@ -102,7 +102,7 @@ fn start_scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> ChildProcess 
 
 under_both_policies!(scenario_and_warmup_run_concurrently, exclusive);
 
-/// Both commands have only the roles in `docs/guides/rbac.md`. The runners' namespace is deleted with the last group.
+/// Both commands have only the roles in `docs/reference/rbac.md`. The runners' namespace is deleted with the last group.
 fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     let kperf = kperf!();
     let required_roles = || Roles::for_command(SCENARIOS).with_role(RUNNER_GROUPS);

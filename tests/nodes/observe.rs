@@ -1,4 +1,4 @@
-//! Observes pods with known resource usage, as a user who has only the roles in `docs/guides/rbac.md`.
+//! Observes pods with known resource usage, as a user who has only the roles in `docs/reference/rbac.md`.
 
 use std::{thread, time::Duration};
 

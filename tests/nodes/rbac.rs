@@ -1,4 +1,4 @@
-//! Runs the `rg` commands and `search --runner-image` with exactly the roles in `docs/guides/rbac.md`.
+//! Runs the `rg` commands and `search --runner-image` with exactly the roles in `docs/reference/rbac.md`.
 //! `kperf_scenarios.rs` does the same for `bench` and `warmup`, and `tests/cluster/rbac.rs` for the commands that need
 //! no running pods.
 

@@ -1,9 +1,11 @@
 //! Commands and flags that are not specific to one kind of run.
 
 mod audit_log_users;
+mod check_command;
 mod completions_and_man;
 mod data_command;
 pub(crate) mod help_pages;
+mod new_command;
 mod node_pools;
 mod suggested_commands;
 mod target_flags;

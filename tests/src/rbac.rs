@@ -1,4 +1,4 @@
-//! The roles that `docs/guides/rbac.md` documents. Tests run commands with exactly these rules.
+//! The roles that `docs/reference/rbac.md` documents. Tests run commands with exactly these rules.
 //!
 //! A row of the page's first table is identified by its first role. The other roles of a row belong to other rows.
 
@@ -52,7 +52,7 @@ struct Rule {
 }
 
 fn page() -> String {
-    fs::read_to_string(repo_root().join("docs/guides/rbac.md")).unwrap()
+    fs::read_to_string(repo_root().join("docs/reference/rbac.md")).unwrap()
 }
 
 /// Returns the rows of the table of commands.

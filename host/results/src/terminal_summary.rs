@@ -1,9 +1,10 @@
 //! The summary that is printed in the terminal at the end of a run.
 //!
-//! It shows the target, the measurements, the findings and the thresholds, in that order. The [`ResultLine`] follows
-//! when the exit code is known. The report has the complete data.
+//! It shows the target, the measurements, the findings, the thresholds and the conclusion, in that order. The
+//! [`ResultLine`] follows when the exit code is known. The report has the complete data.
 
 mod breakdown;
+pub(crate) mod check;
 mod components;
 mod experiment;
 mod findings;
@@ -54,30 +55,46 @@ pub fn render_report(report: &Report, style: Style) -> String {
         };
         setup.push(Field::new("Build", notice));
     }
-    setup.extend(loads::setup_fields(report, style.verbose));
+    let is_brief_check =
+        run_result::is_check(report) && !report.phases.is_empty() && !style.verbose;
+    match is_brief_check {
+        true => setup.push(check::setup_field(report)),
+        false => setup.extend(loads::setup_fields(report, style.verbose)),
+    }
     out.fields(&setup);
     if let Some(table) = run_result::experiment::Table::from_report(report) {
         experiment::write(report, &table, &mut out);
         return out.into_text();
     }
-    phase_tables::write_loads(report, &mut out);
-    loads::write_totals(report, &mut out);
-    workflows::write(report, &mut out);
-    users::write(report, &mut out);
-    write_breakdown(report, &mut out);
-    phase_tables::write_bulks(report, &mut out);
-    network::write(report, &mut out);
-    metrics::write_distributions(report, &mut out);
-    metrics::write_metrics(report, &mut out);
-    components::write(report, &mut out);
-    runners::write(report, &mut out);
-    server_metrics::write_tables(report, &mut out);
-    let mut health = server_metrics::fields(report, &out);
-    health.extend(loads::generator_fields(report, style.verbose));
-    out.fields(&health);
-    findings::write_report_findings(report, &mut out);
-    thresholds::write(report, &mut out);
+    if is_brief_check {
+        check::write_measurements(report, &mut out);
+        findings::write_report_findings(report, &mut out);
+        check::write_thresholds(report, &mut out);
+    } else {
+        write_measurements(report, &mut out);
+        findings::write_report_findings(report, &mut out);
+        thresholds::write(report, &mut out);
+    }
+    findings::write_conclusion(report, &mut out);
     out.into_text()
+}
+
+fn write_measurements(report: &Report, out: &mut Layout) {
+    phase_tables::write_loads(report, out);
+    loads::write_totals(report, out);
+    workflows::write(report, out);
+    users::write(report, out);
+    write_breakdown(report, out);
+    phase_tables::write_bulks(report, out);
+    network::write(report, out);
+    metrics::write_distributions(report, out);
+    metrics::write_metrics(report, out);
+    components::write(report, out);
+    runners::write(report, out);
+    server_metrics::write_tables(report, out);
+    let mut health = server_metrics::fields(report, out);
+    health.extend(loads::generator_fields(report, out.is_verbose()));
+    out.fields(&health);
 }
 
 fn target_field(report: &Report, verbose: bool) -> Option<Field> {

@@ -60,7 +60,7 @@ const COMMAND_HINTS: [(&[&str], &str); 6] = [
     (&["attack", "init", "load", "test", "start"], "`kperf-host run` runs a load test or a benchmark"),
     (&["destroy", "delete", "gc"], "`kperf-host cleanup` deletes leftover objects"),
     (&["plot", "export", "render", "encode"], "`kperf-host report` renders a saved report"),
-    (&["lint", "check", "inspect"], "`kperf-host validate` checks a file"),
+    (&["lint", "inspect"], "`kperf-host validate` checks a file"),
     (&["diff"], "`kperf-host compare` compares runs"),
     (&["version"], "`kperf-host --version` prints the version"),
 ];

@@ -155,6 +155,7 @@ fn default_path(input: &Input, resumes: bool) -> PathBuf {
     let source = match (input.file(), input) {
         (Some(file), _) => file,
         (None, Input::Plugin { name, .. }) => Path::new(name),
+        (None, Input::Check(_)) => Path::new("check"),
         (None, _) => Path::new("experiment"),
     };
     let prefix = to_file_name(&source.file_stem().unwrap_or_default().to_string_lossy()) + "-";

@@ -146,9 +146,17 @@ pub(crate) fn add_latency_breakdown(
             .unwrap_or_default(),
         sent,
     };
+    let is_check = run_result::is_check(report);
     let load = Load::new(&report.phases, |series| classes.key(series));
     let breakdown = Breakdown::new(&load, &window, None);
     report.metrics.extend(breakdown.metrics("overall"));
+    if is_check {
+        for (name, series) in load.by_series() {
+            report
+                .metrics
+                .extend(Breakdown::new(&series, &window, None).metrics(name));
+        }
+    }
     report
         .findings
         .extend(Diagnosis::new(&breakdown).instance_findings());

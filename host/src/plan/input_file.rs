@@ -9,7 +9,7 @@ use anyhow::{Context as _, anyhow, bail};
 use kperf_runtime::{Plugin, World};
 use kperf_text::flag;
 
-use super::{Input, Resolver, Warning};
+use super::{CheckOptions, Input, Resolver, Warning};
 use crate::{
     input::{
         file_types::{Environment, FileType},
@@ -22,6 +22,7 @@ use crate::{
 
 /// The definition of a run's workload.
 pub(super) enum Source {
+    Check(CheckOptions),
     Profile(PathBuf),
     Plugin(Box<PluginInput>),
 }
@@ -64,6 +65,7 @@ impl Resolver<'_> {
 
     pub(super) fn source(&mut self, kind: Option<FileKind>) -> Result<Source, ExitError> {
         let file = match &self.request.input {
+            Input::Check(options) => return Ok(Source::Check(*options)),
             Input::Profile(path) => return Ok(Source::Profile(path.clone())),
             Input::Plugin { name, config } => {
                 return Ok(Source::Plugin(Box::new(

@@ -12,6 +12,8 @@ use crate::{
 pub struct Outline {
     /// Whether the load flags apply.
     pub is_load: bool,
+    /// Whether the flags of `check` apply.
+    pub is_check: bool,
     /// Whether the host reads `variables` and `experiment` from the file.
     pub has_common_keys: bool,
     /// Whether the file is a template of another tool, which accepts any variable.
@@ -30,6 +32,12 @@ impl Outline {
         let ignore = &mut drop;
         let mut resolver = Resolver::new(request, request.new_plugins()?, ignore);
         let (plugin, file_type) = match (&request.input, resolver.detect_input()?) {
+            (Input::Check(_), _) => {
+                return Ok(Self {
+                    is_check: true,
+                    ..Self::default()
+                });
+            }
             (Input::Plugin { name, .. }, _) => (name.clone(), None),
             (_, Some(FileKind::Workload(workload))) => (workload.plugin, Some(workload.file_type)),
             (_, kind) => return Ok(Self::without_plugin(request, kind.as_ref())),
@@ -49,6 +57,7 @@ impl Outline {
             .is_none_or(|file_type| file_type.file.is_none());
         Ok(Self {
             is_load,
+            is_check: false,
             has_common_keys: !is_load
                 && is_config
                 && manifest.declarations.common_keys.is_some()

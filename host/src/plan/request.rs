@@ -11,7 +11,7 @@ use kperf_engine::config::EngineConfig;
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_results::threshold::ThresholdSpec;
 
-use super::SearchOptions;
+use super::{CheckOptions, SearchOptions};
 use crate::{
     input::{
         overrides::{Overrides, Parameters},
@@ -77,6 +77,8 @@ pub enum Input {
         plugin: Option<String>,
     },
     Profile(PathBuf),
+    /// The embedded profile.
+    Check(CheckOptions),
     Plugin {
         name: String,
         config: Option<PathBuf>,
@@ -89,6 +91,7 @@ impl Input {
         match self {
             Self::Files { paths, .. } => paths.first().map(PathBuf::as_path),
             Self::Profile(path) => Some(path),
+            Self::Check(_) => None,
             Self::Plugin { config, .. } => config.as_deref(),
         }
     }

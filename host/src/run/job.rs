@@ -39,6 +39,8 @@ pub struct Job {
     /// `None` selects the ID of the set-up, or else a new ID.
     pub id: Option<String>,
     pub description: String,
+    /// Whether this is a run of `check`, which skips denied operations and breaks down the latency of each operation.
+    pub is_check: bool,
     pub labels: Vec<(String, String)>,
     /// The file's variables, as entries of the report's `environment`.
     pub variable_facts: Vec<(String, String)>,
@@ -113,6 +115,7 @@ impl Job {
         Self {
             id: None,
             description: String::new(),
+            is_check: false,
             labels: Vec::new(),
             variable_facts: Vec::new(),
             input_warnings: InputWarnings::default(),

@@ -182,6 +182,11 @@ impl Run {
                 .into_iter()
                 .chain(simulator)
                 .chain(unoptimised)
+                .chain(
+                    self.job
+                        .is_check
+                        .then(|| (run_result::CHECK_KEY.to_owned(), "true".to_owned())),
+                )
                 .chain(granted)
                 .chain(self.job.variable_facts.iter().cloned())
                 .chain(environment)

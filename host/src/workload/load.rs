@@ -1,5 +1,6 @@
 //! A load that this process sends: turns the specs of a profile into phases and runs them on the engine.
 
+mod check_probes;
 pub mod concurrent_loads;
 pub mod declared_grants;
 pub mod generator_request_source;

@@ -46,6 +46,13 @@ pub fn has_finding(report: &Report, code: &str) -> bool {
     report.findings.iter().any(|finding| finding.code == code)
 }
 
+/// The entry of a report's `environment` that marks a run of `kperf-host check`.
+pub const CHECK_KEY: &str = "check";
+
+pub fn is_check(report: &Report) -> bool {
+    report.environment.contains_key(CHECK_KEY)
+}
+
 /// Returns whether a benchmark plugin drove the run. Its loads are then a means to its measurements.
 pub fn is_benchmark(report: &Report) -> bool {
     let mut plugins = report.plugins.iter();

@@ -2,10 +2,7 @@
 
 use std::fmt;
 
-/// The significant digits of values whose unit depends on their magnitude, such as durations.
-const SCALED_DIGITS: i32 = 3;
-/// The significant digits of other values. They get more digits because they are compared with thresholds.
-const PLAIN_DIGITS: i32 = 4;
+const SIGNIFICANT_DIGITS: i32 = 3;
 /// The maximum number of extra digits used to distinguish a value from its threshold.
 const MAX_EXTRA_DIGITS: usize = 6;
 
@@ -72,11 +69,15 @@ impl Amount {
             "bytes" => select_unit(larger, BYTES),
             "bytes-per-second" => select_unit(larger, BYTES_PER_SECOND),
             "bits-per-second" => select_unit(larger, BITS_PER_SECOND),
-            "ratio" => (0.01, "%", decimal_places(larger * 100.0, SCALED_DIGITS)),
-            "percent" => (1.0, "%", decimal_places(larger, SCALED_DIGITS)),
-            "per-second" => (1.0, "/s", decimal_places(larger, PLAIN_DIGITS)),
-            "" | "count" => (1.0, "", decimal_places(larger, PLAIN_DIGITS)),
-            unit => (1.0, unit, decimal_places(larger, PLAIN_DIGITS)),
+            "ratio" => (
+                0.01,
+                "%",
+                decimal_places(larger * 100.0, SIGNIFICANT_DIGITS),
+            ),
+            "percent" => (1.0, "%", decimal_places(larger, SIGNIFICANT_DIGITS)),
+            "per-second" => (1.0, "/s", decimal_places(larger, SIGNIFICANT_DIGITS)),
+            "" | "count" => (1.0, "", decimal_places(larger, SIGNIFICANT_DIGITS)),
+            unit => (1.0, unit, decimal_places(larger, SIGNIFICANT_DIGITS)),
         };
         let interval_decimals =
             half_width.map_or(0, |half_width| decimal_places(half_width / divisor, 1));
@@ -142,14 +143,14 @@ fn select_unit(value: f64, scale: Scale) -> (f64, &'static str, usize) {
     // If a value is rounded up to the next unit, use that unit: 999.9 ms becomes 1 s.
     let unit = scale
         .iter()
-        .find(|(divisor, _)| decimal_exponent(value / divisor, SCALED_DIGITS) >= 0);
+        .find(|(divisor, _)| decimal_exponent(value / divisor, SIGNIFICANT_DIGITS) >= 0);
     match unit {
         // Zero is shown as `0s` for times, but as `0B` for bytes.
         Some(_) if value == 0.0 && smallest >= 1.0 => (smallest, symbol, 0),
         Some((divisor, symbol)) if *divisor > smallest => (
             *divisor,
             symbol,
-            decimal_places(value / divisor, SCALED_DIGITS),
+            decimal_places(value / divisor, SIGNIFICANT_DIGITS),
         ),
         // The smallest unit has no decimal places.
         _ => (smallest, symbol, 0),

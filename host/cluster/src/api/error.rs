@@ -192,6 +192,12 @@ impl ApiFailure {
         }
     }
 
+    /// Whether the server has rejected a valid request on purpose. By default, webhooks respond with 400, and admission
+    /// policies with 422.
+    pub fn is_denial(&self) -> bool {
+        matches!(self.status, 400 | 403 | 422)
+    }
+
     /// Creates a failure for a connection that could not be established or was lost.
     pub(crate) fn from_connection_error(request: &str, error: &(dyn Error + 'static)) -> Self {
         let cause = ConnectionCause::from_error(error);

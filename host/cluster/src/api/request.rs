@@ -199,13 +199,34 @@ impl PreparedRequest {
         Self::new(Method::GET, ResourcePath::literal(raw_path.to_owned()))
     }
 
+    /// Builds a harmless copy of a request whose body is JSON or a merge patch. A write becomes a dry run, and a watch
+    /// ends after a second.
+    pub fn probe(method: Method, uri: &str, body: Vec<u8>) -> Self {
+        let (path, query) = uri.split_once('?').unwrap_or((uri, ""));
+        let mut request = Self::new(method.clone(), ResourcePath::literal(path.to_owned()));
+        for (key, value) in form_urlencoded::parse(query.as_bytes()) {
+            if key != "timeoutSeconds" {
+                request = request.with_query(&key, &value);
+            }
+        }
+        match method {
+            Method::GET => request.with_query("timeoutSeconds", "1"),
+            Method::PATCH => request
+                .with_body(PatchType::Merge.media_type(), body)
+                .dry_run(),
+            // The server would ignore the query of a deletion that has a body.
+            Method::DELETE => request.dry_run(),
+            _ => request.with_body(JSON, body).dry_run(),
+        }
+    }
+
     pub(super) fn with_accept(mut self, accept: &'static str) -> Self {
         self.accept = accept;
         self
     }
 
     /// Returns the request as a server-side dry run, whose response is the object that would be stored.
-    pub(crate) fn dry_run(&self) -> Self {
+    pub fn dry_run(&self) -> Self {
         self.clone().with_query("dryRun", "All")
     }
 

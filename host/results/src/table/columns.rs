@@ -308,6 +308,15 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
 
 fn workload_columns(report: &Report) -> Vec<String> {
     let quantiles = |subject: &str| vec![format!("{subject} p50"), format!("{subject} p99")];
+    if run_result::is_check(report) {
+        let medians = crate::terminal_summary::check::operations(report).map(|(title, series)| {
+            format!(
+                "response{{name={}}} p50 as {title} p50",
+                quote(&series.name)
+            )
+        });
+        return quantiles("response").into_iter().chain(medians).collect();
+    }
     let loads: Vec<_> = loads(report).map(|(_, load)| load).collect();
     if loads.is_empty() {
         let latencies = report

@@ -1,4 +1,4 @@
-//! Renders the findings of a run as warnings and notes, followed by its conclusion.
+//! Renders the findings of a run as warnings and notes, and its conclusion.
 
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, Report, Severity};
@@ -21,7 +21,6 @@ const MAX_WARNINGS: usize = 10;
 const MAX_NOTES: usize = 5;
 
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
-    let conclusions = conclusions(report);
     // The finding about dropped requests has the same explanation as the note about busy clients.
     let hides_busy_clients = !out.is_verbose() && has_finding(report, code::SELF_CHECK_DROPPED);
     let findings = report.findings.iter().filter(|finding| {
@@ -31,6 +30,10 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
         !is_hidden_note && !is_shown_elsewhere(finding, report)
     });
     write_findings(findings, RunResult::of(report), out);
+}
+
+pub(super) fn write_conclusion(report: &Report, out: &mut Layout) {
+    let conclusions = conclusions(report);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();
     let is_partial = has_measurements && !report.is_completed();
     if conclusions.is_empty() && !is_partial {
@@ -81,8 +84,7 @@ fn conclusions(report: &Report) -> Vec<&str> {
     messages
 }
 
-/// Writes a block of errors and warnings, and a block of notes. An error that has not prevented a pass is
-/// shown as a warning.
+/// Writes a block of errors and warnings, and a block of notes. Only a run that could not complete has errors.
 pub fn write_findings<'a>(
     findings: impl IntoIterator<Item = &'a Finding>,
     result: RunResult,
@@ -103,10 +105,14 @@ pub fn write_findings<'a>(
         out.heading("Warnings");
         let shown = out.limit(MAX_WARNINGS);
         for finding in warnings.iter().take(shown) {
-            if finding.is_error() && result > RunResult::Pass {
-                out.item(&format!("error: {}", finding.message), Tone::Bad);
-            } else {
-                out.item(&finding.message, Tone::Caution);
+            match (finding.is_error(), result) {
+                (true, RunResult::Error) => {
+                    out.item(&format!("error: {}", finding.message), Tone::Bad)
+                }
+                (true, RunResult::Fail | RunResult::Inconclusive) => {
+                    out.item(&finding.message, Tone::Bad)
+                }
+                _ => out.item(&finding.message, Tone::Caution),
             }
         }
         out.omitted(warnings.len(), shown);

@@ -19,7 +19,7 @@ use crate::{estimate::GeneratorEffect, names::metric, report_builder::per_second
 const MAX_ERROR_CLASSES: usize = 6;
 const MAX_SERVER_MESSAGES: usize = 3;
 const MAX_GENERATOR_COUNTERS: usize = 8;
-const MAX_SERIES: usize = 5;
+const MAX_SERIES: usize = 8;
 
 /// The counters that are shown unless they are 0, with their descriptions.
 const COUNTERS: [(&str, &str); 7] = [
@@ -137,7 +137,10 @@ pub(super) fn write_totals(report: &Report, out: &mut Layout) {
     // The loads of a benchmark differ on purpose, so their combined latency means little.
     if load.is_some() || !run_result::is_benchmark(report) || out.is_verbose() {
         write_latency(report, overall, out);
-        write_series(series, out);
+        // If each load has one request type, the table of the loads has the same rows.
+        if out.is_verbose() || loads(report).iter().any(|load| load.series.len() > 1) {
+            write_series(series, out);
+        }
     }
 }
 
@@ -172,6 +175,12 @@ fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field>
         "Statuses",
         describe_successes(overall, number_format::count),
     ));
+    fields.extend(error_fields(report, overall, out));
+    fields
+}
+
+pub(super) fn error_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field> {
+    let mut fields = Vec::new();
     for (index, text) in describe_errors(report, &overall.errors, out)
         .into_iter()
         .enumerate()

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, component, workflow};
+use run_result::{Breakdown, Impact, Step, component, names::metric as benchmark_metric, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -19,8 +19,23 @@ const MAX_METRICS: usize = 12;
 const MAX_METRICS_PER_NAME: usize = 4;
 const MAX_DISTRIBUTIONS: usize = 16;
 
-/// Metrics that repeat the rate of the loads, or that exist for exporters: limits, and the durations of test cases.
-const DETAIL_METRICS: [&str; 10] = [
+/// Metrics that repeat the rate of the loads or the conclusion, or that exist for exporters: limits, the durations of test
+/// cases, and the start and the end of a period.
+const DETAIL_METRICS: &[&str] = &[
+    benchmark_metric::HIGHEST_RATE.as_str(),
+    benchmark_metric::HIGHEST_COUNT.as_str(),
+    benchmark_metric::LOWEST_RATE_MISSED.as_str(),
+    benchmark_metric::LOWEST_COUNT_MISSED.as_str(),
+    benchmark_metric::INCIDENT_BEGIN.as_str(),
+    benchmark_metric::INCIDENT_END.as_str(),
+    benchmark_metric::INCIDENT_SLOWDOWN.as_str(),
+    benchmark_metric::INCIDENT_RECOVERY.as_str(),
+    benchmark_metric::JOB_START.as_str(),
+    benchmark_metric::JOB_PROBLEMS.as_str(),
+    benchmark_metric::STEP_START.as_str(),
+    benchmark_metric::CHURN_START.as_str(),
+    benchmark_metric::CHURN_END.as_str(),
+    benchmark_metric::WATCH_EVENTS.as_str(),
     metric::OBJECTS_REMAINING.as_str(),
     metric::OBJECTS_CREATED.as_str(),
     metric::OBJECTS_UNTRACKED.as_str(),
@@ -34,14 +49,22 @@ const DETAIL_METRICS: [&str; 10] = [
 ];
 
 pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
-    let distributions: Vec<&Distribution> = report
+    let mut distributions: Vec<&Distribution> = report
         .distributions
         .iter()
         .filter(|distribution| !is_user_result(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
-        .filter(|distribution| out.is_verbose() || !is_subset(&distribution.labels))
+        .filter(|distribution| out.is_verbose() || !is_detail(distribution))
         .collect();
+    if !out.is_verbose() {
+        // Some of ClusterLoader2's latencies lie between the same two events.
+        distributions.dedup_by(|next, kept| {
+            next.times.count > 0
+                && (&next.labels, &next.times, next.missing)
+                    == (&kept.labels, &kept.times, kept.missing)
+        });
+    }
     let names = distributions
         .iter()
         .map(|distribution| (distribution.name.as_str(), &distribution.labels));
@@ -65,6 +88,13 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
     out.limited_table(table, MAX_DISTRIBUTIONS);
 }
 
+/// The thresholds show the latencies of the API call SLOs. A latency that is always 0 is below the resolution of its clock.
+fn is_detail(latency: &Distribution) -> bool {
+    latency.name == metric::API_CALL_LATENCY
+        || latency.times.max_ns == 0 && latency.missing == 0
+        || is_subset(&latency.labels)
+}
+
 /// Writes the metrics that no other block shows.
 pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     let is_search = report.metrics.iter().any(Step::covers);
@@ -72,6 +102,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         DETAIL_METRICS.contains(&metric.name.as_str())
             // The metrics of single steps would displace the result of a search.
             || is_search && metric.label("part").is_some()
+            || metric.name == benchmark_metric::WATCH_RECONNECTS && metric.value == 0.0
             || metric.name == metric::ADDED_LATENCY_DETAIL
             || is_subset(&metric.labels)
             || network::is_network_metric(report, metric)

@@ -16,6 +16,7 @@ pub(crate) fn amount(amount: &Amount) -> String {
     match amount.unit.as_str() {
         unit @ ("" | "%" | "/s") => format!("{digits}{unit}"),
         "requests-per-second" => format!("{digits} req/s"),
+        "objects" if digits == "1" => "1 object".to_owned(),
         unit => format!("{digits} {}", unit.replace("-per-second", "/s")),
     }
 }
@@ -26,7 +27,7 @@ pub(crate) fn count(count: u64) -> String {
 
 /// Formats a rate per second, without its unit.
 pub(crate) fn rate(rate: f64) -> String {
-    group_digits(&format!("{rate:.1}"))
+    value(rate, "")
 }
 
 pub(super) fn seconds(seconds: f64) -> String {

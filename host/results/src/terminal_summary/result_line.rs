@@ -49,6 +49,9 @@ impl ResultLine {
             "the benchmark"
         };
         let reason = match kind {
+            RunResult::Pass if run_result::is_check(report) && !is_comparison => {
+                super::check::pass_reason(report)
+            }
             RunResult::Pass => search_result(report)
                 .or_else(|| thresholds(ThresholdStatus::Passed, "passed"))
                 .unwrap_or_else(|| format!("{subject} passed")),
@@ -122,6 +125,8 @@ fn inconclusive_reason(report: &Report) -> &'static str {
         "the search did not find the capacity"
     } else if has_finding(report, code::BENCHMARK_FAILED) {
         "the benchmark has too little evidence"
+    } else if has_finding(report, code::LOAD_WATCHES_NOT_HELD) {
+        "the watches were not held"
     } else if no_success_outcome(report).is_some() {
         "a workflow never succeeded"
     } else if unfinished_workflow(report).is_some() {

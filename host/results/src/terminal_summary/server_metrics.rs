@@ -10,7 +10,6 @@ use super::{
 };
 use crate::{compare::own_traffic::is_own_request_type, lower_bound::BOUND_LABEL, names::metric};
 
-const MAX_REQUESTS: usize = 5;
 /// Maximum number of lines about instances, priority levels, webhooks or watches.
 const MAX_LINES: usize = 3;
 const QUANTILES: [f64; 3] = [0.5, 0.9, 0.99];
@@ -133,48 +132,44 @@ pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Opti
     cells.iter().any(|cell| cell != NO_VALUE).then_some(cells)
 }
 
-/// Writes the server-side latencies by request type, and those of etcd.
+/// Writes the server-side latencies by request type, and those of etcd, in a verbose summary.
 pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
     let metrics = Metrics::new(report);
     // A merged report may have these metrics once per runner, and their quantiles cannot be combined.
     let is_per_runner = |metric: &report::Metric| run_result::run_of(metric).is_some();
-    if metrics.named(metric::SERVER_REQUESTS).any(is_per_runner) {
+    if !out.is_verbose() || metrics.named(metric::SERVER_REQUESTS).any(is_per_runner) {
         return;
     }
-    let has_several_types = metrics.named(metric::SERVER_REQUESTS).count() > 1;
-    if out.is_verbose() || has_several_types && !run_result::is_benchmark(report) {
-        let rows = metrics.named(metric::SERVER_REQUESTS).map(|requests| {
-            let labels = request_labels(requests);
-            let failed = metrics.matching(metric::SERVER_REQUESTS_FAILED, &labels);
-            let failed = failed.map(|metric| metric.value).sum();
-            let counts = [requests.value, failed].map(format_number);
-            let latencies = metrics.latency_cells(metric::SERVER_LATENCY, &labels, &QUANTILES);
-            Row::new(
-                labels.map(|(_, value)| value).join(" "),
-                counts.into_iter().chain(latencies),
-            )
-        });
-        let table = Table::new(
-            "Server-side",
-            &["requests", "failed", "p50", "p90", "p99"],
-            rows,
-        );
-        out.limited_table(table, MAX_REQUESTS);
-    }
-    if out.is_verbose() {
-        let rows = metrics.named(metric::SERVER_ETCD_REQUESTS).map(|requests| {
-            let labels = ["operation", "type"].map(|name| (name, label(requests, name)));
-            let mut cells = vec![format_number(requests.value)];
-            cells.extend(metrics.latency_cells(metric::SERVER_ETCD_LATENCY, &labels, &QUANTILES));
-            Row::new(labels.map(|(_, value)| value).join(" "), cells)
-        });
-        out.table(&Table::new(
-            "etcd",
-            &["requests", "p50", "p90", "p99"],
-            rows,
-        ));
-        out.end_block();
-    }
+    let rows = metrics.named(metric::SERVER_REQUESTS).map(|requests| {
+        let labels = request_labels(requests);
+        let failed = metrics.matching(metric::SERVER_REQUESTS_FAILED, &labels);
+        let failed = failed.map(|metric| metric.value).sum();
+        let counts = [requests.value, failed].map(format_number);
+        let latencies = metrics.latency_cells(metric::SERVER_LATENCY, &labels, &QUANTILES);
+        Row::new(
+            labels.map(|(_, value)| value).join(" "),
+            counts.into_iter().chain(latencies),
+        )
+    });
+    let table = Table::new(
+        "Server-side",
+        &["requests", "failed", "p50", "p90", "p99"],
+        rows,
+    );
+    out.table(&table);
+    out.end_block();
+    let rows = metrics.named(metric::SERVER_ETCD_REQUESTS).map(|requests| {
+        let labels = ["operation", "type"].map(|name| (name, label(requests, name)));
+        let mut cells = vec![format_number(requests.value)];
+        cells.extend(metrics.latency_cells(metric::SERVER_ETCD_LATENCY, &labels, &QUANTILES));
+        Row::new(labels.map(|(_, value)| value).join(" "), cells)
+    });
+    out.table(&Table::new(
+        "etcd",
+        &["requests", "p50", "p90", "p99"],
+        rows,
+    ));
+    out.end_block();
 }
 
 /// Describes the resource usage of the API servers, and any signs of overload.
@@ -189,18 +184,17 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
             number_format::value(size, "bytes")
         )
     });
+    let replicas = replicas(&metrics, report.phases.len());
+    // The line about the replicas has their total.
+    let is_total_enough = replicas.is_some() && run_result::is_check(report) && !out.is_verbose();
+    let instances = match is_total_enough {
+        true => Vec::new(),
+        false => instances(&metrics, out.is_verbose()),
+    };
     let mut fields = Vec::new();
     for (name, lines, tone) in [
-        (
-            "Replicas",
-            Vec::from_iter(replicas(&metrics, report.phases.len())),
-            Tone::Plain,
-        ),
-        (
-            "API server",
-            instances(&metrics, out.is_verbose()),
-            Tone::Plain,
-        ),
+        ("Replicas", Vec::from_iter(replicas), Tone::Plain),
+        ("API server", instances, Tone::Plain),
         ("APF rejected", rejections(&metrics), Tone::Caution),
         ("APF wait", queue_waits(&metrics), Tone::Plain),
         ("APF seats", priority_levels(&metrics), Tone::Plain),

@@ -16,7 +16,7 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     out.limited_table(Table::new("Thresholds", &[], rows), MAX_ROWS);
 }
 
-fn row(threshold: ThresholdRow<'_>) -> Row {
+pub(super) fn row(threshold: ThresholdRow<'_>) -> Row {
     let tone = match threshold.status {
         ThresholdStatus::Failed => Tone::Bad,
         ThresholdStatus::NotEvaluated => Tone::Caution,
@@ -28,7 +28,8 @@ fn row(threshold: ThresholdRow<'_>) -> Row {
     // The finding of a benchmark's own threshold often starts with its title.
     let detail = threshold
         .reason
-        .strip_prefix(&format!("{}: ", threshold.title));
+        .strip_prefix(&threshold.title)
+        .and_then(|rest| rest.trim_start_matches(':').strip_prefix(' '));
     Row {
         status: Some((threshold.status.label(), tone)),
         remark: threshold.value(format),

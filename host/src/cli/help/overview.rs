@@ -7,7 +7,10 @@ use crate::process::exit_code::Exit;
 
 /// The top-level commands by purpose, in the order of the help page. Every command belongs to exactly one group.
 pub const GROUPS: [(&str, &[&str]); 6] = [
-    ("Run tests", &["run", "search", "runnergroup", "net"]),
+    (
+        "Run tests",
+        &["check", "run", "search", "runnergroup", "net"],
+    ),
     (
         "Analyse results",
         &["report", "compare", "merge", "audit", "top"],
@@ -16,7 +19,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
         "Prepare and clean up a cluster",
         &["data", "virtualcluster", "warmup", "cleanup"],
     ),
-    ("Develop tests", &["validate", "sim", "plugin"]),
+    ("Develop tests", &["new", "validate", "sim", "plugin"]),
     ("Run kperf workloads", &["bench", "runner"]),
     ("Shell and help", &["completions", "man", HELP_COMMAND]),
 ];
@@ -25,8 +28,8 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
 const HELP_COMMAND: &str = "help";
 
 const EXAMPLES: &str = "Examples:
-  # Run a first load test against the built-in API server simulator
-  kperf-host run --plugin stale_get --sim --rate 200 --client auto
+  # Try a short check on the built-in API server simulator
+  kperf-host check --sim --duration 3s
 
 Without --sim, the target is your current kubectl context.";
 

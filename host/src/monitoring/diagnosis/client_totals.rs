@@ -87,6 +87,18 @@ impl<'a> Load<'a> {
         }
     }
 
+    /// Splits the load into the series whose latency the server measures, each with its name.
+    pub(crate) fn by_series(&self) -> impl Iterator<Item = (&str, Self)> {
+        let measured = self.series.iter().filter(|(key, _)| key.is_some());
+        measured.map(|(key, series)| {
+            let load = Self {
+                phases: self.phases.clone(),
+                series: vec![(key.clone(), series.clone())],
+            };
+            (series.name.as_str(), load)
+        })
+    }
+
     pub(crate) fn totals_by_type(&self) -> BTreeMap<RequestKey, ClientTotals> {
         let mut totals = BTreeMap::<_, ClientTotals>::new();
         for (key, series) in &self.series {

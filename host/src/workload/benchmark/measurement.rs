@@ -83,7 +83,11 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
         .as_ref()
         .filter(|_| benchmark.mode != Mode::Validate)
     {
-        live.print_message(&format!("run {id}: the plugin has these grants: {granted}"));
+        let message = format!("run {id}: the plugin has these grants: {granted}");
+        match benchmark.is_builtin {
+            true => tracing::debug!("{message}"),
+            false => live.print_message(&message),
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use kperf_engine::{
 use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
 
 use super::{
+    check_probes::Probes,
     concurrent_loads::ConcurrentLoads,
     kind_discovery::{self, UnknownKind},
     phases::{LoadSettings, PhaseListener, PreparedPhase},
@@ -160,6 +161,7 @@ impl<'a> Workload for Load<'a> {
             connected: ConcurrentLoads::default(),
             measured: Vec::new(),
             preflight_warnings: Vec::new(),
+            probes: Probes::default(),
         })
     }
 }
@@ -170,6 +172,7 @@ pub struct LoadMeasurement<'a> {
     connected: ConcurrentLoads,
     measured: Vec<MeasuredPhase>,
     preflight_warnings: Vec<String>,
+    probes: Probes,
 }
 
 impl LoadMeasurement<'_> {
@@ -210,8 +213,10 @@ impl LoadMeasurement<'_> {
 impl Measurement for LoadMeasurement<'_> {
     fn prepare(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
         self.gate.load_objects().containers = run.job.containers.clone();
-        // Skip the preflight in runner groups: every runner would repeat the same requests.
-        if self.load.is_standalone() {
+        if let (true, [phase]) = (run.job.is_check, self.load.phases.as_mut_slice()) {
+            self.probes = Probes::send(phase, run, live)?;
+        } else if self.load.is_standalone() {
+            // In a runner group, every runner would repeat the same requests.
             let check = || preflight::check(&self.load.phases, &run.target, &run.job.stop, live);
             self.preflight_warnings = run.target.without_scripted_responses(check)?;
         }
@@ -272,6 +277,7 @@ impl Measurement for LoadMeasurement<'_> {
             .findings
             .extend(required_grants::simulator_access_finding(&missing_grants));
         run.add_threshold_data(&mut report, &phases);
+        self.probes.add_to(&mut report, run);
         if !self.load.is_standalone()
             && let Some(entry) = generators.next()
         {

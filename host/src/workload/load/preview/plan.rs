@@ -79,11 +79,15 @@ fn format_phase(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
 /// One line for each entry, followed by the steps of its workflows.
 fn format_mix(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
     let entries = &phase.generators;
-    let total_shares: f64 = entries.iter().map(|entry| f64::from(entry.shares)).sum();
+    let paced = entries.iter().filter(|entry| !entry.only_holds_watches);
+    let total_shares: f64 = paced.map(|entry| f64::from(entry.shares)).sum();
     let mut lines = Vec::new();
     for (entry, sample) in entries.iter().zip(samples).take(MAX_ENTRIES) {
         let percent = 100.0 * f64::from(entry.shares) / total_shares;
-        let mut prefix = format!("{percent:.0}%");
+        let mut prefix = match entry.only_holds_watches {
+            true => "held".to_owned(),
+            false => format!("{percent:.0}%"),
+        };
         if sample.has_plain_requests || sample.workflows.len() != 1 {
             let requests = joined(sample.intents.describe(), "no resource requests");
             let name = entry.name.as_ref().unwrap_or(&entry.plugin.manifest().name);

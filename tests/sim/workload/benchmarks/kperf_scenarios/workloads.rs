@@ -20,11 +20,7 @@ fn scenario_runs_without_a_cluster_using_sim_flag() {
             .unwrap()
             .contains("10 virtual nodes")
     );
-    output.assert_stderr_contains(&[
-        "the plugin has these grants",
-        "create:nodes",
-        "deleted node pool node10job1pod100",
-    ]);
+    output.assert_stderr_contains(&["create:nodes", "deleted node pool node10job1pod100"]);
 }
 
 #[test]

@@ -1,0 +1,113 @@
+//! `kperf-host check`: runs the embedded load profile.
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::Args;
+
+use super::{
+    EngineArgs, TargetArgs,
+    common_flags::{CleanupArgs, LabelArgs, ThresholdArgs},
+    experiment_flags::{CommandLine, ExperimentArgs},
+    given_flags::GivenFlags,
+    namespace_flag::parse_namespace,
+    output_flags::OutputArgs,
+    run_flags::{CommonArgs, defaults},
+    server_metrics_flags::ServerArgs,
+};
+use crate::{
+    input::units::parse_factor,
+    output::live_progress::LiveView,
+    plan::{CheckOptions, Input, RunRequest},
+    process::exit_code::{Exit, ExitError, bail_usage},
+};
+
+#[derive(Clone, Debug, Args)]
+#[command(after_long_help = "Examples:
+  # Preview the check of the current kubectl context
+  kperf-host check --dry-run
+  # Run a short check of the simulator, and write a report
+  kperf-host check --sim --duration 3s --output html=check.html")]
+pub struct CheckArgs {
+    #[command(flatten)]
+    given: GivenFlags,
+    /// Only for the error that points to `validate`.
+    #[arg(hide = true)]
+    files: Vec<PathBuf>,
+    /// Multiply the request rate, and so the bytes written.
+    ///
+    /// Between 0.1 and 1000. At 1, the check sends 30 requests per second.
+    #[arg(long, value_name = "FACTOR", default_value_t = 1.0, value_parser = parse_scale, help_heading = "Load")]
+    scale: f64,
+    /// Duration of the measurement [default: 60s].
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration, help_heading = "Load")]
+    duration: Option<Duration>,
+    #[command(flatten)]
+    target: TargetArgs,
+    /// Run in this existing namespace.
+    ///
+    /// By default, the check creates a namespace. If it may not, it uses the namespace of the context.
+    #[arg(long, short, value_name = "NAME", value_parser = parse_namespace, help_heading = "Target")]
+    namespace: Option<String>,
+    #[command(flatten)]
+    thresholds: ThresholdArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    labels: LabelArgs,
+    /// Print the plan without changing anything.
+    #[arg(long, help_heading = "Run")]
+    dry_run: bool,
+    #[command(flatten)]
+    cleanup: CleanupArgs,
+    #[command(flatten)]
+    server: ServerArgs,
+    #[command(flatten)]
+    engine: EngineArgs,
+    #[command(flatten)]
+    experiment: ExperimentArgs,
+}
+
+fn parse_scale(text: &str) -> Result<f64, &'static str> {
+    let scale = parse_factor(text).ok();
+    scale
+        .filter(|scale| (0.1..=1000.0).contains(scale))
+        .ok_or("expected a number between 0.1 and 1000")
+}
+
+pub fn run(args: &CheckArgs, live: LiveView) -> Result<Exit, ExitError> {
+    if let Some(file) = args.files.first() {
+        let file = kperf_text::shell_quote(&file.to_string_lossy()).to_string();
+        bail_usage!(
+            "`check` tests a cluster, and takes no file; use `kperf-host validate {file}` or `kperf-host run {file}`"
+        );
+    }
+    let command_line = CommandLine {
+        args,
+        target: |args| &args.target,
+        to_request: &to_request,
+        matches: None,
+    };
+    command_line.run(&args.experiment, live)
+}
+
+fn to_request(args: &CheckArgs) -> Result<RunRequest, ExitError> {
+    let args = args.clone();
+    let common = CommonArgs {
+        target: args.target,
+        thresholds: args.thresholds,
+        output: args.output,
+        labels: args.labels,
+        dry_run: args.dry_run,
+        cleanup: args.cleanup,
+        server: args.server,
+        ..defaults()?
+    };
+    let input = Input::Check(CheckOptions {
+        scale: args.scale,
+        duration: args.duration,
+    });
+    let mut request = common.to_request(input, &defaults()?, &args.engine)?;
+    request.namespace = args.namespace;
+    request.given_flags = args.given.0;
+    Ok(request)
+}

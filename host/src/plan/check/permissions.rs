@@ -1,0 +1,112 @@
+//! Finds out in which namespace the check can run, and whether it may create objects there. Changes nothing.
+
+use kperf_cluster::{
+    access::rbac_preflight::{Permission, find_missing},
+    api::{ApiFailure, Cluster, Code, PreparedRequest, json_accessors::array_items},
+};
+use serde_json::{Value, json};
+
+use super::RESIDENT_OBJECTS;
+use crate::{
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+        shutdown,
+    },
+    run::target::{ClusterConnection, TargetChoice},
+};
+
+/// Whatever the check creates, the cleanup must be able to find and to delete.
+const NAMESPACES: Permission =
+    Permission::new(&["create", "get", "delete"], "", "namespaces", false);
+const CONFIG_MAPS: Permission =
+    Permission::new(&["create", "list", "delete"], "", "configmaps", true);
+/// A quota counts a deleted object until its controller has seen the deletion.
+const SHORT_LIVED_OBJECTS: u32 = 20;
+
+pub(super) struct Permissions {
+    /// `None` if the run creates its namespace.
+    pub(super) namespace: Option<String>,
+    /// Why the check cannot create ConfigMaps.
+    pub(super) write_denial: Option<String>,
+}
+
+impl Permissions {
+    pub(super) fn query(target: &TargetChoice, namespace: Option<&str>) -> Result<Self, ExitError> {
+        let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+        let ClusterConnection {
+            cluster,
+            runtime,
+            resolved,
+        } = &ClusterConnection::open(target, runtime)?;
+        let query = async {
+            let required = [NAMESPACES, CONFIG_MAPS];
+            if namespace.is_none()
+                && creation_denial(cluster, "Namespace", "", &required)
+                    .await?
+                    .is_none()
+            {
+                return Ok::<_, ApiFailure>(Self {
+                    namespace: None,
+                    write_denial: None,
+                });
+            }
+            let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
+            let write_denial =
+                match creation_denial(cluster, "ConfigMap", namespace, &[CONFIG_MAPS]).await? {
+                    None => quota_shortage(cluster, namespace).await,
+                    denial => denial,
+                };
+            Ok(Self {
+                namespace: Some(namespace.to_owned()),
+                write_denial,
+            })
+        };
+        runtime.block_on(async {
+            tokio::select! {
+                result = query => result.or_exit(Exit::Target),
+                () = shutdown::signal().stopped() => Err(Exit::Interrupted.with_error(anyhow::anyhow!("interrupted; nothing was created"))),
+            }
+        })
+    }
+}
+
+/// Returns why RBAC or admission denies the creation of an object.
+async fn creation_denial(
+    cluster: &Cluster,
+    kind: &str,
+    namespace: &str,
+    required: &[Permission],
+) -> Result<Option<String>, ApiFailure> {
+    let resource = cluster.resolve_kind("v1", kind).await?;
+    let missing = match find_missing(cluster, required, namespace).await {
+        Err(failure) if failure.code == Code::Forbidden => Vec::new(),
+        result => result?,
+    };
+    if !missing.is_empty() {
+        return Ok(Some(format!("you may not {}", missing.join(", "))));
+    }
+    let object = json!({"apiVersion": "v1", "kind": kind, "metadata": {"generateName": "kperf-"}});
+    let request = PreparedRequest::create(&resource, namespace, object.to_string())?.dry_run();
+    // The set-up meets any other failure again, and reports it.
+    let failure = cluster.send(&request).await.err();
+    Ok(failure
+        .filter(ApiFailure::is_denial)
+        .map(|denial| denial.message))
+}
+
+async fn quota_shortage(cluster: &Cluster, namespace: &str) -> Option<String> {
+    let required = RESIDENT_OBJECTS + SHORT_LIVED_OBJECTS;
+    let path = format!("/api/v1/namespaces/{namespace}/resourcequotas");
+    let quotas = cluster.get_json(&path).await.ok()?;
+    let available = |quota: &Value, key: &str| {
+        let number =
+            |field: &str| kperf_formats::quantity::parse_units(&quota["status"][field][key]);
+        Some((number("hard")? - number("used")?).max(0))
+    };
+    let available = array_items(&quotas["items"])
+        .flat_map(|quota| ["configmaps", "count/configmaps"].map(|key| available(quota, key)))
+        .flatten()
+        .min()?;
+    (available < required.into()).then(|| format!("the quota of {namespace} allows {available} more ConfigMaps, and the check needs {required}"))
+}

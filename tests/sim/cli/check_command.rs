@@ -1,0 +1,121 @@
+//! `check` measures what it may, and distinguishes a denial from a failure.
+
+use kperf_tests::{
+    kperf,
+    report_assertions::{finding, metrics},
+};
+use serde_json::Value;
+
+const SHORT: &str = "check --sim=pods=0 --duration=2s --scale=2";
+const ALL: [&str; 7] = [
+    "get",
+    "lifecycle/create",
+    "lifecycle/delete",
+    "list",
+    "patch",
+    "pod admission",
+    "watch",
+];
+
+/// Returns the output and the report. The exit code is not checked, because a busy machine may delay a request for a second.
+fn check(flag: &str) -> (String, Value) {
+    let kperf = kperf!();
+    let arguments = Vec::from_iter(SHORT.split(' ').chain([flag, "--output=json=r.json"]));
+    (kperf.run(&arguments).text(), kperf.json("r.json"))
+}
+
+fn operations(report: &Value) -> Vec<&str> {
+    let series = report["series"].as_array().unwrap().iter();
+    let mut names: Vec<_> = series
+        .map(|series| series["name"].as_str().unwrap())
+        .collect();
+    names.sort_unstable();
+    names
+}
+
+#[test]
+fn measures_every_operation() {
+    let (text, report) = check("--seed=1");
+    assert_eq!(operations(&report), ALL);
+    assert_eq!(report["overall"]["failed"], 0, "{text}");
+    assert_eq!(finding(&report, "input/warning"), None);
+    assert_eq!(metrics(&report, "round_trip").len(), 1);
+    for part in [
+        "check: 60 req/s for 2 s in a new namespace",
+        "most time in",
+        "watch delivery",
+        "1 namespace",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}
+
+#[test]
+fn skips_only_denied_operations() {
+    let without =
+        |skipped: &[&str]| Vec::from_iter(ALL.into_iter().filter(|name| !skipped.contains(name)));
+    for (fault, expected, message) in [
+        (
+            "400:create:pods",
+            without(&["pod admission"]),
+            "skipped pod admission",
+        ),
+        ("403:patch:configmaps", without(&["patch"]), "skipped patch"),
+        ("403:watch:configmaps", without(&["watch"]), "skipped watch"),
+        (
+            "403:create:namespaces",
+            without(&[]),
+            "in namespace default",
+        ),
+    ] {
+        let (text, report) = check(&format!("--sim-faults=respond={fault}"));
+        assert_eq!(operations(&report), expected, "{text}");
+        assert_eq!(report["overall"]["failed"], 0, "{text}");
+        assert!(text.contains(message), "{text}");
+    }
+}
+
+#[test]
+fn server_error_fails_the_check() {
+    let (text, report) = check("--sim-faults=respond=500:create:pods");
+    assert_eq!(operations(&report), ALL);
+    assert!(text.contains("RESULT: FAIL"), "{text}");
+}
+
+#[test]
+fn is_inconclusive_if_everything_is_denied() {
+    let denied = [
+        "create:namespaces",
+        "create:configmaps",
+        "get:configmaps",
+        "list:configmaps",
+        "create:pods",
+    ];
+    let faults = denied
+        .map(|request| format!("respond=403:{request}"))
+        .join(",");
+    let (text, _) = check(&format!("--sim-faults={faults}"));
+    assert!(text.contains("RESULT: INCONCLUSIVE"), "{text}");
+}
+
+#[test]
+fn experiment_has_a_column_for_each_operation() {
+    let arguments = ["check", "--sim=pods=0", "--duration=1s", "--vary=scale=4,5"];
+    let text = kperf!().run(&arguments).text();
+    assert!(text.contains("delete p50"), "{text}");
+}
+
+#[test]
+fn errors_name_the_fix() {
+    for (argument, fix) in [
+        ("load.yaml", "kperf-host validate load.yaml"),
+        ("--duration=1s", "at least 2s"),
+        ("--scale=0", "between 0.1 and 1000"),
+        ("--vary=rate=1,2", "kperf-host new check"),
+    ] {
+        kperf!()
+            .run(&["check", "--sim=pods=0", argument])
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[fix]);
+    }
+}
