@@ -1,4 +1,4 @@
-//! Shows the latency breakdown of each load, as a stacked chart and as tables.
+//! Shows the latency breakdown of each load, as tables and as a stacked chart.
 
 use maud::{Markup, html};
 use run_result::{Breakdown, Part};
@@ -16,7 +16,7 @@ const MAX_LOADS: usize = 10;
 const MIN_NEGATIVE: f64 = 0.02;
 
 /// Renders nothing if there are no breakdowns.
-pub(crate) fn chart(breakdowns: &[Breakdown<'_>]) -> Markup {
+pub(crate) fn render(breakdowns: &[Breakdown<'_>]) -> Markup {
     if breakdowns.is_empty() {
         return html! {};
     }
@@ -35,7 +35,10 @@ pub(crate) fn chart(breakdowns: &[Breakdown<'_>]) -> Markup {
         groups: groups.collect(),
         note,
     };
-    html! { (chart) }
+    html! {
+        div.row { @for breakdown in shown() { (load_table(breakdown)) } }
+        (chart)
+    }
 }
 
 /// Builds the bars of the baseline and of the measured period. If a component got faster, a third bar shows the changes.
@@ -86,14 +89,6 @@ fn bar_group(breakdown: &Breakdown<'_>, min_negative: f64) -> BarGroup {
         heading.push_str(&format!(" · cause: {name} ({share})"));
     }
     BarGroup { heading, bars }
-}
-
-pub(crate) fn tables(breakdowns: &[Breakdown<'_>]) -> Markup {
-    html! {
-        @if !breakdowns.is_empty() {
-            div.row { @for breakdown in breakdowns.iter().take(MAX_LOADS) { (load_table(breakdown)) } }
-        }
-    }
 }
 
 fn load_table(breakdown: &Breakdown<'_>) -> Markup {

@@ -20,6 +20,7 @@ pub(crate) type Point = (f64, f64);
 #[derive(Clone, Debug)]
 pub(crate) struct Chart {
     pub(crate) title: String,
+    pub(crate) section: Section,
     pub(crate) x: XAxis,
     /// Unit of the y axis, as in a report.
     pub(crate) unit: String,
@@ -35,6 +36,15 @@ pub(crate) struct Chart {
     pub(crate) results: Vec<(Point, Status)>,
     /// Explanations below the chart.
     pub(crate) notes: Vec<String>,
+}
+
+/// The tables that a chart follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Section {
+    Workload,
+    Components,
+    Servers,
+    Metrics,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -100,6 +110,7 @@ impl Chart {
         let has_values = |line: &Line| line.values().next().is_some();
         Self {
             title: title.to_owned(),
+            section: Section::Workload,
             x,
             unit: unit.to_owned(),
             y_extent: Vec::new(),

@@ -1,4 +1,4 @@
-//! Lays out the HTML report: the conclusion first, then charts, tables, and the details needed to reproduce the run.
+//! Lays out the HTML report: the conclusion first, then tables with their charts, and the details needed to reproduce the run.
 
 use kperf_sdk::report::Report;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -7,7 +7,7 @@ use run_result::{Breakdown, experiment::Table, workflow::Workflow};
 
 use crate::{
     breakdown,
-    chart::Chart,
+    chart::{Chart, Section},
     comparison::{self, Comparison},
     component_tables, conclusion, experiment, history, incident,
     network::NetworkResults,
@@ -73,8 +73,7 @@ fn run_content(report: &Report) -> Markup {
     let tiles = search.as_ref().map(Search::tiles);
     let tiles = tiles.or_else(|| incident::tiles(report));
     let tiles = tiles.or_else(|| operator::tiles(report));
-    let mut charts: Vec<Chart> = search.iter().map(Search::chart).collect();
-    charts.extend(ramp_charts::latency_by_offered_rate(report));
+    let mut charts = ramp_charts::latency_by_offered_rate(report);
     charts.extend(time_charts::of_run(report));
     // Percentiles over all steps of a search, or over all loads and periods of an incident, describe none of them.
     if search.is_none() {
@@ -91,21 +90,22 @@ fn run_content(report: &Report) -> Markup {
         (conclusion::result(report, &conclusion::validity_notes(report)))
         (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
-        (breakdown::chart(&diagnosed))
-        (chart_grid(&charts))
-        (component_tables::render(report))
-        (breakdown::chart(&plain))
         (incident::impact_table(report))
-        (breakdown::tables(&diagnosed))
-        @if let Some(search) = &search { (search.table()) }
+        @if let Some(search) = &search { (search.table()) (chart_grid(&[search.chart()], Section::Workload)) }
+        (breakdown::render(&diagnosed))
         @if !search.as_ref().is_some_and(Search::covers_all_phases) { (report_tables::phase_table(report)) }
+        (report_tables::distribution_table(report))
         (report_tables::series_table(report))
         (workflow_tables::render(report))
+        (chart_grid(&charts, Section::Workload))
         (user_table::render(report))
-        (breakdown::tables(&plain))
-        (report_tables::distribution_table(report))
-        (report_tables::metric_table(report))
+        (component_tables::render(report))
+        (chart_grid(&charts, Section::Components))
+        (breakdown::render(&plain))
         (report_tables::server_tables(report))
+        (chart_grid(&charts, Section::Servers))
+        (report_tables::metric_table(report))
+        (chart_grid(&charts, Section::Metrics))
     }
 }
 
@@ -121,12 +121,11 @@ fn comparison_content(report: &Report, runs: &[Report]) -> Markup {
         (conclusion::result(report, &[]))
         (tile_row(&comparison.tiles(runs)))
         (conclusion::warnings(report))
-        @if let Some(plot) = comparison.plot() { (plot) }
-        (breakdown::chart(&breakdowns))
-        (chart_grid(&charts))
         (comparison.table())
-        (breakdown::tables(&breakdowns))
+        @if let Some(plot) = comparison.plot() { (plot) }
+        (breakdown::render(&breakdowns))
         (report_tables::run_table(runs))
+        @for section in [Section::Workload, Section::Components, Section::Servers] { (chart_grid(&charts, section)) }
     }
 }
 
@@ -135,8 +134,8 @@ fn network_content(report: &Report, network: &NetworkResults<'_>) -> Markup {
         (conclusion::result(report, &[network.headline(), network.confidence_note()]))
         (tile_row(&network.tiles()))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
-        @if let Some(plot) = network.plot() { (plot) }
         (network.tables())
+        @if let Some(plot) = network.plot() { (plot) }
     }
 }
 
@@ -144,9 +143,15 @@ fn tile_row(tiles: &[Tile]) -> Markup {
     html! { dl.tiles { @for tile in tiles { (tile) } } }
 }
 
-fn chart_grid(charts: &[Chart]) -> Markup {
-    let charts = charts.iter().filter(|chart| chart.has_data());
-    html! { div.row { @for chart in charts { (chart) } } }
+fn chart_grid(charts: &[Chart], section: Section) -> Markup {
+    let charts = charts
+        .iter()
+        .filter(|chart| chart.section == section && chart.has_data());
+    let class = match section {
+        Section::Components | Section::Servers => "multiples",
+        Section::Workload | Section::Metrics => "row",
+    };
+    html! { div.(class) { @for chart in charts { (chart) } } }
 }
 
 fn page_title(

@@ -11,7 +11,7 @@ use run_result::{
 };
 
 use crate::{
-    chart::{Band, BandKind, Chart, Line, MAX_LINES, SECONDS, XAxis},
+    chart::{Band, BandKind, Chart, Line, MAX_LINES, SECONDS, Section, XAxis},
     comparison,
     stalls::Span,
     status::Status,
@@ -26,8 +26,9 @@ const TITLES: [(&str, &str); 7] = [
     (metric::COMPONENT_MEMORY.0, "memory"),
     (metric::COMPONENT_INSTANCE_CPU.0, "CPU usage by instance"),
     (metric::COMPONENT_INSTANCE_MEMORY.0, "memory by instance"),
-    ("objects", "Objects"),
+    (OBJECTS, "Objects"),
 ];
+const OBJECTS: &str = "objects";
 const COMPARED_SERIES: usize = 4;
 /// The units that fit next to an axis. Other units are part of the title.
 const AXIS_UNITS: [&str; 7] = [
@@ -56,32 +57,65 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
         let events = timeline.events.iter();
         let events = events.filter(|event| Some(&*event.component) == name);
         chart.bands.extend(events.map(|event| band(report, event)));
-        chart
+        (quantity(group[0]), chart)
     });
-    charts.collect()
+    align(charts)
 }
 
 /// Overlays compared runs, coloured by their side.
-pub(crate) fn of_comparison(runs: &[Report], axis: &XAxis) -> impl Iterator<Item = Chart> {
+pub(crate) fn of_comparison(runs: &[Report], axis: &XAxis) -> Vec<Chart> {
     let series = runs
         .iter()
         .flat_map(|run| repeat(run).zip(Timeline::from_report(run).series));
     let groups = group_by(series, |(_, series)| {
-        let mut names = TITLES.iter().take(COMPARED_SERIES).map(|(name, _)| *name);
-        names.any(|name| name == series.name).then(|| title(series))
+        (quantity(series)? < COMPARED_SERIES).then(|| title(series))
     });
-    groups.into_iter().map(|(title, group)| {
-        let unit = axis_unit(&group[0].1);
+    align(groups.into_iter().map(|(title, group)| {
+        let first = &group[0].1;
         let lines = group
             .iter()
             .map(|(run, series)| comparison::run_line(run, line_points(run, axis, &[series])));
-        Chart::new(&title, axis.clone(), unit, lines.collect())
-    })
+        (
+            quantity(first),
+            new_chart(&title, axis, first, lines.collect()),
+        )
+    }))
 }
 
-fn axis_unit(series: &TimeSeries) -> &'static str {
+/// Returns the series' index in [`TITLES`].
+fn quantity(series: &TimeSeries) -> Option<usize> {
+    TITLES.iter().position(|(name, _)| *name == series.name)
+}
+
+/// Makes small multiples: the charts of one quantity are adjacent, and have the same y axis.
+fn align(charts: impl Iterator<Item = (Option<usize>, Chart)>) -> Vec<Chart> {
+    let mut charts = Vec::from_iter(charts);
+    charts.sort_by_key(|(quantity, _)| quantity.unwrap_or(usize::MAX));
+    for group in charts.chunk_by_mut(|(a, _), (b, _)| a.is_some() && a == b) {
+        let values = group.iter().flat_map(|(_, chart)| {
+            let limits = chart.thresholds.iter().map(|(limit, _)| *limit);
+            chart.points().map(|(_, y)| y).chain(limits)
+        });
+        let max = values.reduce(f64::max);
+        for (_, chart) in group {
+            chart.y_extent.extend(max);
+        }
+    }
+    charts.into_iter().map(|(_, chart)| chart).collect()
+}
+
+fn new_chart(title: &str, axis: &XAxis, series: &TimeSeries, lines: Vec<Line>) -> Chart {
     let unit = AXIS_UNITS.into_iter().find(|unit| *unit == series.unit);
-    unit.unwrap_or_default()
+    let section = match series.name.as_str() {
+        OBJECTS => Section::Workload,
+        name if component::name_of(name, &series.labels).is_some() => Section::Components,
+        name if name.starts_with("server_") => Section::Servers,
+        _ => Section::Metrics,
+    };
+    Chart {
+        section,
+        ..Chart::new(title, axis.clone(), unit.unwrap_or_default(), lines)
+    }
 }
 
 /// Series with the same title share a chart.
@@ -117,7 +151,7 @@ fn chart(
         .iter()
         .enumerate()
         .map(|(colour, (name, series))| Line::new(name, colour, line_points(report, axis, series)));
-    let mut chart = Chart::new(title, axis.clone(), axis_unit(group[0]), lines.collect());
+    let mut chart = new_chart(title, axis, group[0], lines.collect());
 
     let mut notes = vec![resolution_note(group, components)];
     if is_histogram(group[0], components) {

@@ -80,7 +80,7 @@ impl Render for Chart {
 type Thresholds<'a> = Vec<&'a (f64, String)>;
 
 impl Chart {
-    fn points(&self) -> impl Iterator<Item = Point> + '_ {
+    pub(crate) fn points(&self) -> impl Iterator<Item = Point> + '_ {
         self.lines.iter().flat_map(Line::values)
     }
 

@@ -1,5 +1,7 @@
 //! Tests the values that the charts plot.
 
+use kperf_sdk::serde_json::json;
+
 use super::*;
 use crate::{
     chart::{Chart, Point},
@@ -255,4 +257,55 @@ fn ramp_plots_latency_by_planned_rate_and_has_no_stall() {
         [(50.0, 0.00297), (150.0, 0.00891)]
     );
     assert_eq!(stalls::detect(&report), []);
+}
+
+/// Adds the CPU usage and the memory of two components. The first two seconds have a spike.
+fn observed_report() -> Report {
+    let mut report = stalled_report();
+    let mut series = Vec::new();
+    for (component, value) in [("<a>", 1.0), ("b", 4.0)] {
+        for (name, unit) in [("component_cpu", "cores"), ("component_memory", "bytes")] {
+            let points = [(0.0, 10.0), (6.0, 1.0), (8.0, 1.0)]
+                .map(|(at, factor)| [at, at + 2.0, value, value * factor]);
+            let labels = json!({"component": component});
+            series.push(json!({"name": name, "unit": unit, "labels": labels, "points": points}));
+            let labels = [("component", component), ("statistic", "max")];
+            report.metrics.push(metric(name, value, unit, &labels));
+        }
+    }
+    report.documents.push(report::Document {
+        name: "timeline".to_owned(),
+        labels: report::Labels::new(),
+        text: json!({"series": series, "events": []}).to_string(),
+    });
+    report
+}
+
+#[test]
+fn tables_precede_their_charts() {
+    let page = render_html(observed_report(), Vec::new());
+    let parts = [
+        "<h2>Latency by request type",
+        "<strong>Response time",
+        "<h2>Components",
+        r#"class="multiples""#,
+        "<strong>&lt;a&gt;: CPU",
+        "<strong>b: CPU",
+        "<strong>&lt;a&gt;: memory",
+    ];
+    assert!(parts.map(|part| page.find(part).expect(part)).is_sorted());
+    for name in ["benchmark", "incident", "search", "network"] {
+        let page = render_html(released_report("2026-12-26", name), Vec::new());
+        assert!(
+            page.find("<table").unwrap() < page.find("<figure").unwrap(),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn components_share_the_y_axis_of_a_quantity() {
+    for title in ["<a>: memory", "b: memory"] {
+        assert_eq!(time_chart(&observed_report(), title).y_extent, [40.0]);
+    }
 }
