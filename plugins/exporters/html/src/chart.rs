@@ -49,10 +49,11 @@ pub(crate) enum Section {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum XAxis {
-    /// Seconds since the start of the run. Compared runs have no common start, so they have no wall-clock times.
+    /// Seconds since the start of the run. Compared runs have no common start, so they have no wall-clock times,
+    /// and each counts from the start of its measurement.
     Time {
         start_unix_us: Option<u64>,
-        seconds: f64,
+        span: Span,
     },
     Linear {
         title: &'static str,

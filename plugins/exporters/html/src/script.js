@@ -60,7 +60,7 @@ const addTooltip = (parent, x, fill) => {
 
 /** @type {(chart: Chart, x: number) => string} */
 const describeTime = ({ figure, plot, lines }, x) => {
-  const seconds = x * Number(figure.dataset.seconds);
+  const seconds = Number(figure.dataset.offset) + x * Number(figure.dataset.seconds);
   const start = figure.dataset.start;
   const clock = start && `${new Date(Number(start) + seconds * 1000).toISOString().slice(11, 19)} UTC`;
   const position = x * plot.clientWidth;

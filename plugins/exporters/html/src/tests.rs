@@ -124,19 +124,6 @@ fn escapes_untrusted_text_and_loads_no_external_resources() {
 }
 
 #[test]
-fn labels_the_time_before_the_first_phase() {
-    for (start_unix_us, is_labelled) in [(3_000_000, true), (1000, false)] {
-        let mut report = stalled_report();
-        report.phases = vec![report::Phase {
-            start_unix_us,
-            ..report::Phase::default()
-        }];
-        let page = render_html(report, Vec::new());
-        assert_eq!(page.contains("<span>set-up</span>"), is_labelled);
-    }
-}
-
-#[test]
 fn stall_duration_equals_max_response_time() {
     let mut report = stalled_report();
     // The stall starts in the middle of the fourth second, and the first responses after it took three seconds.

@@ -14,11 +14,12 @@ use crate::{
     stalls::{self, Span},
     status::Status,
     threshold_lines, timeline_charts,
+    units::format_duration,
 };
 
 /// With more phases, the charts do not mark them.
 const MAX_PHASE_BANDS: usize = 60;
-/// A smaller share of the axis has no space for a label.
+/// A set-up that takes a smaller share of the run stays on the time axis, which then starts at 0.
 const MIN_SETUP_SHARE: f64 = 0.05;
 /// With more concurrent loads, the latency chart omits their p50.
 const MAX_LOADS_WITH_MEDIAN: usize = 3;
@@ -30,9 +31,10 @@ const SLOWEST_TYPE_NOTE: &str =
 
 pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
     let mut loads = intervals_by_load::from_report(report);
+    let span = measurement(report);
     let axis = XAxis::Time {
         start_unix_us: Some(report.start_unix_us),
-        seconds: end_seconds(report),
+        span,
     };
     let load_count = loads.len();
     loads.truncate(MAX_LINES);
@@ -72,8 +74,15 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
         charts.push(errors);
     }
     charts.extend(timeline_charts::of_run(report, &axis));
-    let mut bands = bands(report, load_count <= 1);
-    bands.splice(..0, setup_band(report));
+    if span.start > 0.0
+        && let Some(first) = charts.iter_mut().find(|chart| chart.has_data())
+    {
+        let setup = format_duration(span.start);
+        first
+            .notes
+            .push(format!("The charts omit {setup} of set-up."));
+    }
+    let bands = bands(report, load_count <= 1);
     for chart in &mut charts {
         chart.bands.splice(..0, bands.clone());
     }
@@ -82,9 +91,13 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
 
 /// Overlays compared runs, coloured by their side. Concurrent loads get separate charts.
 pub(crate) fn of_comparison(runs: &[Report]) -> Vec<Chart> {
+    let lengths = runs.iter().map(|run| measurement(run).seconds());
     let axis = XAxis::Time {
         start_unix_us: None,
-        seconds: runs.iter().map(end_seconds).fold(0.0, f64::max),
+        span: Span {
+            start: 0.0,
+            end: lengths.fold(0.0, f64::max),
+        },
     };
     let mut by_name: BTreeMap<String, Vec<(&Report, Load<'_>)>> = BTreeMap::new();
     for run in runs {
@@ -101,7 +114,7 @@ pub(crate) fn of_comparison(runs: &[Report]) -> Vec<Chart> {
         let chart = |title: &str, unit, points: fn(&Load<'_>) -> Vec<Point>| {
             let lines = loads
                 .iter()
-                .map(|(run, load)| comparison::run_line(run, points(load)));
+                .map(|(run, load)| compared_line(run, points(load)));
             let title = format!("{title}{suffix}");
             Chart::new(&title, axis.clone(), unit, lines.collect())
         };
@@ -115,6 +128,25 @@ pub(crate) fn of_comparison(runs: &[Report]) -> Vec<Chart> {
     }
     charts.extend(timeline_charts::of_comparison(runs, &axis));
     charts
+}
+
+/// Shifts the points of a compared run, so that its measurement starts at 0.
+pub(crate) fn compared_line(run: &Report, points: Vec<Point>) -> Line {
+    let start = measurement(run).start;
+    let points = points.into_iter().map(|(x, y)| (x - start, y));
+    comparison::run_line(run, points.collect())
+}
+
+/// Returns the run without a long set-up: the time before the first phase, which includes a warm-up.
+pub(crate) fn measurement(report: &Report) -> Span {
+    let end = end_seconds(report);
+    let phases = report.phases.iter().map(|phase| phase.start_unix_us);
+    let start = phases
+        .min()
+        .map(|start| Span::of(report, start, 0).start.floor())
+        .filter(|start| (MIN_SETUP_SHARE * end..end).contains(start))
+        .unwrap_or(0.0);
+    Span { start, end }
 }
 
 fn end_seconds(report: &Report) -> f64 {
@@ -215,18 +247,6 @@ fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
         .map(|(name, count)| (std::cmp::Reverse(count), name))
         .collect();
     by_count.into_iter().map(|(_, name)| name).collect()
-}
-
-/// Labels the time before the first phase, which includes a warm-up.
-fn setup_band(report: &Report) -> Option<Band> {
-    let starts = report.phases.iter().map(|phase| phase.start_unix_us);
-    let end = Span::of(report, starts.min()?, 0).start;
-    (end > MIN_SETUP_SHARE * end_seconds(report)).then(|| Band {
-        span: Span { start: 0.0, end },
-        label: "set-up".to_owned(),
-        name: "set-up".to_owned(),
-        kind: BandKind::Phase(Status::Neutral),
-    })
 }
 
 /// Returns the incident, or else the phases and the stalls of a run without concurrent loads.

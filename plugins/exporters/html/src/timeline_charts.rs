@@ -12,9 +12,9 @@ use run_result::{
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, MAX_LINES, SECONDS, Section, XAxis},
-    comparison,
     stalls::Span,
     status::Status,
+    time_charts::{compared_line, measurement},
     units::{format_duration, format_value},
 };
 
@@ -47,6 +47,7 @@ const MIN_GAP_SECONDS: f64 = 0.01;
 
 pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
     let timeline = Timeline::from_report(report);
+    let start = measurement(report).start;
     let all_components = Component::from_report(report);
     let groups = group_by(&timeline.series, |series| Some(title(series)));
     let charts = groups.iter().map(|(title, group)| {
@@ -55,7 +56,8 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
         components.retain(|component| Some(component.name) == name);
         let mut chart = chart(report, title, axis, group, &components);
         let events = timeline.events.iter();
-        let events = events.filter(|event| Some(&*event.component) == name);
+        let events = events
+            .filter(|event| Some(&*event.component) == name && elapsed(report, event.at) >= start);
         chart.bands.extend(events.map(|event| band(report, event)));
         (quantity(group[0]), chart)
     });
@@ -74,7 +76,7 @@ pub(crate) fn of_comparison(runs: &[Report], axis: &XAxis) -> Vec<Chart> {
         let first = &group[0].1;
         let lines = group
             .iter()
-            .map(|(run, series)| comparison::run_line(run, line_points(run, axis, &[series])));
+            .map(|(run, series)| compared_line(run, line_points(run, &[series])));
         (
             quantity(first),
             new_chart(&title, axis, first, lines.collect()),
@@ -150,7 +152,7 @@ fn chart(
     let lines = named
         .iter()
         .enumerate()
-        .map(|(colour, (name, series))| Line::new(name, colour, line_points(report, axis, series)));
+        .map(|(colour, (name, series))| Line::new(name, colour, line_points(report, series)));
     let mut chart = new_chart(title, axis, group[0], lines.collect());
 
     let mut notes = vec![resolution_note(group, components)];
@@ -203,19 +205,20 @@ fn line_name(series: &TimeSeries, leaders: &[&str]) -> String {
     }
 }
 
-fn line_points(report: &Report, axis: &XAxis, series: &[&TimeSeries]) -> Vec<(f64, f64)> {
+fn line_points(report: &Report, series: &[&TimeSeries]) -> Vec<(f64, f64)> {
+    let span = measurement(report);
     let is_rate = series[0].unit == "cores" || series[0].unit.ends_with("per-second");
     let (mut line, mut previous_end) = (Vec::new(), f64::INFINITY);
     for point in points(series) {
         let (start, end) = (elapsed(report, point.start), elapsed(report, point.end));
-        let is_after_run = matches!(axis, XAxis::Time { seconds, .. } if start > *seconds);
-        if end < -MIN_GAP_SECONDS || is_after_run {
+        let x = if is_rate { start.midpoint(end) } else { end };
+        if x < span.start || start > span.end {
             continue;
         }
         if start > previous_end + MIN_GAP_SECONDS {
             line.push((previous_end, f64::NAN));
         }
-        line.push((if is_rate { start.midpoint(end) } else { end }, point.max));
+        line.push((x, point.max));
         previous_end = end;
     }
     line

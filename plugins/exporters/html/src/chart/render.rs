@@ -36,15 +36,17 @@ impl Render for Chart {
             y: self.y_scale(&thresholds),
         };
         let (start_ms, seconds) = match self.x {
-            XAxis::Time { start_unix_us, .. } => {
-                (start_unix_us.map(|us| us / 1000), Some(plot.x.max()))
-            }
+            XAxis::Time { start_unix_us, .. } => (
+                start_unix_us.map(|us| us / 1000),
+                Some(plot.x.max() - plot.x.min()),
+            ),
             _ => (None, None),
         };
+        let offset = seconds.map(|_| plot.x.min());
         let is_phase = |band: &Band| matches!(band.kind, BandKind::Phase(_));
         let has_top_labels = !self.markers.is_empty() || self.bands.iter().any(is_phase);
         html! {
-            figure.chart.time[seconds.is_some()] data-start=[start_ms] data-seconds=[seconds] {
+            figure.chart.time[seconds.is_some()] data-start=[start_ms] data-offset=[offset] data-seconds=[seconds] {
                 figcaption {
                     strong { (self.title) @if plot.y.is_log { " " small { "log scale" } } }
                     (self.legend())
@@ -94,7 +96,7 @@ impl Chart {
 
     fn x_scale(&self) -> Scale {
         match &self.x {
-            XAxis::Time { seconds, .. } => Scale::time(*seconds),
+            XAxis::Time { span, .. } => Scale::time(span.start, span.end),
             XAxis::Linear { .. } => Scale::linear(self.points().map(|(x, _)| x), STEPS + 2.0),
             XAxis::Levels { levels, .. } => Scale::levels(levels.iter().map(|(x, _)| *x).collect()),
             XAxis::Categories { labels, .. } => Scale::categories(labels.len()),

@@ -120,16 +120,16 @@ impl Scale {
         }
     }
 
-    /// Returns a scale from 0 to `seconds`, with ticks at round durations.
-    pub(super) fn time(seconds: f64) -> Self {
-        let max = seconds.max(1.0);
-        let min_step = max / MAX_TIME_STEPS;
+    /// Returns a scale from `min` to `max` seconds, with ticks at round durations.
+    pub(super) fn time(min: f64, max: f64) -> Self {
+        let max = max.max(min + 1.0);
+        let min_step = (max - min) / MAX_TIME_STEPS;
         let mut steps = TIME_STEPS.into_iter().map(f64::from);
         let step = steps.find(|step| *step >= min_step);
         let step = step.unwrap_or_else(|| (min_step / DAY_SECONDS).ceil() * DAY_SECONDS);
-        let ticks = 0..=(max / step) as u32;
+        let ticks = (min / step).ceil() as u32..=(max / step) as u32;
         Self {
-            min: 0.0,
+            min,
             max,
             is_log: false,
             ticks: ticks.map(|tick| f64::from(tick) * step).collect(),
@@ -237,8 +237,8 @@ mod tests {
 
     #[test]
     fn time_scale_has_ticks_at_round_durations() {
-        assert_eq!(Scale::time(20.3).ticks, [0.0, 5.0, 10.0, 15.0, 20.0]);
-        assert_eq!(Scale::time(3600.0).ticks[1], 600.0);
-        assert!(Scale::time(1.8e10).ticks.len() <= 9);
+        assert_eq!(Scale::time(0.0, 20.3).ticks, [0.0, 5.0, 10.0, 15.0, 20.0]);
+        assert_eq!(Scale::time(0.0, 3600.0).ticks[1], 600.0);
+        assert!(Scale::time(0.0, 1.8e10).ticks.len() <= 9);
     }
 }

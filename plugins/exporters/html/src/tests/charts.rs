@@ -309,3 +309,29 @@ fn components_share_the_y_axis_of_a_quantity() {
         assert_eq!(time_chart(&observed_report(), title).y_extent, [40.0]);
     }
 }
+
+#[test]
+fn time_axis_omits_a_long_setup() {
+    let report = Report {
+        intervals: intervals("load", 6000, &[5; 4]),
+        phases: vec![report::Phase {
+            start_unix_us: 6_000_000,
+            ..report::Phase::default()
+        }],
+        ..observed_report()
+    };
+    let memory = time_chart(&report, "b: memory");
+    assert_eq!(memory.lines[0].points, [(8.0, 4.0), (10.0, 4.0)]);
+    assert_eq!(memory.y_extent, [4.0]);
+    let parts = [
+        r#"data-offset="6" data-seconds="4""#,
+        r#""left:0.0%">00:00:06<small>6 s<"#,
+        "The charts omit 6 s of set-up.",
+    ];
+    assert_contains(&render_html(report.clone(), Vec::new()), &parts);
+    assert!(!render_html(observed_report(), Vec::new()).contains("set-up"));
+
+    let compared = time_charts::of_comparison(&[report, observed_report()]);
+    let starts = compared[0].lines.iter().map(|line| line.points[0].0);
+    assert_eq!(Vec::from_iter(starts), [0.5, 0.5]);
+}
