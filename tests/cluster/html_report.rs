@@ -62,7 +62,7 @@ fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
     let (time, shown_rate) = tooltip.split_once("succeeded").unwrap();
     assert!(time.contains(" UTC · "), "{tooltip}");
     assert!(
-        (shown_rate.parse::<f64>().unwrap() - rate).abs() < 0.01,
+        (shown_rate.parse::<f64>().unwrap() - rate).abs() <= rate * 0.005,
         "{rate}: {tooltip}"
     );
     assert_eq!(page["keyboard"], page["mouse"], "{page:#}");

@@ -7,7 +7,7 @@ use run_result::{Breakdown, Impact, names::metric, rates::Rates, user, workflow}
 use crate::{
     comparison,
     table::{Cell, table},
-    units::format_nanos,
+    units::{format_nanos, plain_name},
 };
 
 /// Percentile columns of every latency table.
@@ -81,7 +81,7 @@ pub(crate) fn phase_table(report: &Report) -> Markup {
 
 fn with_labels(name: &str, labels: &Labels) -> String {
     let labels = labels.iter().filter(|(_, text)| !text.is_empty());
-    let labels: Vec<String> = labels.map(|(key, text)| format!("{key}={text}")).collect();
+    let labels: Vec<String> = labels.map(|(key, text)| format!("{key}: {text}")).collect();
     if labels.is_empty() {
         name.to_owned()
     } else {
@@ -111,7 +111,7 @@ fn distinguishing_labels<'a>(
 pub(crate) fn distribution_name(distribution: &Distribution, report: &Report) -> String {
     let label_sets = report.distributions.iter().map(|other| &other.labels);
     let labels = distinguishing_labels(&distribution.labels, label_sets);
-    with_labels(&distribution.name, &labels)
+    with_labels(&plain_name(&distribution.name), &labels)
 }
 
 pub(crate) fn distribution_table(report: &Report) -> Markup {
@@ -153,7 +153,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::value(Some(metric.value), &metric.unit);
-            let name = metric.name.replace('_', " ");
+            let name = plain_name(&metric.name);
             (with_labels(&name, &metric.labels), vec![cell])
         })
         .collect();

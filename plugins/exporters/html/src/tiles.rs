@@ -7,7 +7,9 @@ use run_result::rates::Rates;
 use crate::{
     percentile_charts::main_distributions,
     status::Status,
-    units::{format_count, format_duration, format_nanos, format_percent, format_value},
+    units::{
+        format_count, format_duration, format_nanos, format_percent, format_value, plain_name,
+    },
 };
 
 #[derive(Clone, Debug)]
@@ -90,7 +92,10 @@ pub(crate) fn of_run(report: &Report) -> Vec<Tile> {
     }
     match main_distributions(report).first() {
         Some(slowest) if !has_load || requests.response_time.count == 0 => {
-            tiles.extend(Tile::percentiles(&slowest.times, &slowest.name));
+            tiles.extend(Tile::percentiles(
+                &slowest.times,
+                &plain_name(&slowest.name),
+            ));
         }
         _ if requests.sent > 0 => {
             tiles.extend(Tile::percentiles(&requests.response_time, "response time"));

@@ -6,8 +6,14 @@ use kperf_text::Amount;
 /// Stands for a value that was not measured.
 pub(crate) const MISSING: &str = "–";
 
+/// Rounds to three significant digits, but keeps all integer digits.
 pub(crate) fn format_value(value: f64, unit: &str) -> String {
-    typeset(&Amount::new(value, unit))
+    let mut amount = Amount::new(value, unit);
+    // `Amount` gives four digits to unscaled values, except for percentages.
+    if amount.unit == unit || matches!(unit, "count" | "per-second") {
+        amount.digits = Amount::new(value, "percent").digits;
+    }
+    typeset(&amount)
 }
 
 /// Formats a value with enough digits to distinguish it from its threshold.
@@ -83,6 +89,11 @@ pub(crate) fn format_percent(ratio: f64) -> String {
     format_value(ratio, "ratio")
 }
 
+/// Returns `create to ready` for `create_to_ready`.
+pub(crate) fn plain_name(name: &str) -> String {
+    name.replace('_', " ")
+}
+
 pub(crate) fn capitalise(text: &str) -> String {
     let mut text = text.to_owned();
     let starts_with_setting = text.split(' ').take(1).any(|word| word.contains('='));
@@ -108,6 +119,7 @@ fn typeset(amount: &Amount) -> String {
     }
     let unit = match &*amount.unit {
         "" => return text,
+        "times" => return format!("{text}×"),
         "us" => "µs",
         unit @ ("%" | "/s") => return format!("{text}{unit}"),
         "requests-per-second" => "req/s",
@@ -131,6 +143,8 @@ mod tests {
         assert_eq!(format_number(-1234.0), "−1,234");
         assert_eq!(format_percent(0.001), "0.1%");
         assert_eq!(format_value(2.0, "cores"), "2\u{a0}cores");
+        assert_eq!(format_value(0.1916, "times"), "0.192×");
+        assert_eq!(format_value(81.61, "per-second"), "81.6/s");
         let interval = format_with_interval(10.5e9, Some(0.35e9), "bits-per-second");
         assert_eq!(interval, "10.5\u{a0}±0.4\u{a0}Gbit/s");
     }

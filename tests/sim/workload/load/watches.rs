@@ -93,7 +93,7 @@ fn measures_watch_delivery_latency() {
         "{events} of {patches}"
     );
     let html = std::fs::read_to_string(kperf.path("page.html")).unwrap();
-    assert!(html.contains("watch_delivery"));
+    assert!(html.contains("<td>watch delivery"));
 
     let watches = series(&report, "WATCH /api/v1/namespaces/ns-1/configmaps");
     assert_eq!(watches["succeeded"], 10);
