@@ -7,6 +7,7 @@
 //! A *factor* is a varied name, a *level* one of its values, and a *variant* one combination of levels.
 
 mod commands;
+mod conditions;
 mod differences;
 mod empty_columns;
 mod execution;

@@ -27,6 +27,7 @@ use run_result::{
 };
 
 use super::{
+    conditions::{self, Hardware},
     empty_columns::MetricNames,
     journal::{Factor, Header, Progress, RunEnd, TableOptions},
 };
@@ -180,6 +181,7 @@ struct Reader {
     metric_names: MetricNames,
     warnings: RunWarnings,
     versions: BTreeMap<String, Vec<String>>,
+    hardware: Hardware,
     servers: BTreeSet<String>,
     descriptions: BTreeSet<String>,
     /// The entries of any run's environment that qualify all results.
@@ -277,6 +279,7 @@ impl Reader {
             let variant = Vec::from_iter(pairs.map(|(name, level)| format!("{name}={level}")));
             self.warnings.add(&variant.join(" "), report);
             self.record_versions(report);
+            self.hardware.add(report);
             self.metric_names.add(report);
             self.servers.insert(report.server.clone());
             self.descriptions.insert(report.description.clone());
@@ -381,7 +384,7 @@ impl Reader {
         }
         findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
-        let (mut table, mut answer, labels) =
+        let (mut table, mut answer, mut labels) =
             self.builder
                 .finish(resolved, baseline, options.fail_on_inconclusive);
         findings.splice(..0, self.metric_names.empty_column_findings(&table));
@@ -395,6 +398,8 @@ impl Reader {
             table.provenance.file_text.clone_from(&header.file_text);
             table.provenance.seed = Some(header.seed.to_string());
         }
+        labels.extend(self.hardware.into_labels());
+        labels.extend(conditions::named_levels(&table, &self.settings));
         if !self.is_interleaved {
             let note = "Unless the runs were interleaved, the changes include any drift.";
             table.notes.push(note.to_owned());

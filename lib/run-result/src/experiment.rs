@@ -4,11 +4,25 @@ pub mod formatting;
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Metric, Report};
+use kperf_report::{Document, Metric, Report};
 use serde::{Deserialize, Serialize};
 
 /// The name of the document.
 pub const DOCUMENT: &str = "experiment";
+/// The prefix of the document's labels that describe a machine.
+pub const HARDWARE_PREFIX: &str = "hardware.";
+
+/// Returns the name of the document's label that has the settings of a named level, one on each line.
+pub fn settings_label(factor: &str, level: &str) -> String {
+    format!("settings.{factor}={level}")
+}
+
+fn document(report: &Report) -> Option<&Document> {
+    report
+        .documents
+        .iter()
+        .find(|document| document.name == DOCUMENT)
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -29,10 +43,8 @@ pub struct Table {
 
 impl Table {
     pub fn from_report(report: &Report) -> Option<Self> {
-        let mut documents = report.documents.iter();
-        let document = documents.find(|document| document.name == DOCUMENT)?;
         // A benchmark may write another document of this name.
-        serde_json::from_str(&document.text)
+        serde_json::from_str(&document(report)?.text)
             .ok()
             .filter(|table: &Self| {
                 !table.rows.is_empty()
@@ -41,6 +53,17 @@ impl Table {
                         .iter()
                         .all(|plugin| plugin.world != "benchmark")
             })
+    }
+
+    /// Returns each named level, such as `dataset=large`, with its settings.
+    pub fn named_levels<'a>(&self, report: &'a Report) -> Vec<(String, Vec<&'a str>)> {
+        let levels = self.factors.iter().flat_map(|Factor { name, levels, .. }| {
+            levels.iter().filter_map(move |level| {
+                let settings = document(report)?.labels.get(&settings_label(name, level))?;
+                Some((format!("{name}={level}"), settings.lines().collect()))
+            })
+        });
+        levels.collect()
     }
 
     /// The bounds of the cell and of its baseline.

@@ -251,6 +251,27 @@ fn saved_table_of_an_experiment_has_named_cells_and_renders_again() {
 }
 
 #[test]
+fn markdown_has_the_hardware_and_the_effective_settings_of_named_values() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", "version: 1
+variables: {lists: 1, page: 1, token: a}
+experiment: {vary: {dataset: {small: {lists: 2}, large: {lists: 4, page: 5, token: hidden}}}}
+specs: [{total: $lists, requests: [{shares: 1, quorumList: {version: v1, resource: pods, limit: $page}}]}]");
+    let [_, markdown, ..] = export(
+        &kperf,
+        "run p.yaml --sim --set page=7 --column run_duration",
+        0,
+    );
+    assert_contains(
+        &markdown,
+        &[
+            "`dataset=large`: `lists=4`, `page=7`, `token=[redacted]`",
+            "**load generator:**",
+        ],
+    );
+}
+
+#[test]
 fn rejects_exporters_of_single_runs() {
     let kperf = kperf!();
     save(&kperf, &table());

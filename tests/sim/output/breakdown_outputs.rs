@@ -235,13 +235,13 @@ fn html_has_impact_tiles_chart_and_tables() {
         &[
             "p99 in incident</dt><dd><strong>5.91 s</strong><small>baseline 39.9 ms",
             "<strong>20%</strong><small>includes 20 never sent",
+            "<h2>Impact by phase</h2>",
+            "<td>APF queue (cause)</td>",
             "reads: +2.85 s per request · cause: APF queue (97%)",
             "aria-label=\"client 100 ms, APF queue 2.90 s, etcd 0 s, API server −150 ms\"",
             // The axis runs from -1 s to 4 s, and the decrease ends at 0.
             "segment apiserver\" style=\"left:17.00%;width:3.00%\"",
             "&lt;eu-west-1a&gt;",
-            "<h2>Impact by phase</h2>",
-            "<td>APF queue (cause)</td>",
         ],
     );
     for hidden in ["unaffected", "<td>added latency", "<td>impact ", "<eu-west"] {

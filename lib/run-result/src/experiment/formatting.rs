@@ -2,7 +2,10 @@
 
 use kperf_report::Report;
 
-use super::{Baseline, Bound, Cell, Change, Provenance, Row, Run, RunStatus, Table, Verdict};
+use super::{
+    Baseline, Bound, Cell, Change, HARDWARE_PREFIX, Provenance, Row, Run, RunStatus, Table,
+    Verdict, document,
+};
 use crate::{
     comparison::{ERROR_RATIO, format_change, format_interval, format_row_change},
     group_by,
@@ -284,10 +287,17 @@ impl Table {
 }
 
 impl Provenance {
-    /// Returns the seed and the versions, with their names.
-    pub fn facts(&self) -> impl Iterator<Item = (&str, String)> {
+    /// Returns the versions, the hardware and the seed, with their names.
+    pub fn facts<'a>(&'a self, report: &'a Report) -> impl Iterator<Item = (&'a str, String)> {
         let seed = self.seed.iter().map(|seed| ("seed", seed.clone()));
         let versions = self.versions.iter();
-        seed.chain(versions.map(|(name, all)| (name.as_str(), all.join(", "))))
+        let hardware = document(report)
+            .into_iter()
+            .flat_map(|document| &document.labels)
+            .filter_map(|(key, text)| Some((key.strip_prefix(HARDWARE_PREFIX)?, text.clone())));
+        versions
+            .map(|(name, all)| (name.as_str(), all.join(", ")))
+            .chain(hardware)
+            .chain(seed)
     }
 }

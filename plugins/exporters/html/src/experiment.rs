@@ -21,6 +21,9 @@ pub(crate) fn render(report: &Report, table: &Table) -> Markup {
         (conclusion::warnings(report))
         div.card.experiment-table {
             (results(&formatted))
+            @for (level, settings) in table.named_levels(report) {
+                @if !settings.is_empty() { p.note { code { (level) } " sets " code { (settings.join(", ")) } } }
+            }
             @for note in formatted.footnotes.iter().chain(&table.legend()) { p.note { (with_code_spans(note)) } }
         }
         @if !findings.is_empty() {
@@ -29,7 +32,7 @@ pub(crate) fn render(report: &Report, table: &Table) -> Markup {
         (experiment_charts::render(&formatted))
         details.card open {
             summary { "How to repeat this experiment" }
-            dl { @for (name, text) in provenance.facts() { dt { (name) } dd { (text) } } }
+            dl { @for (name, text) in provenance.facts(report) { dt { (name) } dd { (text) } } }
             @if let Some(command) = &provenance.command { h3 { "command" } pre { code { (command) } } }
             @if let Some(name) = &provenance.file_name { h3 { (name) } }
             @if let Some(text) = &provenance.file_text { pre { code { (text) } } }

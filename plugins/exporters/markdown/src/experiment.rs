@@ -19,20 +19,34 @@ pub(crate) fn write(report: &Report, table: &Table, document: &mut Document) {
     // A long table would leave no space for the warnings.
     conclusion::write_warnings(report, document);
     write_table(&formatted, document);
+    document.list("Named values", &named_levels(report, table));
     let notes = [formatted.footnotes, table.legend()].concat();
     document.list("Notes", &messages(&notes));
     document.list("Findings", &messages(&table.further_conclusions(report)));
+    let facts = table
+        .provenance
+        .facts(report)
+        .map(|(name, text)| format!("**{}:** {}", inline::message(name), inline::code(&text)));
+    document.list("Environment", &Vec::from_iter(facts));
     if let Some(command) = &table.provenance.command {
         let command = kperf_text::one_line(command, MAX_COMMAND_BYTES);
         // Unlike a fenced block, an indented block cannot be ended by its content.
         document.block(&format!("### Command\n\n    {command}"));
     }
-    let facts = table.provenance.facts();
-    let facts = Vec::from_iter(facts.map(|(name, text)| format!("{name} {text}")));
-    document.block(&format!(
-        "<sub>{}</sub>",
-        inline::message(&facts.join("; "))
-    ));
+}
+
+fn named_levels(report: &Report, table: &Table) -> Vec<String> {
+    let items = table
+        .named_levels(report)
+        .into_iter()
+        .map(|(level, settings)| {
+            let settings = match settings[..] {
+                [] => "the defaults".to_owned(),
+                _ => Vec::from_iter(settings.into_iter().map(inline::code)).join(", "),
+            };
+            format!("{}: {settings}", inline::code(&level))
+        });
+    items.collect()
 }
 
 fn messages(texts: &[impl AsRef<str>]) -> Vec<String> {

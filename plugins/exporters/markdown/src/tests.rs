@@ -379,3 +379,31 @@ fn writes_into_a_directory_and_rejects_urls() {
     assert!(text.starts_with("## ☑️ COMPLETED: nightly\n"), "{text}");
     assert_eq!(begin("http").err().unwrap().code, "wrong-kind");
 }
+
+#[test]
+fn experiment_lists_named_values_versions_and_hardware() {
+    let table = kperf_sdk::serde_json::json!({
+        "factors": [{"name": "dataset", "levels": ["small", "large"]}],
+        "rows": [{"levels": ["small"], "runs": [], "cells": []}],
+        "provenance": {"versions": {"server": ["v1.36.3"]}},
+    });
+    let report = Report {
+        documents: vec![kperf_sdk::report::Document {
+            name: "experiment".to_owned(),
+            labels: labels([
+                ("settings.dataset=small", ""),
+                ("settings.dataset=large", "pods=500\nnote=<img>"),
+                ("hardware.load generator", "2-core x86_64"),
+            ]),
+            text: table.to_string(),
+        }],
+        ..Report::default()
+    };
+    let text = render(&report, "", false);
+    for part in [
+        "- `dataset=small`: the defaults\n- `dataset=large`: `pods=500`, `note=<img>`\n",
+        "- **server:** `v1.36.3`\n- **load generator:** `2-core x86_64`\n",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}
