@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::report::Report;
-use run_result::names::metric;
+use run_result::{names::metric, rates::measured};
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis},
@@ -82,7 +82,8 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
             .notes
             .push(format!("The charts omit {setup} of set-up."));
     }
-    let bands = bands(report, load_count <= 1);
+    let mut bands = bands(report, load_count <= 1);
+    bands.retain(|band| band.span.start >= span.start);
     for chart in &mut charts {
         chart.bands.splice(..0, bands.clone());
     }
@@ -137,10 +138,10 @@ pub(crate) fn compared_line(run: &Report, points: Vec<Point>) -> Line {
     comparison::run_line(run, points.collect())
 }
 
-/// Returns the run without a long set-up: the time before the first phase, which includes a warm-up.
+/// Returns the run without a long set-up: the time before the first measured phase, which includes a warm-up.
 pub(crate) fn measurement(report: &Report) -> Span {
     let end = end_seconds(report);
-    let phases = report.phases.iter().map(|phase| phase.start_unix_us);
+    let phases = measured::phases(&report.phases).map(|phase| phase.start_unix_us);
     let start = phases
         .min()
         .map(|start| Span::of(report, start, 0).start.floor())

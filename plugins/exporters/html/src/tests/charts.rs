@@ -314,10 +314,16 @@ fn components_share_the_y_axis_of_a_quantity() {
 fn time_axis_omits_a_long_setup() {
     let report = Report {
         intervals: intervals("load", 6000, &[5; 4]),
-        phases: vec![report::Phase {
-            start_unix_us: 6_000_000,
-            ..report::Phase::default()
-        }],
+        phases: vec![
+            report::Phase {
+                settings: labels([("setup", "true")]),
+                ..report::Phase::default()
+            },
+            report::Phase {
+                start_unix_us: 6_000_000,
+                ..report::Phase::default()
+            },
+        ],
         ..observed_report()
     };
     let memory = time_chart(&report, "b: memory");
