@@ -6,7 +6,7 @@ use kperf_sdk::report::Report;
 use run_result::{names::metric, rates::measured};
 
 use crate::{
-    chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis},
+    chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, Section, XAxis},
     comparison, incident,
     intervals_by_load::{self, Load},
     percentile_charts::PERCENTILES,
@@ -75,7 +75,9 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
     }
     charts.extend(timeline_charts::of_run(report, &axis));
     if span.start > 0.0
-        && let Some(first) = charts.iter_mut().find(|chart| chart.has_data())
+        && let Some(first) = charts
+            .iter_mut()
+            .find(|chart| chart.section == Section::Workload && chart.has_data())
     {
         let setup = format_duration(span.start);
         first
