@@ -11,6 +11,7 @@ use kperf_text::seconds;
 use super::{
     breakdown::Breakdown,
     cause::{Diagnosis, MIN_CONTRIBUTOR_SHARE},
+    server_time::is_timed,
 };
 
 /// An instance is slow if its mean request duration is this multiple of the fastest instance's for the same requests, and the
@@ -40,7 +41,12 @@ impl Breakdown<'_> {
         let instances = &self.window.servers.instances;
         // The number of requests, their seconds, and the seconds that the fastest instance would have needed.
         let mut sums = BTreeMap::<&str, (f64, f64, f64)>::new();
-        for key in self.load.keys().collect::<BTreeSet<_>>() {
+        for key in self
+            .load
+            .keys()
+            .filter(|key| is_timed(key))
+            .collect::<BTreeSet<_>>()
+        {
             let latency = |instance: &InstanceDelta| {
                 let stats = instance.counters.requests.get(key);
                 stats

@@ -482,6 +482,32 @@ fn names_the_affected_instance() {
 }
 
 #[test]
+fn watches_do_not_hide_a_slow_instance() {
+    let server = |own| {
+        let watch = Planted {
+            own: 60_000.0,
+            ..Planted::default()
+        };
+        Server::default()
+            .serves("GET", REQUESTS / 2, Planted { own, ..HEALTHY })
+            .serves("WATCH", 2, watch)
+    };
+    let mut mixed = phase("GET", |index| if index % 2 == 0 { 5.0 } else { 105.0 }, 0.0);
+    mixed.series.push(Series {
+        name: "WATCH".to_owned(),
+        ..Series::default()
+    });
+    let outcome = diagnose(&[server(2.0), server(102.0)], &[&mixed]);
+    assert!(
+        outcome
+            .codes
+            .iter()
+            .any(|code| code == "diagnosis/instance"),
+        "{outcome:?}"
+    );
+}
+
+#[test]
 fn instance_without_a_last_scrape_is_named_only_if_another_is_healthy() {
     let (before, slow) = (phase("GET", |_| 5.0, 0.0), phase("GET", |_| 405.0, 0.0));
     let (before_load, before_window) = (load(&before), window(&[gets(HEALTHY)], &[&before]));
