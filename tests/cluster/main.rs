@@ -14,6 +14,7 @@
 mod api_server;
 mod benchmarks;
 mod capacity_search;
+mod check_command;
 mod cleanup_list;
 mod compare_command;
 mod deletion_preview;

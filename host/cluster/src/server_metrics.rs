@@ -14,6 +14,7 @@
 //! these metrics: a server that does not expose them yields a [`ScrapeFailure`] with the reason.
 
 mod address_scrape;
+mod connection_times;
 mod counters;
 mod delta;
 mod duplicate_series;
@@ -33,6 +34,7 @@ mod start_time;
 #[cfg(test)]
 mod tests;
 
+pub use connection_times::connection_times;
 pub use counters::{
     Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey,
     is_extension_group,

@@ -338,6 +338,10 @@ impl Intents {
         }
     }
 
+    pub fn clear_caveats(&mut self) {
+        self.caveats.clear();
+    }
+
     pub fn merge(&mut self, other: &Self) {
         for (intent, targets) in &other.groups {
             let merged = self.entry(intent.clone(), |new| {

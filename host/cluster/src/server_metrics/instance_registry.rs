@@ -219,10 +219,7 @@ impl InstanceRegistry {
             return address.clone();
         }
         let address = instance.addresses.first().map_or("", String::as_str);
-        match Timestamp::from_microsecond((instance.start_time * 1e6).round() as i64) {
-            Ok(started) => format!("{address} (started {started})"),
-            Err(_) => format!("{address} (started {:e})", instance.start_time),
-        }
+        name_with_start_time(address, instance.start_time)
     }
 
     fn count_miss(&mut self, name: &str) {
@@ -230,5 +227,12 @@ impl InstanceRegistry {
         if let Some(instance) = instances.find(|instance| instance.name == name) {
             instance.misses += 1;
         }
+    }
+}
+
+pub(super) fn name_with_start_time(address: &str, start_time: f64) -> String {
+    match Timestamp::from_microsecond((start_time * 1e6).round() as i64) {
+        Ok(started) => format!("{address} (started {started})"),
+        Err(_) => format!("{address} (started {start_time:e})"),
     }
 }

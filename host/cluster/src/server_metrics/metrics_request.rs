@@ -103,7 +103,7 @@ impl MetricsClient {
         Ok(attempt)
     }
 
-    async fn probe_start_time(
+    pub(super) async fn probe_start_time(
         &self,
         connection: &mut Connection<'_>,
     ) -> Result<Option<f64>, ScrapeError> {

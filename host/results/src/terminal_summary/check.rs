@@ -8,7 +8,7 @@ use super::{
     layout::{Field, Layout, Row, Table},
     loads, number_format, server_metrics, thresholds,
 };
-use crate::names::metric;
+use crate::names::{code, metric};
 
 const QUANTILES: [f64; 2] = [0.5, 0.99];
 /// The series of the profile in display order, each with its title.
@@ -90,8 +90,17 @@ pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
         .metric(metric::ROUND_TRIP)
         .map(number_format::seconds);
     fields.extend(round_trip.map(|time| Field::new("Round trip", time)));
+    if run_result::has_finding(report, code::SERVER_METRICS_FORBIDDEN) {
+        fields.push(Field::new(
+            "API server",
+            "no breakdown, because you may not get /metrics (see -v)",
+        ));
+    }
     fields.extend(server_metrics::fields(report, out));
-    fields.extend(loads::generator_fields(report, false));
+    // That warning has the same content.
+    if !run_result::has_finding(report, code::SELF_CHECK_SEND_LAG) {
+        fields.extend(loads::generator_fields(report, false));
+    }
     out.fields(&fields);
 }
 
@@ -107,7 +116,7 @@ fn operation_row(title: &str, series: &Series, breakdown: Option<&Breakdown<'_>>
         .filter(|_| has_server_metrics && series.succeeded > 0)
         .map(|part| {
             format!(
-                "{} {:>7}",
+                "{} ({})",
                 part.component.title(),
                 number_format::seconds(part.added)
             )

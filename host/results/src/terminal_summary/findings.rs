@@ -23,9 +23,11 @@ const MAX_NOTES: usize = 5;
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     // The finding about dropped requests has the same explanation as the note about busy clients.
     let hides_busy_clients = !out.is_verbose() && has_finding(report, code::SELF_CHECK_DROPPED);
+    // Most users of a check are tenants, who cannot grant themselves this permission.
+    let hides_forbidden_metrics = !out.is_verbose() && run_result::is_check(report);
     let findings = report.findings.iter().filter(|finding| {
-        let is_hidden_note = hides_busy_clients
-            && finding.code == code::SELF_CHECK_CLIENTS_BUSY
+        let is_hidden_note = (hides_busy_clients && finding.code == code::SELF_CHECK_CLIENTS_BUSY
+            || hides_forbidden_metrics && finding.code == code::SERVER_METRICS_FORBIDDEN)
             && finding.severity() == Some(Severity::Info);
         !is_hidden_note && !is_shown_elsewhere(finding, report)
     });

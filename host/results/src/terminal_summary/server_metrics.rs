@@ -378,14 +378,13 @@ fn webhooks(metrics: &Metrics<'_>) -> Vec<String> {
     let describe = |time: &report::Metric| {
         let selector = ["webhook", "type"].map(|name| (name, label(time, name)));
         let calls = metrics.value(metric::SERVER_WEBHOOK_CALLS, &selector);
+        let calls = calls.unwrap_or(0.0);
+        // The mean is exact, whereas the server's buckets are too wide for a p99.
         format!(
-            "{} total for {} to {}, p99 {}",
-            number_format::seconds(time.value),
-            kperf_text::count(format_number(calls.unwrap_or(0.0)), "call"),
+            "{}: mean {} in {}",
             label(time, "webhook"),
-            metrics
-                .latency_cells(metric::SERVER_WEBHOOK_LATENCY, &selector, &[0.99])
-                .concat(),
+            number_format::seconds(time.value / calls.max(1.0)),
+            kperf_text::count(format_number(calls), "call"),
         )
     };
     metrics

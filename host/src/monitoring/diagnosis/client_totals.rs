@@ -10,6 +10,8 @@ use kperf_results::{
 };
 use run_result::workflow::Workflow;
 
+use super::server_time::is_timed;
+
 /// Sums over the requests whose duration the client measures. Counts are fractional, because an
 /// interval may lie partly outside a window.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -89,7 +91,10 @@ impl<'a> Load<'a> {
 
     /// Splits the load into the series whose latency the server measures, each with its name.
     pub(crate) fn by_series(&self) -> impl Iterator<Item = (&str, Self)> {
-        let measured = self.series.iter().filter(|(key, _)| key.is_some());
+        let measured = self
+            .series
+            .iter()
+            .filter(|(key, _)| key.as_ref().is_some_and(is_timed));
         measured.map(|(key, series)| {
             let load = Self {
                 phases: self.phases.clone(),

@@ -1,28 +1,42 @@
 //! The requests that `check` sends between its set-up and its load. They find the operations that the cluster denies
-//! in the run's namespace, and measure the round trip of the network.
+//! in the run's namespace, measure the round trip of the network, and find a replica that is slow to reach.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
-use kperf_cluster::api::{ApiFailure, Cluster, Code, PreparedRequest};
+use kperf_cluster::{
+    api::{ApiFailure, Cluster, Code, PreparedRequest},
+    server_metrics::connection_times,
+};
 use kperf_generator::SharedInstances;
 use kperf_report::{Finding, Metric, Report};
 use kperf_results::names::{code, metric};
 use kperf_runtime::OpenContext;
 
 use super::{
-    generator_request_source::WeightedGenerator, phases::PreparedPhase,
+    generator_request_source::{WeightedGenerator, paced_shares},
+    phases::PreparedPhase,
     workflow_sampling::request_path,
 };
-use crate::{output::live_progress::LiveView, process::exit_code::ExitError, run::Run};
+use crate::{
+    monitoring::server_metrics::ServerMetrics, output::live_progress::LiveView,
+    process::exit_code::ExitError, run::Run,
+};
 
 /// An operation that takes longer was not denied, so the load measures it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: usize = 10;
 const MAX_VERSION_BYTES: usize = 1 << 16;
+/// A replica is slow if its median time exceeds that of the fastest replica by both of these.
+const MIN_REPLICA_RATIO: u32 = 2;
+const MIN_REPLICA_DIFFERENCE: Duration = Duration::from_millis(25);
+const MIN_REPLICA_SAMPLES: usize = 5;
 
 #[derive(Default)]
 pub(super) struct Probes {
-    skipped: Vec<String>,
+    findings: Vec<Finding>,
     round_trip: Option<Duration>,
     is_everything_denied: bool,
 }
@@ -35,30 +49,34 @@ impl Probes {
         live: &LiveView,
     ) -> Result<Self, ExitError> {
         let (runtime, cluster) = (run.runtime()?, run.session()?.cluster());
-        let probes = async {
-            let mut denials = Vec::new();
+        let (mut probes, mut allowed) = (Self::default(), phase.generators.clone());
+        let send = async {
             for entry in &phase.generators {
-                denials.push(denial(cluster, entry).await);
+                if let Some(denial) = denial(cluster, entry).await {
+                    let message = format!("skipped {}: {denial}", name(entry));
+                    live.warn(&message);
+                    probes
+                        .findings
+                        .push(Finding::warning(code::CHECK_SKIPPED, message));
+                    allowed.retain(|other| name(other) != name(entry));
+                }
             }
-            (denials, round_trip(cluster).await)
+            probes.round_trip = round_trip(cluster).await;
+            if run.job.server != ServerMetrics::Off && !run.has_own_simulator() {
+                probes
+                    .findings
+                    .extend(slow_replicas(connection_times(&run.target.server).await));
+            }
         };
-        let (denials, round_trip) = runtime.block_on(async {
+        runtime.block_on(async {
             tokio::select! {
-                results = probes => results,
-                () = run.job.stop.stopped() => (vec![None; phase.generators.len()], None),
+                () = send => {}
+                () = run.job.stop.stopped() => {}
             }
         });
-        let (mut allowed, mut skipped) = (Vec::new(), Vec::new());
-        for (entry, denial) in phase.generators.iter().zip(denials) {
-            match denial {
-                Some(denial) => skipped.push(format!("skipped {}: {denial}", name(entry))),
-                None => allowed.push(entry.clone()),
-            }
-        }
-        live.warn_all(&skipped);
-        let allowed_ratio = total_shares(&allowed) / total_shares(&phase.generators);
-        let is_everything_denied = allowed_ratio == 0.0;
-        if is_everything_denied {
+        let allowed_ratio = paced_shares(&allowed) / paced_shares(&phase.generators);
+        probes.is_everything_denied = allowed_ratio == 0.0;
+        if probes.is_everything_denied {
             // One denied request gives the run a report, whose result is inconclusive.
             phase.generators.truncate(1);
             (phase.config.total, phase.warm_up) = (Some(1), None);
@@ -66,18 +84,11 @@ impl Probes {
             phase.config.pacing = phase.config.pacing.scaled(allowed_ratio);
             phase.generators = allowed;
         }
-        Ok(Self {
-            skipped,
-            round_trip,
-            is_everything_denied,
-        })
+        Ok(probes)
     }
 
     pub(super) fn add_to(&self, report: &mut Report, run: &mut Run) {
-        let skipped = self.skipped.iter().cloned();
-        report
-            .findings
-            .extend(skipped.map(|message| Finding::warning(code::CHECK_SKIPPED, message)));
+        report.findings.extend_from_slice(&self.findings);
         report.metrics.extend(self.round_trip.map(|time| Metric {
             name: metric::ROUND_TRIP.to_string(),
             value: time.as_secs_f64(),
@@ -93,11 +104,6 @@ impl Probes {
 fn name(entry: &WeightedGenerator) -> &str {
     let name = entry.name.as_deref().or(entry.config["name"].as_str());
     name.unwrap_or_default()
-}
-
-fn total_shares(entries: &[WeightedGenerator]) -> f64 {
-    let paced = entries.iter().filter(|entry| !entry.only_holds_watches);
-    paced.map(|entry| f64::from(entry.shares)).sum()
 }
 
 /// Some control planes, such as kcp, have no pods, so a missing resource counts as denied.
@@ -145,4 +151,53 @@ async fn round_trip(cluster: &Cluster) -> Option<Duration> {
     };
     tokio::time::timeout(TIMEOUT, measure).await.ok();
     times.into_iter().min()
+}
+
+fn slow_replicas(times: BTreeMap<String, Vec<Duration>>) -> Vec<Finding> {
+    let medians: Vec<(String, Duration)> = times
+        .into_iter()
+        .filter(|(_, times)| times.len() >= MIN_REPLICA_SAMPLES)
+        .filter_map(|(instance, mut times)| {
+            times.sort_unstable();
+            Some((instance, *times.get(times.len() / 2)?))
+        })
+        .collect();
+    let fastest = medians
+        .iter()
+        .map(|(_, time)| *time)
+        .min()
+        .unwrap_or_default();
+    let limit = (fastest * MIN_REPLICA_RATIO).max(fastest + MIN_REPLICA_DIFFERENCE);
+    let describe = |(instance, time): &(String, Duration)| {
+        let [time, fastest] = [*time, fastest].map(|time| kperf_text::seconds(time.as_secs_f64()));
+        let message = format!(
+            "the API server {instance} is slow: a new connection and a trivial request took {time} (fastest server: {fastest}); \
+             check its CPU and its network path"
+        );
+        Finding::warning(code::DIAGNOSIS_INSTANCE, message)
+    };
+    medians
+        .iter()
+        .filter(|(_, time)| *time > limit)
+        .map(describe)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_only_a_consistently_slow_replica() {
+        let replicas = [
+            ("healthy", [4, 5, 5, 6, 7]),
+            ("noisy", [5, 9, 20, 900, 900]),
+            ("slow", [5, 90, 95, 99, 99]),
+        ];
+        let times =
+            replicas.map(|(name, ms)| (name.to_owned(), ms.map(Duration::from_millis).to_vec()));
+        let findings = slow_replicas(times.into());
+        assert_eq!(findings.len(), 1);
+        assert!(findings[0].message.starts_with("the API server slow "));
+    }
 }

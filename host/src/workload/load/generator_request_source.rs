@@ -120,6 +120,12 @@ impl WeightedGenerator {
     }
 }
 
+/// Returns the sum of the shares that divide the rate once the held watches have started.
+pub(super) fn paced_shares(entries: &[WeightedGenerator]) -> f64 {
+    let paced = entries.iter().filter(|entry| !entry.only_holds_watches);
+    paced.map(|entry| f64::from(entry.shares)).sum()
+}
+
 /// The context that every generator instance of a phase receives.
 #[derive(Clone, Debug)]
 pub struct PhaseContext {

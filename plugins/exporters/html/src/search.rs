@@ -86,10 +86,19 @@ impl<'a> Search<'a> {
     pub(crate) fn tiles(&self) -> Vec<Tile> {
         let format = |value| format_value(value, self.unit);
         let failure = self.lowest_failed.map_or_else(
-            || "no higher step failed".to_owned(),
+            || {
+                self.highest_passed
+                    .map_or("", |_| "no higher step failed")
+                    .to_owned()
+            },
             |value| format!("failed at {}", format(value)),
         );
-        let capacity = self.highest_passed.map_or("none".to_owned(), format);
+        // A search that has ended early reports no capacity, even if steps have passed.
+        let absent = match self.steps.iter().any(|step| step.passed) {
+            true => "not determined",
+            false => "none",
+        };
+        let capacity = self.highest_passed.map_or(absent.to_owned(), format);
         let mut tiles = vec![Tile::new("Highest passing step", capacity, failure)];
         let mut steps = self.steps.iter();
         let best = steps.rfind(|step| step.passed && Some(step.value) == self.highest_passed);

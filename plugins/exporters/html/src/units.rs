@@ -8,12 +8,7 @@ pub(crate) const MISSING: &str = "–";
 
 /// Rounds to three significant digits, but keeps all integer digits.
 pub(crate) fn format_value(value: f64, unit: &str) -> String {
-    let mut amount = Amount::new(value, unit);
-    // `Amount` gives four digits to unscaled values, except for percentages.
-    if amount.unit == unit || matches!(unit, "count" | "per-second") {
-        amount.digits = Amount::new(value, "percent").digits;
-    }
-    typeset(&amount)
+    typeset(&Amount::new(value, unit))
 }
 
 /// Formats a value with enough digits to distinguish it from its threshold.

@@ -7,7 +7,10 @@ use kperf_engine::config::{ArrivalProcess, Growth, Pacing};
 use kperf_text::one_line;
 
 use super::{request_sampling::Sample, workflow_intents::ExampleStep};
-use crate::{run::preview::truncated, workload::load::phases::PreparedPhase};
+use crate::{
+    run::preview::truncated,
+    workload::load::{generator_request_source::paced_shares, phases::PreparedPhase},
+};
 
 const MAX_PHASES: usize = 20;
 const MAX_ENTRIES: usize = 20;
@@ -79,8 +82,7 @@ fn format_phase(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
 /// One line for each entry, followed by the steps of its workflows.
 fn format_mix(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
     let entries = &phase.generators;
-    let paced = entries.iter().filter(|entry| !entry.only_holds_watches);
-    let total_shares: f64 = paced.map(|entry| f64::from(entry.shares)).sum();
+    let total_shares = paced_shares(entries);
     let mut lines = Vec::new();
     for (entry, sample) in entries.iter().zip(samples).take(MAX_ENTRIES) {
         let percent = 100.0 * f64::from(entry.shares) / total_shares;

@@ -21,7 +21,7 @@ use super::workflow_intents::{ExampleStep, WorkflowSteps};
 use crate::{
     run::run_id,
     workload::load::{
-        generator_request_source::{self, PhaseContext, WeightedGenerator},
+        generator_request_source::{self, PhaseContext, WeightedGenerator, paced_shares},
         phases::PreparedPhase,
         workflow_sampling::{request_body, request_path, simulate_successes},
     },
@@ -148,8 +148,7 @@ impl Sampler<'_> {
         }
         // In a closed loop without a total, the number of requests depends on the server.
         if sample.is_complete || self.phase.config.pacing.is_open_loop() {
-            let generators = self.phase.generators.iter();
-            let shares: f64 = generators.map(|entry| f64::from(entry.shares)).sum();
+            let shares = paced_shares(&self.phase.generators).max(self.entry.shares.into());
             let factor = f64::from(self.entry.shares) / shares * f64::from(self.runners);
             sample.intents.count_sampled_objects(factor);
         }
