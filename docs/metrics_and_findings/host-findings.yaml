@@ -400,6 +400,10 @@
       severity: [warning]
       meaning: "A benchmark's load waited at least one second for its generators to compile."
       fix: "Run `kperf-host plugin compile` first. A benchmark avoids the delay by calling `load.validate` at its start."
+    - code: check/skipped
+      severity: [warning]
+      meaning: "RBAC, an admission policy or a quota denies an operation of `check`, so the operation was not measured."
+      fix: "Use a namespace in which you have the role `edit`, or adapt the file of `kperf-host new check` to your policies."
     - code: load/watches-not-held
       severity: [warning, error]
       meaning: "Some `watchers` were never opened, or they were closed for more than half of the load. The run is inconclusive."
@@ -430,7 +434,7 @@
       fix: "Run `cleanup --run ID` when you no longer need them, or pass `--cleanup` next time."
     - code: cleanup/untracked
       severity: [info]
-      meaning: "The load created objects [without the run label](../guides/safety-and-cleanup.md#objects-that-are-not-tracked), or may have removed the label."
+      meaning: "The load created objects [without the run label](cleanup.md#objects-that-are-not-tracked), or may have removed the label."
       fix: "Delete them yourself, or create them in the run's namespace."
     - code: cleanup/note
       severity: [info]

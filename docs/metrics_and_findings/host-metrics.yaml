@@ -21,7 +21,7 @@
   by: [host]
   in: [run]
   notes: >-
-    An [audit log replay](../guides/audit-log-replay.md#results-by-user) reports these metrics, as does any generator
+    An [audit log replay](replay.md#results-by-user) reports these metrics, as does any generator
     that sets the template hint `user`. `merge` adds up the counts.
   metrics:
     - {name: user_response, in: [distributions], labels: [user], meaning: "`response` of the user's requests."}
@@ -58,6 +58,7 @@
     - {name: request_throughput, in: [run, phase], unit: requests-per-second, meaning: "Successful requests divided by `completion_period`."}
     - {name: arrival_period, unit: seconds, meaning: "How long iterations were started. Later workflow steps and held watches can make the phase longer."}
     - {name: completion_period, unit: seconds, meaning: "How long requests were sent, extended to the last successful response."}
+    - {name: round_trip, in: [run], unit: seconds, meaning: "Only in `check`: the fastest of ten requests for `/version`, before the load."}
     - {name: received_rate, in: [run], unit: bytes-per-second, meaning: "Response bodies, as received on the wire."}
     - {name: cpu, unit: seconds, meaning: "CPU time of the load generator's threads."}
     - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent."}
@@ -214,7 +215,7 @@
   by: [host]
   notes: |
     The statistic of a threshold selects the label `statistic`. The label `bound` marks an
-    [incomplete value](../guides/observe.md#incomplete-values). All values are incomplete if a gap covers the start or the end of the run. A peak is
+    [incomplete value](observe.md#incomplete-values). All values are incomplete if a gap covers the start or the end of the run. A peak is
     also incomplete after an OOM kill, or if a sample is more than 1.8 s late. The mean of a gauge is incomplete if gaps
     cover 5% of the run. Counters bridge such gaps, unless an instance ended or the endpoint has no process metrics. They
     are incomplete if a scraped process restarted.

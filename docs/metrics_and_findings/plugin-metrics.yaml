@@ -24,7 +24,7 @@
     - {name: incident_begin, unit: seconds, meaning: "Start of the incident, since the start of the run."}
     - {name: incident_end, unit: seconds, meaning: "End of the incident, since the start of the run."}
     - {name: incident_slowdown, unit: times, labels: [load], meaning: "p50 latency of a measured load during the incident, as a multiple of its baseline. For a workflow that slowed down between its requests, the p50 of its iterations."}
-    - {name: incident_degraded, unit: count, labels: [load, bound], meaning: "1 if a measured load was [degraded](../guides/incidents.md#how-the-impact-is-measured), otherwise 0."}
+    - {name: incident_degraded, unit: count, labels: [load, bound], meaning: "1 if a measured load was [degraded](incident.md#how-the-impact-is-measured), otherwise 0."}
     - {name: impact_latency, unit: seconds, labels: [load, phase, quantile], meaning: "p50 and p99 of all requests of a period, including timeouts and requests that were never sent."}
     - {name: impact_error_ratio, unit: ratio, labels: [load, phase], meaning: "Ratio of the requests of a period that failed or were never sent."}
     - {name: impact_never_sent, unit: requests, labels: [load, phase], meaning: "Requests of a period that were never sent, because all clients were busy."}

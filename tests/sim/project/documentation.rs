@@ -3,6 +3,7 @@
 
 mod commands;
 mod conclusion;
+mod generated_blocks;
 mod links;
 mod page_parser;
 mod shell_session;

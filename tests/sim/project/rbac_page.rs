@@ -1,4 +1,4 @@
-//! `docs/guides/rbac.md` covers every command. `tests/cluster/rbac.rs` checks its roles against an API server.
+//! `docs/reference/rbac.md` covers every command. `tests/cluster/rbac.rs` checks its roles against an API server.
 
 use std::collections::BTreeSet;
 

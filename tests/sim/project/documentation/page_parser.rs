@@ -31,6 +31,32 @@ pub(super) enum Step {
     Save { file: String, text: String },
     Append { file: String, text: String },
     Run(ShellCommand),
+    Show(Marker),
+}
+
+/// A comment such as `<!-- output: Steps, RESULT -->`, which precedes a generated block or image.
+#[derive(Debug, PartialEq)]
+pub(super) struct Marker {
+    pub comment: String,
+    pub kind: String,
+    pub arguments: Vec<String>,
+}
+
+impl Marker {
+    fn parse(line: &str) -> Option<Self> {
+        let content = line.strip_prefix("<!-- ")?.strip_suffix(" -->")?;
+        let (kind, arguments) = content.split_once(": ").unwrap_or((content, ""));
+        ["output", "stderr", "file", "screenshot"]
+            .contains(&kind)
+            .then(|| Self {
+                comment: line.to_owned(),
+                kind: kind.to_owned(),
+                arguments: arguments
+                    .split_terminator(", ")
+                    .map(str::to_owned)
+                    .collect(),
+            })
+    }
 }
 
 #[derive(Debug, PartialEq)]
@@ -39,8 +65,8 @@ pub(super) struct ShellCommand {
     pub script: String,
     /// From the comment `# exit code N`, or else 0.
     pub exit_code: i32,
-    /// Whether the comment `# needs …` follows the command, or precedes it on a line of its own in the same block.
-    pub has_prerequisite: bool,
+    /// From the comment `# needs …`, which follows the command, or precedes it on a line of its own in the same block.
+    pub prerequisite: Option<String>,
 }
 
 impl ShellCommand {
@@ -89,7 +115,10 @@ impl Page {
         let mut introduction = String::new();
         for block in self.blocks() {
             match block {
-                Block::Paragraph(text) => introduction = text.replace('\n', " "),
+                Block::Paragraph(text) => {
+                    steps.extend(text.lines().filter_map(Marker::parse).map(Step::Show));
+                    introduction = text.replace('\n', " ");
+                }
                 Block::Code { language, text } if language == "sh" => {
                     steps.extend(parse_commands(&text).into_iter().map(Step::Run));
                 }
@@ -146,10 +175,10 @@ fn parse_commands(block: &str) -> Vec<ShellCommand> {
         .map(str::trim)
         .filter(|line| !line.is_empty());
     let mut commands = Vec::new();
-    let mut block_has_prerequisite = false;
+    let mut block_prerequisite = None;
     while let Some(line) = lines.next() {
         if let Some(comment) = line.strip_prefix("# ") {
-            block_has_prerequisite |= comment.starts_with("needs ");
+            block_prerequisite = comment.strip_prefix("needs ").or(block_prerequisite);
             continue;
         }
         let (script, comment) = line.split_once(" # ").unwrap_or((line, ""));
@@ -169,7 +198,10 @@ fn parse_commands(block: &str) -> Vec<ShellCommand> {
         commands.push(ShellCommand {
             script,
             exit_code,
-            has_prerequisite: block_has_prerequisite || comment.starts_with("needs "),
+            prerequisite: comment
+                .strip_prefix("needs ")
+                .or(block_prerequisite)
+                .map(str::to_owned),
         });
     }
     commands
@@ -184,11 +216,11 @@ fn extracts_files_commands_and_their_comments() {
         path: PathBuf::new(),
         text: text.to_owned(),
     };
-    let run = |script: &str, exit_code, has_prerequisite| {
+    let run = |script: &str, exit_code, prerequisite: Option<&str>| {
         Step::Run(ShellCommand {
             script: script.to_owned(),
             exit_code,
-            has_prerequisite,
+            prerequisite: prerequisite.map(str::to_owned),
         })
     };
     let save = Step::Save {
@@ -199,9 +231,9 @@ fn extracts_files_commands_and_their_comments() {
         page.steps(),
         [
             save,
-            run("one  --flag", 3, false),
-            run("two", 0, true),
-            run("for i in 1; do\nthree\ndone", 0, false),
+            run("one  --flag", 3, None),
+            run("two", 0, Some("a cluster")),
+            run("for i in 1; do\nthree\ndone", 0, None),
         ]
     );
 }

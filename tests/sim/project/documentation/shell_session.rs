@@ -21,6 +21,9 @@ use super::{
 /// Programs that this suite cannot rely on, or that would install something.
 const OTHER_PROGRAMS: [&str; 4] = ["cargo", "gh", "jq", "kubectl"];
 
+/// The prerequisites that `docs/update-outputs` provides.
+const PROVIDED_FOR_OUTPUTS: [&str; 2] = ["a control plane", "iperf3"];
+
 /// The contexts that pages name. All of them lead to the simulator.
 const CONTEXTS: [&str; 2] = ["my-cluster", "prod-eu"];
 
@@ -48,6 +51,10 @@ pub(super) struct Session {
     current_context: Option<SimServer>,
     /// The simulators that the page has started.
     simulators: Vec<ChildProcess>,
+    /// Whether the current context is a real control plane, and the outputs go into the manual.
+    is_for_outputs: bool,
+    /// The standard output and the standard error of the last command.
+    pub(super) last_output: (String, String),
 }
 
 impl Session {
@@ -65,7 +72,62 @@ impl Session {
             cargo_projects: Vec::new(),
             current_context: None,
             simulators: Vec::new(),
+            is_for_outputs: false,
+            last_output: Default::default(),
         }
+    }
+
+    pub(super) fn for_outputs(kperf: Kperf, binary: &Path, kubeconfig: &Path) -> Self {
+        let session = Self::new(kperf);
+        let link = session.kperf.path(".bin/kperf-host");
+        fs::remove_file(&link).unwrap();
+        symlink(binary, link).unwrap();
+        session
+            .kperf
+            .write(".kube/config", &fs::read_to_string(kubeconfig).unwrap());
+        Self {
+            is_for_outputs: true,
+            ..session
+        }
+    }
+
+    pub(super) fn read(&self, file: &str) -> Result<String, String> {
+        fs::read_to_string(self.kperf.path(file)).map_err(|error| format!("{file}: {error}"))
+    }
+
+    /// The image starts at the charts that include `heading`, or else at the top of the page.
+    pub(super) fn screenshot(
+        &self,
+        file: &str,
+        heading: Option<&String>,
+        image: &Path,
+    ) -> Result<(), String> {
+        let mut html = self.without_directory(&self.read(file)?);
+        if let Some(heading) = heading {
+            let position = html
+                .find(heading)
+                .ok_or(format!("{file} lacks {heading:?}"))?;
+            let end = html
+                .split_at(position)
+                .0
+                .rfind(r#"<div class="row">"#)
+                .ok_or("the heading is not that of a chart")?;
+            html.replace_range(html.find("<main>").unwrap()..end, "<main>");
+        }
+        self.kperf.write(file, &html);
+        // Chromium does not start as root with its sandbox.
+        let mut chromium = self.shell(
+            "chromium --headless --disable-gpu --no-first-run --disable-sync --disable-background-networking \
+             $([ $(id -u) != 0 ] || echo --no-sandbox) --hide-scrollbars --window-size=1100,975 \
+             --screenshot=\"$IMAGE\" \"file://$PWD/$PAGE\"",
+        );
+        chromium.env("IMAGE", image).env("PAGE", file);
+        let output = ChildProcess::start(chromium).wait();
+        (output.code == Some(0)).then_some(()).ok_or(output.stderr)
+    }
+
+    fn without_directory(&self, text: &str) -> String {
+        text.replace(self.kperf.dir().to_str().unwrap(), "~")
     }
 
     pub(super) fn perform(&mut self, step: &Step) -> Result<(), String> {
@@ -76,6 +138,7 @@ impl Session {
                     .map_err(|error| format!("cannot append to {file}: {error}"))?;
                 self.kperf.write(file, &(existing + text));
             }
+            Step::Show(_) => {}
             Step::Run(command) => self
                 .enter(command)
                 .map_err(|reason| format!("{}\n{reason}", command.script))?,
@@ -87,8 +150,13 @@ impl Session {
         let words = command.words();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         self.provide_example_plugins(&words);
+        self.last_output = Default::default();
+        let prerequisite = command.prerequisite.as_deref().unwrap_or_default();
+        let is_provided = self.is_for_outputs && PROVIDED_FOR_OUTPUTS.contains(&prerequisite);
         match words.as_slice() {
-            _ if is_exempt(command, &words) => return self.check_input_files(&words),
+            _ if is_exempt(command, &words) && !is_provided => {
+                return self.check_input_files(&words);
+            }
             ["export", ..] => self.exports.extend([&command.script, "\n"]),
             ["kperf-host", "sim", flags @ ..] => self.start_simulator(flags),
             _ => return self.run(command, &words),
@@ -158,7 +226,7 @@ impl Session {
 
     /// Starts the simulator that stands in for the reader's cluster, unless it is running.
     fn ensure_current_context(&mut self) {
-        if self.current_context.is_some() {
+        if self.current_context.is_some() || self.is_for_outputs {
             return;
         }
         // Start it in another directory, so that its kubeconfig cannot replace a file of the page.
@@ -176,8 +244,12 @@ impl Session {
 
     fn run(&mut self, command: &ShellCommand, words: &[&str]) -> Result<(), String> {
         let mut script = format!("{}{}", self.exports, command.script);
-        let is_run = matches!(words, ["kperf-host", "run" | "bench" | "search", ..]);
+        let is_run = matches!(
+            words,
+            ["kperf-host", "check" | "run" | "bench" | "search", ..]
+        );
         if is_run
+            && !self.is_for_outputs
             && !words
                 .iter()
                 .any(|word| ["--dry-run", "--help", "|"].contains(word))
@@ -200,6 +272,10 @@ impl Session {
             "{:5.1} s  {}",
             started.elapsed().as_secs_f64(),
             command.script
+        );
+        self.last_output = (
+            self.without_directory(&output.stdout),
+            self.without_directory(&output.stderr),
         );
         let codes = format!(
             "expected exit code {}, got {:?}",
@@ -235,6 +311,22 @@ impl Session {
                     && !output.text().contains("RESULT: FAIL") =>
             {
                 conclusion::check_missed_regression(&self.read_runs(args))
+            }
+            [
+                "kperf-host",
+                "run",
+                ..,
+                "--tolerance",
+                _,
+                "--results-dir",
+                directory,
+            ] if has_report && !outcome.should_pass => {
+                let mut runs = self.read_runs(&[&format!("{directory}/*ms.json")]);
+                runs.sort_by_key(|run| run["labels"]["sim-faults"].to_string());
+                match output.text().contains("RESULT: FAIL") {
+                    true => Ok(()),
+                    false => conclusion::check_missed_regression(&runs),
+                }
             }
             ["kperf-host", "search", ..] if has_report => {
                 conclusion::check_search(outcome, &self.kperf.json(REPORT))
@@ -287,7 +379,7 @@ impl Session {
 /// Whether the page shows that the command needs more than the simulator: a stated prerequisite, another program, a
 /// server at a URL, or a cluster that runs a container image.
 fn is_exempt(command: &ShellCommand, words: &[&str]) -> bool {
-    command.has_prerequisite
+    command.prerequisite.is_some()
         || words
             .first()
             .is_some_and(|program| OTHER_PROGRAMS.contains(program))
@@ -325,7 +417,7 @@ fn rejects_broken_commands() {
         session.enter(&ShellCommand {
             script: format!("kperf-host {args}"),
             exit_code,
-            has_prerequisite: false,
+            prerequisite: None,
         })
     };
     let search =
