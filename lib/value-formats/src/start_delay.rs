@@ -12,7 +12,13 @@ const PERCENTILES: [usize; 5] = [50, 90, 95, 99, 100];
 /// Returns the highest possible latency of an object. `api_ns` is the difference of its own timestamps.
 pub fn upper_bound_ns(observed_ns: u64, since_request_ns: Option<u64>, api_ns: Option<u64>) -> u64 {
     let api_bound_ns = api_ns.map_or(u64::MAX, |ns| ns.saturating_add(API_RESOLUTION_NS));
-    since_request_ns.map_or(observed_ns, |ns| ns.min(api_bound_ns).max(observed_ns))
+    // The run has sent no request for an object of a controller, so only the timestamps can show that it was seen late.
+    let is_late = api_ns > Some(observed_ns.saturating_add(API_RESOLUTION_NS));
+    match since_request_ns {
+        Some(ns) => ns.min(api_bound_ns).max(observed_ns),
+        None if is_late => api_bound_ns,
+        None => observed_ns,
+    }
 }
 
 /// By how much the statistics of a distribution may be too low.
@@ -66,10 +72,11 @@ mod tests {
     }
 
     #[test]
-    fn timestamps_limit_the_effect_of_a_queued_request() {
+    fn bound_uses_the_request_and_the_timestamps() {
         let queued_ns = Some(9 * API_RESOLUTION_NS);
         assert_eq!(upper_bound_ns(50, queued_ns, Some(0)), API_RESOLUTION_NS);
         assert_eq!(upper_bound_ns(50, Some(60), Some(0)), 60);
-        assert_eq!(upper_bound_ns(50, None, Some(0)), 50);
+        assert_eq!(upper_bound_ns(50, None, Some(API_RESOLUTION_NS)), 50);
+        assert_eq!(upper_bound_ns(50, None, queued_ns), 10 * API_RESOLUTION_NS);
     }
 }

@@ -75,9 +75,9 @@ pub(super) fn samples(
     let mut samples = Samples::default();
     tracked.for_each(|object, is_preexisting| {
         let reached = index.and_then(|index| object.stamps.get(index));
-        let start = vms.start_time(object, definition.vm_name(object));
-        if let Some((start, reached)) = start.zip(reached) {
-            samples.add(object.sent_ns, &start, reached, is_preexisting);
+        let start = vms.start_and_request(object, definition.vm_name(object));
+        if let Some(((start, sent_ns), reached)) = start.zip(reached) {
+            samples.add(sent_ns, &start, reached, is_preexisting);
         }
     });
     samples

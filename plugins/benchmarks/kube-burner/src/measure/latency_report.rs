@@ -34,6 +34,11 @@ impl JobMeasurements {
         samples: &Samples,
     ) -> Option<String> {
         let samples_ns = &samples.lower_bounds_ns;
+        // A mean needs a value for every object, and an untimed object has only its bounds.
+        let latency = &match threshold.metric.as_str() {
+            "Avg" => latency_evaluation::summarise(samples_ns, latency.count + latency.missing),
+            _ => *latency,
+        };
         let measurement = tracked.definition.name;
         let subject = format!("{}: {measurement}", self.job);
         let RelatedCreations { known, possible } = tracked.creations;

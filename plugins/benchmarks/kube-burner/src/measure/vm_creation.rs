@@ -6,7 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 /// Creation times of a job's VMs by namespace and name. A VMI has the same name as its VM.
 #[derive(Debug, Default)]
-pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<Stamp>>);
+pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<(Stamp, u64)>>);
 
 impl VmCreationTimes {
     /// Omits VMs that existed before the job, because the job only started them. If several trackers have the same
@@ -30,7 +30,7 @@ impl VmCreationTimes {
             .filter(|created| created.exact || vm.sent_ns > 0);
         if let Some(created) = created.copied() {
             let key = (vm.namespace, vm.name);
-            self.0.entry(key).or_default().push(created);
+            self.0.entry(key).or_default().push((created, vm.sent_ns));
         }
     }
 
@@ -41,14 +41,27 @@ impl VmCreationTimes {
     /// Returns the time from which an object's latencies are measured: the creation of its VM, or else its own
     /// creation.
     pub(super) fn start_time(&self, object: &Tracked, vm_name: String) -> Option<Stamp> {
+        Some(self.start_and_request(object, vm_name)?.0)
+    }
+
+    /// Also returns when the run has requested that creation, or 0.
+    pub(super) fn start_and_request(
+        &self,
+        object: &Tracked,
+        vm_name: String,
+    ) -> Option<(Stamp, u64)> {
         let object_created = *object.stamps.first()?;
         let key = (object.namespace.clone(), vm_name);
         let creations = self.0.get(&key).into_iter().flatten();
         // Churn recreates VMs with the same names.
         let mut latest_first = creations.rev();
-        let vm_created =
-            latest_first.find(|vm_created| vm_created.received_ns <= object_created.received_ns);
-        Some(vm_created.copied().unwrap_or(object_created))
+        let vm_created = latest_first
+            .find(|(vm_created, _)| vm_created.received_ns <= object_created.received_ns);
+        Some(
+            vm_created
+                .copied()
+                .unwrap_or((object_created, object.sent_ns)),
+        )
     }
 }
 
