@@ -69,7 +69,7 @@ pub struct Session {
     /// The memory budget for unfinished bulk actions, with one permit per KiB.
     action_memory: Arc<Semaphore>,
     /// For how long all bulks have waited for earlier actions to finish. A plugin that one bulk blocks cannot feed the others.
-    bulk_wait: Mutex<Duration>,
+    bulk_wait: bulk::wait_time::WaitTime,
     /// Whether this session is for the host's own requests, which need no grants.
     is_unmanaged: bool,
     checks_grants: bool,
@@ -102,7 +102,7 @@ impl Session {
             stop,
             retry_policy: RetryPolicy::default(),
             retries: RetryStats::default(),
-            bulk_wait: Mutex::default(),
+            bulk_wait: Default::default(),
             action_memory: Arc::new(Semaphore::new(ACTION_MEMORY_KIB as usize)),
             is_unmanaged: false,
             checks_grants: true,

@@ -11,6 +11,7 @@
 mod pacing;
 mod recorder;
 mod run_to_completion;
+pub(super) mod wait_time;
 
 use std::{
     collections::BTreeMap,
@@ -182,7 +183,7 @@ impl Shared {
                 () = timer.sleep_until(scheduled) => {}
             }
         }
-        let due_at = Instant::now();
+        let waiting = self.session.bulk_wait.start();
         let (permit, waited) = match Arc::clone(slots).try_acquire_owned() {
             Ok(permit) => (permit, false),
             Err(_) => tokio::select! {
@@ -192,21 +193,20 @@ impl Shared {
                 permit = Arc::clone(slots).acquire_owned() => (permit.ok()?, true),
             },
         };
+        drop(waiting);
         let is_late = waited && scheduled.is_some_and(|at| Instant::now() > at + LATE_AFTER);
         let mut recorder = self.recorder.lock();
         recorder.started_actions += 1;
         let lag = scheduled.map_or(Duration::ZERO, |at| at.elapsed());
-        recorder.generator_lag = lag.saturating_sub(self.add_wait(due_at));
+        let wait = self
+            .session
+            .bulk_wait
+            .total()
+            .saturating_sub(self.earlier_wait);
+        recorder.generator_lag = lag.saturating_sub(wait);
         recorder.late += u64::from(is_late);
         recorder.starved += u64::from(is_starved && !is_late);
         Some((permit, is_late))
-    }
-
-    /// Records a wait for earlier actions. Returns the waits of all bulks since this bulk started.
-    fn add_wait(&self, since: Instant) -> Duration {
-        let mut total = self.session.bulk_wait.lock();
-        *total += since.elapsed();
-        total.saturating_sub(self.earlier_wait)
     }
 
     /// Returns the result of a push to a bulk that has stopped.
@@ -247,7 +247,7 @@ impl Bulk {
             stop_on_failure: options.stop_on_failure,
             recorder: Mutex::new(Recorder::new(pacing)),
             unfinished: Arc::default(),
-            earlier_wait: *session.bulk_wait.lock(),
+            earlier_wait: session.bulk_wait.total(),
         });
         let (queue, actions) = mpsc::channel(QUEUE_CAPACITY);
         let dispatcher = tokio::spawn(dispatch(Arc::clone(&shared), pacing, in_flight, actions));
@@ -301,13 +301,13 @@ impl Bulk {
             self.shared.recorder.lock().actions += 1;
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
             let memory = Arc::clone(&self.shared.session.action_memory);
-            let requested_at = Instant::now();
+            let waiting = self.shared.session.bulk_wait.start();
             let memory_permit = tokio::select! {
                 biased;
                 () = self.shared.stopped() => return self.shared.stopped_push(),
                 acquired = memory.acquire_many_owned(action.size_kib()) => acquired,
             };
-            self.shared.add_wait(requested_at);
+            drop(waiting);
             // The semaphore is never closed.
             let Ok(memory_permit) = memory_permit else {
                 return self.shared.stopped_push();
