@@ -394,7 +394,7 @@
     --vc-affinity: {value: a=marker, effect: {more: request verb=create marker}}
     --kwok-image: {value: marker, effect: {more: request verb=create marker}}
     --nodes-timeout: {value: 1ms, effect: {fewer: request verb=create /jobs}}
-    --eks: {effect: {more: request aws}}
+    --eks: {} # The simulator has no EKS nodes, which the run reports.
 
 # Experiment
 - inputs:

@@ -339,7 +339,7 @@
     step.set:
       at: request/steps/2
       value: {/data/a: marker}
-      given: {request/steps/1/capture: {object: ""}, request/steps/2: {verb: update, manifest: $object, dryRun: true}}
+      given: {request/steps/1: {verb: get, manifest: *existing, capture: {object: ""}}, request/steps/2: {verb: update, manifest: $object, dryRun: true}}
       effect: *marker
 - at: request/steps/1/retry
   given:
@@ -485,7 +485,7 @@
     group.tolerations: {value: [{key: marker}], effect: *inJob}
     group.labels: {value: {a: marker}, effect: *inJob}
     group.resources: {value: {limits: {cpu: 123m}}, effect: {more: request /jobs 123m}}
-    group.serviceAccount: {value: marker, effect: *marker}
+    group.serviceAccount: {value: default, given: {--namespace: ns-0}, effect: {more: 'request /jobs "serviceAccountName":"default"'}}
     group.ownerReference: {value: "v1:ConfigMap:marker:1234", effect: *marker}
     group.reportParts: {value: 8, effect: {more: request verb=create /configmaps}}
 
