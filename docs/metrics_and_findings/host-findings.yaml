@@ -400,6 +400,10 @@
       severity: [warning]
       meaning: "A benchmark's load waited at least one second for its generators to compile."
       fix: "Run `kperf-host plugin compile` first. A benchmark avoids the delay by calling `load.validate` at its start."
+    - code: check/denied
+      severity: [error]
+      meaning: "Every operation of `check` is denied. The run is inconclusive, and has no thresholds."
+      fix: "Use a namespace in which you have the role `edit`."
     - code: check/skipped
       severity: [warning]
       meaning: "RBAC, an admission policy or a quota denies an operation of `check`, so the operation was not measured."

@@ -368,6 +368,7 @@ impl<'a> Resolver<'a> {
         ]
         .concat();
         let job = Job {
+            is_check: matches!(request.input, Input::Check(_)),
             labels: request.labels.clone(),
             variable_facts: common.variable_facts(files),
             setup,

@@ -82,6 +82,7 @@ pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
             &FindingCode(&finding.code),
             code::TARGET_AWAY
                 | code::LOAD_WATCHES_NOT_HELD
+                | code::CHECK_DENIED
                 | code::RUN_TIMEOUT
                 | code::SELF_CHECK_NO_SUCCESS
                 | code::SELF_CHECK_DROPPED
@@ -176,6 +177,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     }
     abort
         .or_else(|| load_failure(report))
+        .or_else(|| finding_outcome(report, code::CHECK_DENIED, Outcome::Inconclusive))
         .or(no_success.filter(|_| !has_failed))
         .or(unmet)
         .or_else(|| unfinished_workflow(report))

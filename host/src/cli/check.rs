@@ -27,6 +27,8 @@ use crate::{
   kperf-host check --dry-run
   # Run a short check of the simulator, and write a report
   kperf-host check --sim --duration 3s --output html=check.html")]
+// The check always deletes its objects.
+#[command(mut_arg("cleanup", |arg| arg.hide(true)))]
 pub struct CheckArgs {
     #[command(flatten)]
     given: GivenFlags,

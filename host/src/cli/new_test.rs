@@ -14,9 +14,8 @@ use crate::{
 #[command(after_long_help = "Examples:
   # List the examples
   kperf-host new
-  # Write load.yaml, and run it against the simulator
-  kperf-host new load
-  kperf-host run load.yaml --sim --duration 2s")]
+  # Write load.yaml
+  kperf-host new load")]
 pub struct NewArgs {
     /// Example to write as NAME.yaml [default: list the examples].
     #[arg(value_parser = PossibleValuesParser::new(TESTS.iter().chain(INCIDENTS).map(|example| example.name)), hide_possible_values = true)]
@@ -66,7 +65,7 @@ const INCIDENTS: &[Example] = &[
     example!("noisy-neighbour", "incidents/", ["noisy-neighbour.yaml"], "--dry-run", "one tenant holds all APF seats"),
     example!("own-level", "incidents/", ["own-level.yaml"], "--dry-run", "a noisy neighbour, and a dedicated APF priority level"),
     example!("pending-pods", "incidents/", ["pending-pods.yaml"], "--sim", "thousands of pods are unschedulable"),
-    example!("restart", "incidents/", ["restart.yaml"], "--set command=./restart-api-server --allow ./restart-api-server --dry-run",
+    example!("restart", "incidents/", ["restart.yaml"], "--set command=./YOUR-SCRIPT --allow ./YOUR-SCRIPT --dry-run",
         "your script restarts the API server, and all clients relist"),
     example!("slow-webhook", "incidents/", ["slow-webhook.yaml"], "--dry-run", "an admission webhook becomes slow"),
 ];

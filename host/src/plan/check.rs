@@ -6,12 +6,13 @@ use std::{path::Path, time::Duration};
 
 use anyhow::Context as _;
 use kperf_text::Amount;
+use run_result::READ_ONLY_SUFFIX;
 use serde_json::json;
 
 use self::permissions::Permissions;
-use super::{Mode, Resolver, RunPlan, Warning, load::Schedule};
+use super::{Mode, Resolver, RunPlan, RunRequest, load::Schedule};
 use crate::{
-    input::profile::{self, LoadSpec},
+    input::profile::{self, LoadSpec, Profile},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
 };
@@ -21,8 +22,6 @@ const PROFILE: &str = include_str!("../../templates/check/check.yaml");
 const RESIDENT_OBJECTS: u32 = 30;
 /// The size of a stored revision, with its metadata and with the updates of a ResourceQuota that it may cause.
 const REVISION_BYTES: f64 = 5500.0;
-/// The number of the profile's entries that share its rate. The workflow has two requests, and two entries store a revision.
-const ENTRIES: f64 = 5.0;
 /// With fewer iterations, an operation could lack samples, because the entries are selected at random.
 const MIN_ITERATIONS: f64 = 50.0;
 
@@ -40,84 +39,140 @@ impl Resolver<'_> {
                 item.source()
             );
         }
-        let mut profile = profile::parse(PROFILE, Path::new("check"), false)
-            .or_exit(Exit::Failure)?
-            .profile;
-        let spec = profile
-            .specs
-            .first_mut()
-            .context("the check has no load")
-            .or_exit(Exit::Failure)?;
-        spec.rate = spec.rate.map(|rate| rate * options.scale);
-        let default_duration = spec.duration.unwrap_or_default().unsigned_abs();
-        let duration = options.duration.unwrap_or(default_duration);
-        spec.duration = Some(
-            duration
-                .try_into()
-                .context("--duration")
-                .or_exit(Exit::Usage)?,
-        );
-        let rate = spec.rate.unwrap_or_default();
-        if rate * duration.as_secs_f64() < MIN_ITERATIONS {
-            bail_usage!(
-                "--duration is too short to sample every operation; at this --scale, use at least {}s",
-                (MIN_ITERATIONS / rate).ceil()
-            );
-        }
-
+        let mut check = Check::new(options)?;
         let mut request = self.request.clone();
-        if request.mode != Mode::Validate {
-            let permissions = Permissions::query(&request.target()?, request.namespace.as_deref())?;
-            let rate_per_entry = rate / ENTRIES;
-            let (request_rate, revisions) = match &permissions.write_denial {
-                Some(reason) => {
-                    (self.warn)(Warning::General(format!(
-                        "skipped create, patch, delete and watch delivery, and get and list read one existing ConfigMap: {reason}; \
-                         select a namespace that you may edit with --namespace"
-                    )));
-                    profile.common.setup.clear();
-                    remove_writes(spec);
-                    spec.rate = Some(rate_per_entry * spec.entries.len() as f64);
-                    (spec.rate.unwrap_or_default(), 0.0)
+        let queried = Permissions::query(
+            &request.target()?,
+            request.namespace.as_deref(),
+            options.scale,
+        );
+        let permissions = match queried {
+            // The preview warns about the target. An experiment may start its cluster later.
+            Err(error) if error.exit == Exit::Target && request.mode != Mode::Execute => {
+                Permissions {
+                    namespace: request.namespace.take(),
+                    write_denial: None,
                 }
-                None => {
-                    let seconds = (duration + profile.warm_up.unwrap_or_default()).as_secs_f64();
-                    (
-                        rate + rate_per_entry,
-                        f64::from(RESIDENT_OBJECTS) + 2.0 * rate_per_entry * seconds,
-                    )
-                }
-            };
-            let namespace = permissions.namespace.as_ref();
-            terminal::print_message(format_args!(
-                "check: {} req/s for {} s in {}; writes about {} MB to etcd",
-                Amount::new(request_rate, ""),
-                duration.as_secs_f64(),
-                namespace.map_or_else(
-                    || "a new namespace".to_owned(),
-                    |name| format!("namespace {name}")
-                ),
-                Amount::new(revisions * REVISION_BYTES / 1e6, ""),
-            ));
-            request.namespace = permissions.namespace;
+            }
+            queried => queried?,
+        };
+        let skipped_writes = permissions.write_denial.map(|reason| {
+            format!(
+                "skipped create, patch, delete and watch delivery, and get and list read one existing ConfigMap: {reason}; \
+                 select another namespace with --namespace"
+            )
+        });
+        if let Some(message) = &skipped_writes {
+            terminal::warn(message);
+            check.remove_writes();
         }
-        let mut plan =
-            Resolver::new(&request, self.plugins, self.warn).load(profile, Schedule::Profile)?;
-        plan.job.is_check = true;
+        request.namespace = permissions.namespace;
+        terminal::print_message(check.describe(&request));
+        let resolver = Resolver::new(&request, self.plugins, self.warn);
+        let mut plan = resolver.load(check.into_profile()?, Schedule::Profile)?;
+        plan.job.skipped_writes = skipped_writes;
         Ok(plan)
     }
 }
 
-/// Leaves the requests that need no objects of the run. Kubernetes publishes its CA certificate in every namespace.
-fn remove_writes(spec: &mut LoadSpec) {
-    let collection = "/api/v1/namespaces/$namespace/configmaps";
-    spec.entries.retain_mut(|entry| {
-        let path = match entry.name.as_deref() {
-            Some("get") => format!("{collection}/kube-root-ca.crt"),
-            Some("list") => format!("{collection}?limit=1"),
-            name => return name == Some("pod admission"),
-        };
-        entry.config = Some(json!({ "path": path }));
-        true
-    });
+struct Check {
+    /// Without its only spec.
+    profile: Profile,
+    spec: LoadSpec,
+    /// All entries but the watches have the same rate.
+    rate_per_entry: f64,
+    duration: Duration,
+}
+
+impl Check {
+    fn new(options: CheckOptions) -> Result<Self, ExitError> {
+        let parsed = profile::parse(PROFILE, Path::new("check"), false);
+        let mut profile = parsed.or_exit(Exit::Failure)?.profile;
+        let spec = profile.specs.pop().unwrap_or_default();
+        let rate = spec.rate.unwrap_or_default() * options.scale;
+        let duration = options
+            .duration
+            .unwrap_or(spec.duration.unwrap_or_default().unsigned_abs());
+        if rate * duration.as_secs_f64() < MIN_ITERATIONS {
+            let seconds = (MIN_ITERATIONS / rate).ceil();
+            bail_usage!(
+                "--duration is too short to sample every operation; at this --scale, use at least {seconds}s"
+            );
+        }
+        Ok(Self {
+            rate_per_entry: rate / count_paced_entries(&spec),
+            profile,
+            spec,
+            duration,
+        })
+    }
+
+    /// Leaves the requests that need no objects of the run. Kubernetes publishes its CA certificate in every namespace.
+    /// The reads get other names, so that they are not compared with those of a complete check.
+    fn remove_writes(&mut self) {
+        self.profile.description.push_str(READ_ONLY_SUFFIX);
+        self.profile.common.setup.clear();
+        let collection = "/api/v1/namespaces/$namespace/configmaps";
+        self.spec.entries.retain_mut(|entry| {
+            let name = entry.name.get_or_insert_default();
+            let path = match name.as_str() {
+                "get" => format!("{collection}/kube-root-ca.crt"),
+                "list" => format!("{collection}?limit=1"),
+                name => return name == "pod admission",
+            };
+            name.push_str(READ_ONLY_SUFFIX);
+            entry.config = Some(json!({ "path": path }));
+            true
+        });
+    }
+
+    fn rate(&self) -> f64 {
+        self.rate_per_entry * count_paced_entries(&self.spec)
+    }
+
+    fn describe(&self, request: &RunRequest) -> String {
+        let (mut request_rate, mut revisions) = (self.rate(), 0.0);
+        if !self.profile.common.setup.is_empty() {
+            // The workflow has two requests. Its create and the patch each store a revision.
+            request_rate += self.rate_per_entry;
+            let length = self
+                .duration
+                .saturating_add(self.profile.warm_up.unwrap_or_default());
+            revisions =
+                f64::from(RESIDENT_OBJECTS) + 2.0 * self.rate_per_entry * length.as_secs_f64();
+        }
+        let namespace = request.namespace.as_ref();
+        format!(
+            "check: {} req/s for {} s in {}; writes about {:.1} MB to etcd{}",
+            Amount::new(request_rate, ""),
+            self.duration.as_secs_f64(),
+            namespace.map_or_else(
+                || "a new namespace".to_owned(),
+                |name| format!("namespace {name}")
+            ),
+            revisions * REVISION_BYTES / 1e6,
+            if request.is_in_experiment {
+                " in each run"
+            } else {
+                ""
+            },
+        )
+    }
+
+    fn into_profile(mut self) -> Result<Profile, ExitError> {
+        self.spec.rate = Some(self.rate());
+        self.spec.duration = Some(
+            self.duration
+                .try_into()
+                .context("--duration")
+                .or_exit(Exit::Usage)?,
+        );
+        self.profile.specs.push(self.spec);
+        Ok(self.profile)
+    }
+}
+
+fn count_paced_entries(spec: &LoadSpec) -> f64 {
+    let names = spec.entries.iter().map(|entry| entry.name.as_deref());
+    names.filter(|name| *name != Some("watch")).count() as f64
 }

@@ -41,6 +41,8 @@ pub struct Job {
     pub description: String,
     /// Whether this is a run of `check`, which skips denied operations and breaks down the latency of each operation.
     pub is_check: bool,
+    /// Why a check creates no objects. Has been printed already.
+    pub skipped_writes: Option<String>,
     pub labels: Vec<(String, String)>,
     /// The file's variables, as entries of the report's `environment`.
     pub variable_facts: Vec<(String, String)>,
@@ -116,6 +118,7 @@ impl Job {
             id: None,
             description: String::new(),
             is_check: false,
+            skipped_writes: None,
             labels: Vec::new(),
             variable_facts: Vec::new(),
             input_warnings: InputWarnings::default(),

@@ -134,7 +134,7 @@ pub(super) fn dry_run<W: Preflight>(
 fn describe_cleanup(job: &Job) -> &'static str {
     if job.cleanup.keep {
         "cleanup: skipped (--keep), so the objects that the run creates remain"
-    } else if job.deletes_load_objects {
+    } else if job.deletes_load_objects || job.is_check {
         "cleanup: delete the objects that the run and its loads create; --keep skips the cleanup"
     } else {
         "cleanup: delete the objects that the run creates; a load's objects outside the run's namespaces need \

@@ -49,6 +49,9 @@ pub fn has_finding(report: &Report, code: &str) -> bool {
 /// The entry of a report's `environment` that marks a run of `kperf-host check`.
 pub const CHECK_KEY: &str = "check";
 
+/// Ends the description and the names of the reads of a check that may not create objects.
+pub const READ_ONLY_SUFFIX: &str = " (read-only)";
+
 pub fn is_check(report: &Report) -> bool {
     report.environment.contains_key(CHECK_KEY)
 }

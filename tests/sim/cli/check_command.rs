@@ -42,7 +42,7 @@ fn measures_every_operation() {
     assert_eq!(metrics(&report, "round_trip").len(), 1);
     for part in [
         "check: 60 req/s for 2 s in a new namespace",
-        "most time in",
+        "most time",
         "watch delivery",
         "1 namespace",
     ] {
@@ -63,6 +63,11 @@ fn skips_only_denied_operations() {
         ("403:patch:configmaps", without(&["patch"]), "skipped patch"),
         ("403:watch:configmaps", without(&["watch"]), "skipped watch"),
         (
+            "403:delete:configmaps:1",
+            without(&["lifecycle/create", "lifecycle/delete"]),
+            "skipped create and delete",
+        ),
+        (
             "403:create:namespaces",
             without(&[]),
             "in namespace default",
@@ -77,9 +82,11 @@ fn skips_only_denied_operations() {
 
 #[test]
 fn server_error_fails_the_check() {
-    let (text, report) = check("--sim-faults=respond=500:create:pods");
-    assert_eq!(operations(&report), ALL);
-    assert!(text.contains("RESULT: FAIL"), "{text}");
+    for fault in ["500:create:pods", "404:get:configmaps"] {
+        let (text, report) = check(&format!("--sim-faults=respond={fault}"));
+        assert_eq!(operations(&report), ALL);
+        assert!(text.contains("RESULT: FAIL"), "{text}");
+    }
 }
 
 #[test]
@@ -87,7 +94,7 @@ fn is_inconclusive_if_everything_is_denied() {
     let denied = [
         "create:namespaces",
         "create:configmaps",
-        "get:configmaps",
+        "get:configmaps:1",
         "list:configmaps",
         "create:pods",
     ];
@@ -99,10 +106,10 @@ fn is_inconclusive_if_everything_is_denied() {
 }
 
 #[test]
-fn experiment_has_a_column_for_each_operation() {
+fn experiment_has_columns_for_operations() {
     let arguments = ["check", "--sim=pods=0", "--duration=1s", "--vary=scale=4,5"];
     let text = kperf!().run(&arguments).text();
-    assert!(text.contains("delete p50"), "{text}");
+    assert!(text.contains("create p50"), "{text}");
 }
 
 #[test]

@@ -416,7 +416,7 @@ fn send_lag_is_no_error_in_a_run_that_passed() {
         kperf.write("stored.json", &report.to_string());
         let summary = kperf.run(&["report", "stored.json", "-o", "r.md"]).stdout;
         let markdown = fs::read_to_string(kperf.path("r.md")).unwrap();
-        assert_eq!(summary.contains("error: planted"), has_error, "{summary}");
+        assert!(summary.contains("\n  planted"), "{summary}");
         assert_eq!(markdown.contains("**Error:**"), has_error, "{markdown}");
         assert!(summary.contains("the load was delivered"), "{summary}");
     }

@@ -266,6 +266,9 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     {
         return vec![format!("{name} as capacity")];
     }
+    if run_result::is_check(report) {
+        return check_columns(report);
+    }
     let mut columns = Vec::new();
     for slowdown in named(report, metric::INCIDENT_SLOWDOWN).take(MAX_SUBJECTS) {
         let load = slowdown.label("load").unwrap_or_default();
@@ -306,17 +309,26 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     columns
 }
 
-fn workload_columns(report: &Report) -> Vec<String> {
-    let quantiles = |subject: &str| vec![format!("{subject} p50"), format!("{subject} p99")];
-    if run_result::is_check(report) {
-        let medians = crate::terminal_summary::check::operations(report).map(|(title, series)| {
+/// One read and one write stand for the others, because each column widens the intervals of all.
+fn check_columns(report: &Report) -> Vec<String> {
+    let medians = crate::terminal_summary::check::operations(report)
+        .filter(|(title, _)| matches!(*title, "list" | "create" | "pod admission"))
+        .map(|(title, series)| {
             format!(
                 "response{{name={}}} p50 as {title} p50",
                 quote(&series.name)
             )
         });
-        return quantiles("response").into_iter().chain(medians).collect();
-    }
+    let overall = ["response p50", "response p99"].map(str::to_owned);
+    overall
+        .into_iter()
+        .chain(medians)
+        .chain(["errors ratio".to_owned()])
+        .collect()
+}
+
+fn workload_columns(report: &Report) -> Vec<String> {
+    let quantiles = |subject: &str| vec![format!("{subject} p50"), format!("{subject} p99")];
     let loads: Vec<_> = loads(report).map(|(_, load)| load).collect();
     if loads.is_empty() {
         let latencies = report

@@ -2,13 +2,16 @@
 
 use kperf_formats::latency_component::Component;
 use kperf_report::{Report, Series};
-use run_result::{Breakdown, ThresholdRow, ThresholdStatus};
+use run_result::{Breakdown, READ_ONLY_SUFFIX, ThresholdRow, ThresholdStatus};
 
 use super::{
     layout::{Field, Layout, Row, Table},
     loads, number_format, server_metrics, thresholds,
 };
-use crate::names::{code, metric};
+use crate::{
+    names::{code, metric},
+    threshold::{API_SLOS_PRESET, ThresholdSpec},
+};
 
 const QUANTILES: [f64; 2] = [0.5, 0.99];
 /// The series of the profile in display order, each with its title.
@@ -24,10 +27,9 @@ const OPERATIONS: [(&str, &str); 6] = [
 /// Returns the measured operations, each with its title.
 pub(crate) fn operations(report: &Report) -> impl Iterator<Item = (&'static str, &Series)> {
     OPERATIONS.iter().filter_map(|(name, title)| {
-        let series = report
-            .series
-            .iter()
-            .find(|series| series.name == *name && series.sent > 0)?;
+        let series = report.series.iter().find(|series| {
+            series.name.trim_end_matches(READ_ONLY_SUFFIX) == *name && series.sent > 0
+        })?;
         Some((*title, series))
     })
 }
@@ -38,7 +40,11 @@ pub(super) fn pass_reason(report: &Report) -> String {
         "{} within the limits",
         kperf_text::count(measured, "operation")
     );
-    match OPERATIONS.len() - measured {
+    let has_deliveries = report
+        .distributions
+        .iter()
+        .any(|latency| latency.name == metric::WATCH_DELIVERY);
+    match OPERATIONS.len() - measured + usize::from(!has_deliveries) {
         0 => reason,
         skipped => format!("{reason}, {skipped} not measured"),
     }
@@ -81,7 +87,7 @@ pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
         )
     });
     let rows: Vec<Row> = operations.chain(deliveries).collect();
-    let mut headers = vec!["count", "failed", "p50", "p99", "most time in"];
+    let mut headers = vec!["count", "failed", "p50", "p99", "most time (mean)"];
     headers.truncate(rows.iter().map(|row| row.cells.len()).max().unwrap_or(0));
     out.limited_table(Table::new("Latency", &headers, rows), usize::MAX);
 
@@ -126,11 +132,13 @@ fn operation_row(title: &str, series: &Series, breakdown: Option<&Breakdown<'_>>
 
 /// The table of latencies already has the values of the SLOs that passed, so they share one row.
 pub(super) fn write_thresholds(report: &Report, out: &mut Layout) {
+    let slos = ThresholdSpec::parse(API_SLOS_PRESET)
+        .map_or_else(|_| Vec::new(), |preset| preset.expand(report));
     let (passed_slos, others): (Vec<_>, Vec<_>) = ThresholdRow::by_status(report)
         .into_iter()
         .partition(|row| {
             row.status == ThresholdStatus::Passed
-                && row.title.starts_with(metric::API_CALL_LATENCY.as_str())
+                && slos.iter().any(|slo| slo.expression() == row.name)
         });
     let operations = kperf_text::count(passed_slos.len(), "operation");
     let slos = passed_slos.into_iter().next().map(|first| Row {

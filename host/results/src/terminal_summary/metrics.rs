@@ -207,8 +207,9 @@ impl<'a> RowNamer<'a> {
                 Err(_) => Some(value.clone()),
             })
             .collect();
+        let name = name.replace('_', " ");
         if values.is_empty() {
-            name.to_owned()
+            name
         } else {
             format!("{name} ({})", values.join(", "))
         }

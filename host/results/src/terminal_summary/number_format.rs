@@ -27,7 +27,8 @@ pub(crate) fn count(count: u64) -> String {
 
 /// Formats a rate per second, without its unit.
 pub(crate) fn rate(rate: f64) -> String {
-    value(rate, "")
+    let decimals = usize::from(rate < 99.95);
+    group_digits(&format!("{rate:.decimals$}"))
 }
 
 pub(super) fn seconds(seconds: f64) -> String {

@@ -119,7 +119,9 @@ impl ResultLine {
 
 /// The reason of an inconclusive result that no threshold explains. The conclusion has the details.
 fn inconclusive_reason(report: &Report) -> &'static str {
-    if no_successful_request(report).is_some() {
+    if has_finding(report, code::CHECK_DENIED) {
+        "every operation is denied"
+    } else if no_successful_request(report).is_some() {
         "no request succeeded"
     } else if report.metric(metric::SEARCH_STEP).is_some() {
         "the search did not find the capacity"

@@ -342,7 +342,7 @@ fn shows_apf_webhook_storage_and_watch_metrics() {
     let text = render_report(&report, VERBOSE);
     for line in [
         "APF seats       50% of 245 in use at priority level system, queue length 12\n",
-        "Webhooks        3.00 s total for 4 calls to slow.example.com, p99 -\n",
+        "Webhooks        slow.example.com: mean 750 ms in 4 calls\n",
         "Storage         2.00 KiB (etcd database size)\n",
         "Watches         7 terminated on pods for falling behind (all clients)\n",
     ] {
@@ -424,12 +424,6 @@ fn many_phases_and_server_metrics_are_abridged() {
     };
     let names = ["server_requests", "server_requests_failed"];
     let text = render_copies(report, 20_000, &names, &["resource"]);
-    for omitted in ["(19984 more with -v)", "(19995 more with -v)"] {
-        assert!(text.contains(omitted), "{text}");
-    }
-    let row = ["n3", "3", "3", "-", "-", "-"];
-    assert!(
-        text.lines().any(|line| line.split_whitespace().eq(row)),
-        "{text}"
-    );
+    assert!(text.contains("(19984 more with -v)"), "{text}");
+    assert!(!text.contains("Server-side"), "{text}");
 }

@@ -14,9 +14,10 @@ pub const LOAD_DISTRIBUTIONS: [&str; 4] = [
 ];
 
 /// Names of all metrics and counters of a load, except for the server's own metrics and the counters by status.
-pub const LOAD_METRICS: [&str; 53] = [
+pub const LOAD_METRICS: [&str; 54] = [
     metric::ACHIEVED_RATE.as_str(),
     metric::RECEIVED_RATE.as_str(),
+    metric::ROUND_TRIP.as_str(),
     metric::REQUEST_THROUGHPUT.as_str(),
     metric::ARRIVAL_PERIOD.as_str(),
     metric::ITERATIONS_STOPPED.as_str(),

@@ -68,6 +68,7 @@ impl ThresholdSpec {
             | metric::CPU
             | metric::CPU_PER_REQUEST
             | metric::LONGEST_GAP
+            | metric::ROUND_TRIP
             | metric::SERVER_BUCKET_BOUNDARY
             | metric::SERVER_CORE_WAIT
             | metric::SERVER_CPU

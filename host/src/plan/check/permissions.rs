@@ -21,8 +21,8 @@ const NAMESPACES: Permission =
     Permission::new(&["create", "get", "delete"], "", "namespaces", false);
 const CONFIG_MAPS: Permission =
     Permission::new(&["create", "list", "delete"], "", "configmaps", true);
-/// A quota counts a deleted object until its controller has seen the deletion.
-const SHORT_LIVED_OBJECTS: u32 = 20;
+/// A quota counts a deleted object until its controller has seen the deletion. These are the deletions of two seconds at scale 1.
+const SHORT_LIVED_OBJECTS: f64 = 10.0;
 
 pub(super) struct Permissions {
     /// `None` if the run creates its namespace.
@@ -32,7 +32,11 @@ pub(super) struct Permissions {
 }
 
 impl Permissions {
-    pub(super) fn query(target: &TargetChoice, namespace: Option<&str>) -> Result<Self, ExitError> {
+    pub(super) fn query(
+        target: &TargetChoice,
+        namespace: Option<&str>,
+        scale: f64,
+    ) -> Result<Self, ExitError> {
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
         let ClusterConnection {
             cluster,
@@ -54,7 +58,7 @@ impl Permissions {
             let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
             let write_denial =
                 match creation_denial(cluster, "ConfigMap", namespace, &[CONFIG_MAPS]).await? {
-                    None => quota_shortage(cluster, namespace).await,
+                    None => quota_shortage(cluster, namespace, scale).await,
                     denial => denial,
                 };
             Ok(Self {
@@ -95,8 +99,8 @@ async fn creation_denial(
         .map(|denial| denial.message))
 }
 
-async fn quota_shortage(cluster: &Cluster, namespace: &str) -> Option<String> {
-    let required = RESIDENT_OBJECTS + SHORT_LIVED_OBJECTS;
+async fn quota_shortage(cluster: &Cluster, namespace: &str, scale: f64) -> Option<String> {
+    let required = RESIDENT_OBJECTS + (SHORT_LIVED_OBJECTS * scale.max(1.0)) as u32;
     let path = format!("/api/v1/namespaces/{namespace}/resourcequotas");
     let quotas = cluster.get_json(&path).await.ok()?;
     let available = |quota: &Value, key: &str| {
@@ -108,5 +112,5 @@ async fn quota_shortage(cluster: &Cluster, namespace: &str) -> Option<String> {
         .flat_map(|quota| ["configmaps", "count/configmaps"].map(|key| available(quota, key)))
         .flatten()
         .min()?;
-    (available < required.into()).then(|| format!("the quota of {namespace} allows {available} more ConfigMaps, and the check needs {required}"))
+    (available < required.into()).then(|| format!("the quota of {namespace} allows {available} more ConfigMaps, and the check needs {required} at this --scale"))
 }

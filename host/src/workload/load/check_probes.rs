@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use http::Method;
 use kperf_cluster::{
     api::{ApiFailure, Cluster, Code, PreparedRequest},
     server_metrics::connection_times,
@@ -25,6 +26,7 @@ use crate::{
     process::exit_code::ExitError, run::Run,
 };
 
+const WORKFLOW: &str = "lifecycle";
 /// An operation that takes longer was not denied, so the load measures it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: usize = 10;
@@ -50,10 +52,17 @@ impl Probes {
     ) -> Result<Self, ExitError> {
         let (runtime, cluster) = (run.runtime()?, run.session()?.cluster());
         let (mut probes, mut allowed) = (Self::default(), phase.generators.clone());
+        let skipped_writes = run.job.skipped_writes.clone();
+        probes
+            .findings
+            .extend(skipped_writes.map(|message| Finding::warning(code::CHECK_SKIPPED, message)));
         let send = async {
             for entry in &phase.generators {
-                if let Some(denial) = denial(cluster, entry).await {
-                    let message = format!("skipped {}: {denial}", name(entry));
+                if let Some(denial) = denial(cluster, entry, run).await {
+                    let message = format!(
+                        "skipped {}: {denial}",
+                        name(entry).replace(WORKFLOW, "create and delete")
+                    );
                     live.warn(&message);
                     probes
                         .findings
@@ -77,7 +86,12 @@ impl Probes {
         let allowed_ratio = paced_shares(&allowed) / paced_shares(&phase.generators);
         probes.is_everything_denied = allowed_ratio == 0.0;
         if probes.is_everything_denied {
-            // One denied request gives the run a report, whose result is inconclusive.
+            // One denied request gives the run a report.
+            let message = "the cluster denies every operation of the check, so nothing was measured; use --namespace to \
+                           select a namespace in which you have the role `edit`";
+            probes
+                .findings
+                .push(Finding::error(code::CHECK_DENIED, message));
             phase.generators.truncate(1);
             (phase.config.total, phase.warm_up) = (Some(1), None);
         } else {
@@ -106,14 +120,27 @@ fn name(entry: &WeightedGenerator) -> &str {
     name.unwrap_or_default()
 }
 
-/// Some control planes, such as kcp, have no pods, so a missing resource counts as denied.
-async fn denial(cluster: &Cluster, entry: &WeightedGenerator) -> Option<ApiFailure> {
-    let request = harmless_request(entry)?;
-    let failure = tokio::time::timeout(TIMEOUT, cluster.send(&request))
-        .await
-        .ok()?
-        .err()?;
-    (failure.is_denial() || failure.code == Code::NotFound).then_some(failure)
+async fn denial(cluster: &Cluster, entry: &WeightedGenerator, run: &Run) -> Option<ApiFailure> {
+    let mut requests = vec![harmless_request(entry)?];
+    if name(entry) == WORKFLOW {
+        // An object of the set-up stands in for the one that the second step deletes.
+        let path = format!(
+            "/api/v1/namespaces/{}/configmaps/{}-0",
+            run.job.setup.namespace()?,
+            run.id
+        );
+        requests.push(PreparedRequest::probe(Method::DELETE, &path, Vec::new()));
+    }
+    // Some control planes, such as kcp, have no pods. An object of the set-up must exist.
+    let may_be_missing = name(entry) == "pod admission" || run.job.skipped_writes.is_some();
+    for request in requests {
+        if let Ok(Err(failure)) = tokio::time::timeout(TIMEOUT, cluster.send(&request)).await
+            && (failure.is_denial() || failure.code == Code::NotFound && may_be_missing)
+        {
+            return Some(failure);
+        }
+    }
+    None
 }
 
 /// Returns the entry's first request. A write becomes a dry run, and a watch ends after a second.

@@ -22,6 +22,10 @@ pub(crate) fn threshold_warnings(job: &Job) -> Vec<String> {
         // A Prometheus query can have any name and labels.
         if job.prometheus.is_none() {
             warnings.extend(server_metric_warning(threshold, job.server));
+            if threshold.is_on(metric::ROUND_TRIP) && !job.is_check {
+                let expression = threshold.expression();
+                warnings.push(format!("threshold `{expression}` cannot be evaluated: only `kperf-host check` measures the round trip"));
+            }
         }
     }
     warnings

@@ -26,11 +26,11 @@ fn formats_amounts_by_unit() {
         (0.001, "ratio", "0.1%"),
         (0.123_456, "ratio", "12.3%"),
         (5.0, "percent", "5%"),
-        (499.926, "", "499.9"),
+        (499.926, "", "500"),
         (12_345.6, "requests-per-second", "12346 requests-per-second"),
-        (12.34, "per-second", "12.34/s"),
+        (12.34, "per-second", "12.3/s"),
         (1_234_567.0, "count", "1234567"),
-        (0.000_123_4, "", "0.0001234"),
+        (0.000_123_4, "", "0.000123"),
         (-0.0, "", "0"),
         (f64::INFINITY, "seconds", "+Inf"),
     ] {
@@ -59,7 +59,7 @@ fn confidence_interval_uses_unit_of_larger_value() {
         "10.5 ±0.4 Gbit/s"
     );
     assert_eq!(formatted(12.34e-6, 400e-9, "seconds"), "12.3 ±0.4us");
-    assert_eq!(formatted(2.0, 0.5, "cores"), "2.000 ±0.500 cores");
+    assert_eq!(formatted(2.0, 0.5, "cores"), "2.00 ±0.50 cores");
     assert_eq!(
         formatted(941.2e6, 0.3e6, "bits-per-second"),
         "941.2 ±0.3 Mbit/s"

@@ -214,7 +214,10 @@ fn names_missing_program_once() {
     assert_eq!(conclusion.exit, Exit::Failure);
     let text = summary_text(&conclusion);
     // A threshold has its own reason for not being evaluated.
-    let (findings, _) = text.split_once("Thresholds").unwrap();
+    let findings: String = text
+        .split("\n\n")
+        .filter(|block| !block.starts_with("Thresholds"))
+        .collect();
     assert_eq!(findings.matches("qperf not found").count(), 1, "{text}");
     assert!(text.contains("install the program"), "{text}");
 }

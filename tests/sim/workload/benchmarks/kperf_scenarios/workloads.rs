@@ -20,7 +20,8 @@ fn scenario_runs_without_a_cluster_using_sim_flag() {
             .unwrap()
             .contains("10 virtual nodes")
     );
-    output.assert_stderr_contains(&["create:nodes", "deleted node pool node10job1pod100"]);
+    assert!(!output.stderr.contains("grants"), "{}", output.stderr);
+    output.assert_stderr_contains(&["deleted node pool node10job1pod100"]);
 }
 
 #[test]
