@@ -20,7 +20,7 @@ fn every_example_is_valid_with_its_suggested_command() {
             .lines()
             .find_map(|line| line.strip_prefix("  kperf-host "))
             .unwrap();
-        let command = command.replace("./YOUR-SCRIPT", "true");
+        let command = command.replace("./YOUR-SCRIPT", "pwd");
         let mut arguments = Vec::from_iter(command.split(' '));
         if !arguments.contains(&"--dry-run") {
             arguments.push("--dry-run");
