@@ -10,6 +10,8 @@ setup:
 specs:
   - rate: 100
     duration: 30s
+    client: auto
+    conns: auto
     requests:
       - shares: 9
         request: {name: compliant pod, verb: create, file: compliant-pod.yaml, dryRun: true, expect: 201}

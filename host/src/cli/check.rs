@@ -78,7 +78,7 @@ fn parse_scale(text: &str) -> Result<f64, &'static str> {
 
 pub fn run(args: &CheckArgs, live: LiveView) -> Result<Exit, ExitError> {
     if let Some(file) = args.files.first() {
-        let file = kperf_text::shell_quote(&file.to_string_lossy()).to_string();
+        let file = kperf_text::shell_quote(file.to_string_lossy());
         bail_usage!(
             "`check` tests a cluster, and takes no file; use `kperf-host validate {file}` or `kperf-host run {file}`"
         );

@@ -137,7 +137,11 @@ fn result_line_agrees_with_exit_code() {
                 .flat_map(|threshold| ["--threshold", threshold]),
         );
         let output = kperf.run(&args).assert_exit_code(code);
-        assert_eq!(result_line(&output.stdout), expected);
+        assert!(
+            result_line(&output.stdout).starts_with(expected),
+            "{}",
+            output.stdout
+        );
         assert_eq!(output.stdout.contains("FAIL"), expected.contains("FAIL"));
     }
 }
@@ -274,7 +278,8 @@ fn unwritable_output_is_an_error() {
 fn result_line_stays_out_of_machine_readable_output() {
     let output = kperf!().run(&[&LOAD[..], &["--output", "json"]].concat());
     serde_json::from_str::<Value>(&output.stdout).unwrap();
-    assert_eq!(output.stderr.lines().last(), Some("RESULT: COMPLETED"));
+    let last_line = output.stderr.lines().last().unwrap();
+    assert!(last_line.starts_with("RESULT: COMPLETED"), "{last_line}");
 }
 
 #[test]

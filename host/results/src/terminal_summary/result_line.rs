@@ -19,8 +19,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResultLine {
     pub kind: RunResult,
-    /// A few words of this program's own text, never text from a plugin, a server or a file. Empty only for
-    /// a completed run and for some errors.
+    /// A few words of this program's own text, never text from a plugin, a server or a file. May be empty
+    /// for a completed run and for an error.
     pub reason: String,
 }
 
@@ -60,7 +60,7 @@ impl ResultLine {
             RunResult::Fail => thresholds(ThresholdStatus::Failed, "failed")
                 .unwrap_or_else(|| format!("{subject} failed")),
             RunResult::Error => error_reason(report).to_owned(),
-            RunResult::Completed => String::new(),
+            RunResult::Completed => load_result(report).unwrap_or_default(),
         };
         Self::new(kind, reason)
     }
@@ -115,6 +115,14 @@ impl ResultLine {
             style.paint(&format!("RESULT: {word}"), tone)
         )
     }
+}
+
+/// The main figures of a load without thresholds. `None` if the conclusion has a caveat about them.
+fn load_result(report: &Report) -> Option<String> {
+    let p99 = report.overall.response_time.quantile_ns(0.99)?;
+    let rate = run_result::rates::Rates::from_report(report).throughput;
+    let (p99, rate) = (number_format::nanoseconds(p99), number_format::rate(rate));
+    (report.answer.message.is_empty()).then(|| format!("p99 {p99} at {rate} req/s, no thresholds"))
 }
 
 /// The reason of an inconclusive result that no threshold explains. The conclusion has the details.

@@ -85,7 +85,7 @@ fn run_content(report: &Report) -> Markup {
     }
     let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
         .into_iter()
-        .partition(Breakdown::is_plain);
+        .partition(|breakdown| breakdown.is_plain() || run_result::is_check(report));
     html! {
         (conclusion::result(report, &conclusion::validity_notes(report)))
         (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))

@@ -79,7 +79,7 @@ impl Markdown {
 fn render(report: &Report, title: &str, is_simulated: bool) -> String {
     let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
         .into_iter()
-        .partition(Breakdown::is_plain);
+        .partition(|breakdown| breakdown.is_plain() || run_result::is_check(report));
     let mut document = Document::default();
     conclusion::write_result(report, title, is_simulated, &mut document);
     if let Some(table) = Table::from_report(report) {
