@@ -1,12 +1,13 @@
 # yaml-language-server: $schema=../../docs/schemas/load-profile.schema.json
 # The workload of `kperf-host check`. ConfigMaps of the size of a small pod stand in for pods, so that nothing starts.
+# With its metadata, a revision fits into one 4 KiB page of etcd.
 # Results are comparable only within one version, so a change of the workload needs a new version in `description`.
 version: 1
 description: control plane check v1
 setup:
   - count: 30
     rate: 20 # Concurrent creations conflict on a ResourceQuota.
-    manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $run-$index}, data: {text: $padding(4000)}}
+    manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $run-$index}, data: {text: $padding(3000)}}
 warmUp: 2s
 specs:
   - rate: 25 # five of each entry per second, apart from the watches
@@ -24,7 +25,7 @@ specs:
         steps:
           - name: create
             verb: create
-            manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $run-new-$unique}, data: {text: $padding(4000)}}
+            manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $run-new-$unique}, data: {text: $padding(3000)}}
           - name: delete
             verb: delete
             manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $run-new-$unique}}

@@ -15,6 +15,7 @@ use clap::{
 const HINTS: &[(&[&str], &str, &str)] = &[
     (&["qps", "rps", "q", "R", "throughput"], "from", "a search varies the rate; set its range with '--from' and '--to'"),
     (&["qps", "rps", "q", "R", "throughput"], "rate", "'--rate N' sets the requests per second"),
+    (&["rate", "qps", "rps"], "scale", "'--scale FACTOR' multiplies the rate of 30 requests per second"),
     (&["q", "R"], "qps", "'--qps N' sets the requests per second"),
     (&["c", "u", "workers", "max-workers", "users", "max-vus"], "client", "'--client N' sets the number of concurrent clients"),
     (&["c", "max-connections"], "conns", "'--conns N' sets the number of connections"),

@@ -20,7 +20,7 @@ use crate::{
 const PROFILE: &str = include_str!("../../templates/check/check.yaml");
 /// The number of objects in the profile's set-up.
 const RESIDENT_OBJECTS: u32 = 30;
-/// The size of a stored revision, with its metadata and with the updates of a ResourceQuota that it may cause.
+/// A page of etcd for a revision, and space for the updates of a ResourceQuota that it may cause.
 const REVISION_BYTES: f64 = 5500.0;
 /// With fewer iterations, an operation could lack samples, because the entries are selected at random.
 const MIN_ITERATIONS: f64 = 50.0;
@@ -58,8 +58,8 @@ impl Resolver<'_> {
         };
         let skipped_writes = permissions.write_denial.map(|reason| {
             format!(
-                "skipped create, patch, delete and watch delivery, and get and list read one existing ConfigMap: {reason}; \
-                 select another namespace with --namespace"
+                "skipped create, patch, delete and watch delivery: {reason}; the reads use one existing ConfigMap; \
+                 for a complete check, select another namespace with --namespace"
             )
         });
         if let Some(message) = &skipped_writes {
@@ -86,7 +86,7 @@ struct Check {
 
 impl Check {
     fn new(options: CheckOptions) -> Result<Self, ExitError> {
-        let parsed = profile::parse(PROFILE, Path::new("check"), false);
+        let parsed = profile::parse(PROFILE, Path::new("built-in check"), false);
         let mut profile = parsed.or_exit(Exit::Failure)?.profile;
         let spec = profile.specs.pop().unwrap_or_default();
         let rate = spec.rate.unwrap_or_default() * options.scale;

@@ -85,6 +85,7 @@ fn server_error_fails_the_check() {
     for fault in ["500:create:pods", "404:get:configmaps"] {
         let (text, report) = check(&format!("--sim-faults=respond={fault}"));
         assert_eq!(operations(&report), ALL);
+        assert!(text.contains("pod admission p99 <= 1s"), "{text}");
         assert!(text.contains("RESULT: FAIL"), "{text}");
     }
 }
@@ -117,6 +118,7 @@ fn errors_name_the_fix() {
     for (argument, fix) in [
         ("load.yaml", "kperf-host validate load.yaml"),
         ("--duration=1s", "at least 2s"),
+        ("--rate=10", "--scale FACTOR"),
         ("--scale=0", "between 0.1 and 1000"),
         ("--vary=rate=1,2", "kperf-host new check"),
     ] {

@@ -98,6 +98,15 @@ impl Buckets {
         self.sum
     }
 
+    /// Returns the lowest possible sum of the values that are certainly above `limit`.
+    pub fn min_sum_above(&self, limit: f64) -> f64 {
+        let buckets = self.bounds.iter().zip(self.bounds.iter().skip(1));
+        buckets
+            .filter(|((lower, _), _)| *lower >= limit)
+            .map(|((lower, below), (_, count))| lower * (count - below))
+            .sum()
+    }
+
     /// Returns `None` if the histogram is empty.
     pub fn mean(&self) -> Option<f64> {
         let count = self.count();

@@ -1,6 +1,5 @@
 //! Renders the result of `check` on one screen. Its verbose summary is that of any other load.
 
-use kperf_formats::latency_component::Component;
 use kperf_report::{Report, Series};
 use run_result::{Breakdown, READ_ONLY_SUFFIX, ThresholdRow, ThresholdStatus};
 
@@ -14,23 +13,31 @@ use crate::{
 };
 
 const QUANTILES: [f64; 2] = [0.5, 0.99];
-/// The series of the profile in display order, each with its title.
-const OPERATIONS: [(&str, &str); 6] = [
-    ("get", "get"),
-    ("list", "list"),
-    ("lifecycle/create", "create"),
-    ("patch", "patch"),
-    ("lifecycle/delete", "delete"),
-    ("pod admission", "pod admission"),
+/// The series of the profile in display order, each with its title, and with the verb and the resource of its SLO.
+const OPERATIONS: [(&str, &str, [&str; 2]); 6] = [
+    ("get", "get", ["GET", "configmaps"]),
+    ("list", "list", ["LIST", "configmaps"]),
+    ("lifecycle/create", "create", ["POST", "configmaps"]),
+    ("patch", "patch", ["PATCH", "configmaps"]),
+    ("lifecycle/delete", "delete", ["DELETE", "configmaps"]),
+    ("pod admission", "pod admission", ["POST", "pods"]),
 ];
 
 /// Returns the measured operations, each with its title.
-pub(crate) fn operations(report: &Report) -> impl Iterator<Item = (&'static str, &Series)> {
-    OPERATIONS.iter().filter_map(|(name, title)| {
+pub(crate) fn operations(report: &Report) -> impl Iterator<Item = (&str, &Series)> {
+    OPERATIONS.iter().filter_map(|(name, title, _)| {
         let series = report.series.iter().find(|series| {
             series.name.trim_end_matches(READ_ONLY_SUFFIX) == *name && series.sent > 0
         })?;
-        Some((*title, series))
+        let is_read_only = series.name != *name;
+        Some((
+            if is_read_only {
+                series.name.as_str()
+            } else {
+                *title
+            },
+            series,
+        ))
     })
 }
 
@@ -66,11 +73,12 @@ pub(super) fn setup_field(report: &Report) -> Field {
 
 pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
     let breakdowns = Breakdown::from_report(report);
+    let has_server_metrics = report.metric(metric::SERVER_REQUESTS).is_some();
     let operations = operations(report).map(|(title, series)| {
         let breakdown = breakdowns
             .iter()
             .find(|breakdown| breakdown.load == series.name);
-        operation_row(title, series, breakdown)
+        operation_row(title, series, breakdown.filter(|_| has_server_metrics))
     });
     let deliveries = report
         .distributions
@@ -114,38 +122,46 @@ fn operation_row(title: &str, series: &Series, breakdown: Option<&Breakdown<'_>>
     let counts = [series.sent, series.failed].map(number_format::count);
     let latencies = number_format::quantiles(&series.response_time, &QUANTILES);
     let parts = breakdown.map_or(&[][..], |breakdown| &breakdown.parts);
-    let has_server_metrics = parts
-        .iter()
-        .any(|part| part.component == Component::ApiServer);
     let largest = parts.iter().max_by(|a, b| a.added.total_cmp(&b.added));
-    let largest = largest
-        .filter(|_| has_server_metrics && series.succeeded > 0)
-        .map(|part| {
-            format!(
-                "{} ({})",
-                part.component.title(),
-                number_format::seconds(part.added)
-            )
-        });
+    let largest = largest.filter(|_| series.succeeded > 0).map(|part| {
+        format!(
+            "{} ({})",
+            part.component.title(),
+            number_format::seconds(part.added)
+        )
+    });
     Row::new(title, counts.into_iter().chain(latencies).chain(largest))
 }
 
-/// The table of latencies already has the values of the SLOs that passed, so they share one row.
+/// The table of latencies has the values of the SLOs, so they share one row if all thresholds have passed.
 pub(super) fn write_thresholds(report: &Report, out: &mut Layout) {
     let slos = ThresholdSpec::parse(API_SLOS_PRESET)
         .map_or_else(|_| Vec::new(), |preset| preset.expand(report));
-    let (passed_slos, others): (Vec<_>, Vec<_>) = ThresholdRow::by_status(report)
-        .into_iter()
-        .partition(|row| {
-            row.status == ThresholdStatus::Passed
-                && slos.iter().any(|slo| slo.expression() == row.name)
-        });
-    let operations = kperf_text::count(passed_slos.len(), "operation");
-    let slos = passed_slos.into_iter().next().map(|first| Row {
-        name: "p99 <= 1s, or 30s for lists".to_owned(),
-        remark: operations,
-        ..thresholds::row(first)
-    });
-    let rows = others.into_iter().map(thresholds::row).chain(slos);
+    let results = ThresholdRow::by_status(report);
+    let has_passed = results
+        .iter()
+        .all(|result| result.status == ThresholdStatus::Passed);
+    let to_row = |result: ThresholdRow<'_>| {
+        let slo = slos.iter().find(|slo| slo.expression() == result.name);
+        let mut row = thresholds::row(result);
+        match slo.and_then(slo_title) {
+            Some(_) if has_passed => {
+                row.name = "p99 <= 1s, or 30s for lists".to_owned();
+                row.remark = kperf_text::count(slos.len(), "operation");
+            }
+            Some(title) => row.name = title,
+            None => {}
+        }
+        row
+    };
+    let mut rows: Vec<Row> = results.into_iter().map(to_row).collect();
+    rows.dedup_by(|next, kept| next.name == kept.name);
     out.limited_table(Table::new("Thresholds", &[], rows), usize::MAX);
+}
+
+/// Replaces the selector of an SLO with the title of its operation.
+fn slo_title(slo: &ThresholdSpec) -> Option<String> {
+    let call = [slo.label("verb")?, slo.label("resource")?];
+    let (_, title, _) = OPERATIONS.iter().find(|(_, _, other)| *other == call)?;
+    Some(format!("{title}{}", slo.expression().rsplit_once('}')?.1))
 }

@@ -381,7 +381,7 @@ fn webhooks(metrics: &Metrics<'_>) -> Vec<String> {
         let calls = calls.unwrap_or(0.0);
         // The mean is exact, whereas the server's buckets are too wide for a p99.
         format!(
-            "{}: mean {} in {}",
+            "{}: mean {} in {} (all clients)",
             label(time, "webhook"),
             number_format::seconds(time.value / calls.max(1.0)),
             kperf_text::count(format_number(calls), "call"),

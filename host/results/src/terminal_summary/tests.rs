@@ -342,7 +342,7 @@ fn shows_apf_webhook_storage_and_watch_metrics() {
     let text = render_report(&report, VERBOSE);
     for line in [
         "APF seats       50% of 245 in use at priority level system, queue length 12\n",
-        "Webhooks        slow.example.com: mean 750 ms in 4 calls\n",
+        "Webhooks        slow.example.com: mean 750 ms in 4 calls (all clients)\n",
         "Storage         2.00 KiB (etcd database size)\n",
         "Watches         7 terminated on pods for falling behind (all clients)\n",
     ] {

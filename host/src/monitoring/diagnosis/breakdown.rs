@@ -36,6 +36,10 @@ const MIN_QUARTILE_RATIO: f64 = 0.75;
 const MIN_ROUND_TRIPS: f64 = 3.0;
 /// Competition for cores adds at most this many times as much outside the server's timer as within it.
 const MAX_UNTIMED_RATIO: f64 = 3.0;
+/// The servers' mean does not describe the run's requests if slower requests of other clients took this share of the time.
+const MAX_FOREIGN_SHARE: f64 = 0.25;
+/// The most that the loopback interface and TLS add to a request, in seconds.
+const MAX_LOOPBACK_TIME: f64 = 0.001;
 /// A load is higher than its baseline if its rate grew by this factor.
 const MIN_RATE_GROWTH: f64 = 1.02;
 /// A load generator thread is saturated if it uses or waits for this fraction of a core.
@@ -79,7 +83,7 @@ pub(super) enum Ambiguity {
     RejectedRequests,
     /// The scraped servers counted fewer requests than the run sent.
     UncountedRequests,
-    /// Other clients sent many requests of the same type.
+    /// Other clients sent many or slower requests of the same type.
     ForeignRequests,
     /// Requests were held up in bursts outside the server's timer.
     IntermittentDelay,
@@ -141,6 +145,9 @@ impl<'a> Breakdown<'a> {
             });
             let mut times = ComponentTimes::default();
             match sent.zip(server) {
+                _ if breakdown.has_slower_foreign_requests(key.as_ref(), series) == Some(true) => {
+                    breakdown.leave_unattributed(&mut times, service, Ambiguity::ForeignRequests);
+                }
                 Some((sent, server)) if sent.service_seconds > 0.0 && server.requests > 0.0 => {
                     // `sent` assumes evenly spread responses, so it misses part of a burst just before a scrape.
                     let has_burst = (sent.requests..=server.requests).contains(&client.requests);
@@ -215,6 +222,28 @@ impl<'a> Breakdown<'a> {
         let shares =
             [metric::SHARD_CPU, metric::SHARD_WITHOUT_CORE].map(|name| self.load.max_metric(name));
         shares.into_iter().flatten().sum::<f64>() >= THREAD_SATURATION_RATIO
+    }
+
+    /// A request that took the server longer than any request of the series came from another client, for example with
+    /// a webhook that applies only to its namespace.
+    fn has_slower_foreign_requests(
+        &self,
+        key: Option<&RequestKey>,
+        series: &Series,
+    ) -> Option<bool> {
+        let key = key.filter(|key| server_time::is_timed(key))?;
+        let (sent, served) = (
+            self.window.sent.get(key)?,
+            self.counters.requests.get(key)?.merged_latency(),
+        );
+        // The run's failed requests and its other series may be slower too.
+        let has_all_requests = series.failed == 0 && sent.requests <= series.succeeded as f64;
+        let foreign = served.min_sum_above(series.service_time.max_ns as f64 / 1e9);
+        Some(
+            has_all_requests
+                && served.count() > sent.requests
+                && foreign > served.sum() * MAX_FOREIGN_SHARE,
+        )
     }
 
     fn leave_unattributed(&mut self, times: &mut ComponentTimes, seconds: f64, reason: Ambiguity) {
@@ -329,6 +358,15 @@ impl<'a> Breakdown<'a> {
         // Nothing lies between the client and a server on the same machine.
         let kernel = self.counters.cpu_times.as_ref();
         let is_direct = kernel.is_some_and(|kernel| kernel.is_direct);
+        if is_direct
+            && kernel.is_some_and(|kernel| kernel.is_this_process)
+            && !self.is_generator_busy()
+        {
+            // The requests have waited for the simulator's only thread.
+            let wait = times.take(Component::Network, (outside - MAX_LOOPBACK_TIME).max(0.0));
+            times.add(Component::ApiServer, wait);
+            return wait;
+        }
         let pressure = self.window.strongest(Pressure::from_instance);
         let mut floor = quantile(FLOOR_QUANTILE);
         if !is_direct {

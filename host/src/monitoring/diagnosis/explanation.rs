@@ -326,7 +326,7 @@ impl Diagnosis<'_> {
                 "`apiserver_request_duration_seconds` counted fewer requests than were sent; an API server may not have been scraped".to_owned()
             }
             (Some(Ambiguity::ForeignRequests), _) => {
-                "other clients sent many requests of the same type, which the server's metrics do not separate".to_owned()
+                "other clients sent many or slower requests of the same type, which the server's metrics do not separate".to_owned()
             }
             (Some(Ambiguity::WeakPressure), _) => {
                 "the time outside the server's own timer may be the network, or the wait of a busy server for a CPU".to_owned()

@@ -528,6 +528,36 @@ fn instance_without_a_last_scrape_is_named_only_if_another_is_healthy() {
 }
 
 #[test]
+fn slow_requests_of_other_clients_are_not_the_cause() {
+    let with_webhook = Planted {
+        webhook: 600.0,
+        ..HEALTHY
+    };
+    let mut server =
+        Server::default()
+            .serves("PUT", REQUESTS, HEALTHY)
+            .serves("PUT", 20, with_webhook);
+    let stats = server.0.requests.get_mut(&key("PUT")).unwrap();
+    let mut latency = Buckets::from_counts([("0.6", 200.0), ("+Inf", 220.0)]);
+    latency.add_sum(stats.merged_latency().sum());
+    stats.latencies.insert("resource".into(), latency);
+    diagnose(&[server], &[&phase("PUT", |_| 55.0, 0.0)]).assert(None, &[(Unattributed, 55.0)]);
+}
+
+#[test]
+fn wait_for_a_simulator_in_this_process_is_not_network() {
+    let phase = phase("GET", |_| 45.0, 0.0);
+    let (load, mut window) = (load(&phase), window(&[gets(HEALTHY)], &[&phase]));
+    let kernel = window.servers.instances[0]
+        .counters
+        .cpu_times
+        .get_or_insert_default();
+    (kernel.is_direct, kernel.is_this_process) = (true, true);
+    let times = Breakdown::new(&load, &window, None).times;
+    assert!(times.get(ApiServer) > 0.04, "{times:?}");
+}
+
+#[test]
 fn fast_requests_of_other_clients_do_not_turn_into_network() {
     let server = gets(Planted {
         own: 402.0,

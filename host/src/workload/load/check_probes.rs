@@ -111,6 +111,8 @@ impl Probes {
         }));
         if self.is_everything_denied {
             run.job.thresholds.clear();
+            // The other findings describe the one denied request.
+            report.findings.clone_from(&self.findings);
         }
     }
 }
