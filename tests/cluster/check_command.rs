@@ -10,7 +10,7 @@ const CONFIG_MAPS: &str = "/api/v1/namespaces/check/configmaps";
 #[test]
 #[ignore = "needs a control plane"]
 fn tenant_measures_what_the_role_allows() {
-    let (plane, kperf) = (kwok_cluster::lock_shared(), kperf!());
+    let (plane, kperf) = (kwok_cluster::lock_exclusive(), kperf!());
     let admin = plane.client().unwrap();
     let create = |path: &str, object| {
         admin

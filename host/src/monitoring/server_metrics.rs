@@ -145,6 +145,7 @@ pub(crate) fn add_latency_breakdown(
             .map(|observed| observed.after.failures.clone())
             .unwrap_or_default(),
         sent,
+        is_in_process: observations.is_some_and(|observed| observed.in_process),
     };
     let is_check = run_result::is_check(report);
     let load = Load::new(&report.phases, |series| classes.key(series));

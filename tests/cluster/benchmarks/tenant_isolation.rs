@@ -13,7 +13,7 @@ use crate::{admin_kubeconfig, kwok_cluster};
 #[test]
 #[ignore = "needs a control plane"]
 fn write_grants_do_not_allow_deletion() {
-    let plane = kwok_cluster::lock_shared();
+    let plane = kwok_cluster::lock_exclusive();
     tenant_isolation_checks::assert_patches_cannot_cause_deletion(
         &kperf!(),
         &admin_kubeconfig(&plane),

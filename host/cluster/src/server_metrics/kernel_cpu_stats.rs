@@ -29,8 +29,6 @@ pub struct CpuTimes {
     /// Whether the process itself listens on the address of the server's URL, so that requests pass through no proxy.
     /// `false` if its sockets cannot be read, and for etcd.
     pub is_direct: bool,
-    /// Whether the server is a simulator in this process.
-    pub is_this_process: bool,
     /// Throttling statistics of the server's cgroup and of each ancestor; empty if they cannot be read.
     cgroups: Vec<CfsPeriods>,
 }
@@ -59,7 +57,6 @@ impl CpuTimes {
             running: (self.running - earlier.running).max(0.0),
             waiting: (self.waiting - earlier.waiting).max(0.0),
             is_direct: self.is_direct && earlier.is_direct,
-            is_this_process: self.is_this_process,
             cgroups: cgroups.collect(),
         }
     }
@@ -69,7 +66,6 @@ impl CpuTimes {
             self.is_direct = other.is_direct;
         }
         self.is_direct &= other.is_direct;
-        self.is_this_process |= other.is_this_process;
         self.running += other.running;
         self.waiting += other.waiting;
         if self.cgroups.is_empty() {
@@ -262,11 +258,7 @@ pub(super) fn for_local_server(
     let is_direct =
         url_address.is_some_and(|address| listening_sockets::listens_on(server.id, address));
     (
-        CpuTimes::for_process(server.id).map(|times| CpuTimes {
-            is_direct,
-            is_this_process: server.id == std::process::id(),
-            ..times
-        }),
+        CpuTimes::for_process(server.id).map(|times| CpuTimes { is_direct, ..times }),
         etcd.and_then(|etcd| CpuTimes::for_process(etcd.id)),
     )
 }

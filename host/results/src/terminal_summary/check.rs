@@ -1,5 +1,6 @@
 //! Renders the result of `check` on one screen. Its verbose summary is that of any other load.
 
+use kperf_formats::latency_component::Component;
 use kperf_report::{Report, Series};
 use run_result::{Breakdown, READ_ONLY_SUFFIX, ThresholdRow, ThresholdStatus};
 
@@ -13,6 +14,7 @@ use crate::{
 };
 
 const QUANTILES: [f64; 2] = [0.5, 0.99];
+const NEGLIGIBLE_SHARE: f64 = 0.1;
 /// The series of the profile in display order, each with its title, and with the verb and the resource of its SLO.
 const OPERATIONS: [(&str, &str, [&str; 2]); 6] = [
     ("get", "get", ["GET", "configmaps"]),
@@ -112,7 +114,7 @@ pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
     }
     fields.extend(server_metrics::fields(report, out));
     // That warning has the same content.
-    if !run_result::has_finding(report, code::SELF_CHECK_SEND_LAG) {
+    if !run_result::has_finding(report, code::SELF_CHECK_SEND_LAG) && report.overall.succeeded > 0 {
         fields.extend(loads::generator_fields(report, false));
     }
     out.fields(&fields);
@@ -122,10 +124,20 @@ fn operation_row(title: &str, series: &Series, breakdown: Option<&Breakdown<'_>>
     let counts = [series.sent, series.failed].map(number_format::count);
     let latencies = number_format::quantiles(&series.response_time, &QUANTILES);
     let parts = breakdown.map_or(&[][..], |breakdown| &breakdown.parts);
+    let unattributed = parts
+        .iter()
+        .find(|part| part.component == Component::Unattributed);
+    let unattributed = unattributed.filter(|part| part.share > Some(NEGLIGIBLE_SHARE));
     let largest = parts.iter().max_by(|a, b| a.added.total_cmp(&b.added));
     let largest = largest.filter(|_| series.succeeded > 0).map(|part| {
+        // The unattributed time may belong to this component.
+        let sign = if unattributed.is_some_and(|other| other != part) {
+            "≥ "
+        } else {
+            ""
+        };
         format!(
-            "{} ({})",
+            "{} ({sign}{})",
             part.component.title(),
             number_format::seconds(part.added)
         )

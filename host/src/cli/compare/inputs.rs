@@ -71,7 +71,9 @@ fn read_report(path: &Path) -> anyhow::Result<Report> {
     let SavedResults::Report(report) = read_saved_results(path)? else {
         bail!("the file contains network results, not a report");
     };
-    if report.phases.is_empty() && report.distributions.is_empty() {
+    // A cancelled run is an invalid run, which must not prevent the comparison of the others.
+    let was_cancelled = report.end_state() == Some(kperf_report::EndState::Interrupted);
+    if report.phases.is_empty() && report.distributions.is_empty() && !was_cancelled {
         bail!("the report contains no measurements");
     }
     Ok(*report)

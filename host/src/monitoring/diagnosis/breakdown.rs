@@ -29,6 +29,8 @@ const FLOOR_QUANTILE: f64 = 0.02;
 const MIN_UNIFORM_RATIO: f64 = 1.0 / 3.0;
 /// Responses arrived steadily if the longest gap between them is at most this fraction of the mean delay.
 const MAX_STEADY_GAP_RATIO: f64 = 0.5;
+/// A longer service time, in seconds, may be a pause instead of a network delay.
+const MIN_HANG_TIME: f64 = 1.0;
 /// A delay in part of a period is constant if it affected this fraction of the requests, if their quartiles have at
 /// least this ratio, and if it lasted for this many times its own length.
 const MIN_DELAYED_SHARE: f64 = 0.25;
@@ -53,6 +55,8 @@ pub(crate) struct Window {
     pub(crate) failures: Vec<ScrapeFailure>,
     /// The requests of all loads of the run.
     pub(crate) sent: BTreeMap<RequestKey, ClientTotals>,
+    /// Whether the server is a simulator in this process.
+    pub(crate) is_in_process: bool,
 }
 
 impl Window {
@@ -226,7 +230,7 @@ impl<'a> Breakdown<'a> {
 
     /// A request that took the server longer than any request of the series came from another client, for example with
     /// a webhook that applies only to its namespace.
-    fn has_slower_foreign_requests(
+    pub(super) fn has_slower_foreign_requests(
         &self,
         key: Option<&RequestKey>,
         series: &Series,
@@ -244,6 +248,15 @@ impl<'a> Breakdown<'a> {
                 && served.count() > sent.requests
                 && foreign > served.sum() * MAX_FOREIGN_SHARE,
         )
+    }
+
+    pub(super) fn has_many_foreign_requests(&self, key: &RequestKey, served: f64) -> bool {
+        let sent = self
+            .window
+            .sent
+            .get(key)
+            .map_or(0.0, |sent| sent.requests + sent.extra_pages);
+        served > sent * (1.0 + COUNT_TOLERANCE) + COUNT_SLACK
     }
 
     fn leave_unattributed(&mut self, times: &mut ComponentTimes, seconds: f64, reason: Ambiguity) {
@@ -358,10 +371,7 @@ impl<'a> Breakdown<'a> {
         // Nothing lies between the client and a server on the same machine.
         let kernel = self.counters.cpu_times.as_ref();
         let is_direct = kernel.is_some_and(|kernel| kernel.is_direct);
-        if is_direct
-            && kernel.is_some_and(|kernel| kernel.is_this_process)
-            && !self.is_generator_busy()
-        {
+        if self.window.is_in_process && !self.is_generator_busy() {
             // The requests have waited for the simulator's only thread.
             let wait = times.take(Component::Network, (outside - MAX_LOOPBACK_TIME).max(0.0));
             times.add(Component::ApiServer, wait);
@@ -391,8 +401,11 @@ impl<'a> Breakdown<'a> {
             .load
             .max_metric(metric::LONGEST_GAP)
             .unwrap_or(f64::INFINITY);
-        let is_persistent =
-            quantile(0.1) >= outside * MIN_UNIFORM_RATIO || gap <= outside * MAX_STEADY_GAP_RATIO;
+        // While one of several servers hangs, the others keep the gaps short.
+        let may_have_hung =
+            self.window.servers.instances.len() > 1 && quantile(1.0) >= MIN_HANG_TIME;
+        let is_steady = gap <= outside * MAX_STEADY_GAP_RATIO && !may_have_hung;
+        let is_persistent = quantile(0.1) >= outside * MIN_UNIFORM_RATIO || is_steady;
         if is_persistent && !self.is_generator_busy() {
             return cpu_wait;
         }

@@ -55,7 +55,8 @@ impl Breakdown<'_> {
             };
             let latencies: Vec<Buckets> = instances.iter().map(latency).collect();
             let total: f64 = latencies.iter().map(Buckets::count).sum();
-            let is_comparable = self.has_same_requests_everywhere(key);
+            let is_comparable = self.has_same_requests_everywhere(key)
+                && !self.is_skewed_by_other_clients(key, total);
             let fastest = (latencies.iter())
                 .filter(|latency| is_comparable && latency.count() >= total * MIN_REFERENCE_RATIO)
                 .filter_map(Buckets::mean)
@@ -74,6 +75,25 @@ impl Breakdown<'_> {
             (name, Durations { own, fastest })
         });
         means.collect()
+    }
+
+    /// Other clients may send their slow requests to one instance. Their writes may call other webhooks than the load's.
+    fn is_skewed_by_other_clients(&self, key: &RequestKey, served: f64) -> bool {
+        let may_call_webhook = !matches!(&*key.verb, "GET" | "LIST")
+            && self
+                .counters
+                .webhooks
+                .values()
+                .any(|calls| calls.count() > 0.0);
+        let mut of_type = self
+            .load
+            .series
+            .iter()
+            .filter(|(other, _)| other.as_ref() == Some(key));
+        may_call_webhook && self.has_many_foreign_requests(key, served)
+            || of_type.any(|(_, series)| {
+                self.has_slower_foreign_requests(Some(key), series) == Some(true)
+            })
     }
 
     /// Returns false if the instances may have received different requests of this type, such as lists of different sizes from

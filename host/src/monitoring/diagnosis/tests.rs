@@ -183,6 +183,7 @@ fn window(servers: &[Server], phases: &[&Phase]) -> Window {
         failures: Vec::new(),
     };
     Window {
+        is_in_process: false,
         servers: ScrapeDelta::between(&scrape(0), &scrape(10)),
         failures: Vec::new(),
         sent: Load::new(phases.iter().copied(), |verb| Some(key(verb))).totals_by_type(),
@@ -548,13 +549,42 @@ fn slow_requests_of_other_clients_are_not_the_cause() {
 fn wait_for_a_simulator_in_this_process_is_not_network() {
     let phase = phase("GET", |_| 45.0, 0.0);
     let (load, mut window) = (load(&phase), window(&[gets(HEALTHY)], &[&phase]));
-    let kernel = window.servers.instances[0]
-        .counters
-        .cpu_times
-        .get_or_insert_default();
-    (kernel.is_direct, kernel.is_this_process) = (true, true);
+    window.is_in_process = true;
     let times = Breakdown::new(&load, &window, None).times;
     assert!(times.get(ApiServer) > 0.04, "{times:?}");
+}
+
+#[test]
+fn webhook_of_another_client_does_not_make_an_instance_slow() {
+    let half = Server::default().serves("PUT", REQUESTS / 2, HEALTHY);
+    let with_neighbour = half.clone().serves(
+        "PUT",
+        50,
+        Planted {
+            webhook: 200.0,
+            ..HEALTHY
+        },
+    );
+    let outcome = diagnose(&[half, with_neighbour], &[&phase("PUT", |_| 55.0, 0.0)]);
+    assert!(
+        outcome
+            .codes
+            .iter()
+            .all(|code| code != "diagnosis/instance"),
+        "{outcome:?}"
+    );
+}
+
+#[test]
+fn hang_of_one_instance_is_not_network() {
+    let half = Server::default().serves("GET", REQUESTS / 2, HEALTHY);
+    let hang = phase(
+        "GET",
+        |index| 5.0 + 100.0 * f64::from(50_u32.saturating_sub(index)),
+        0.0,
+    );
+    let hang = with_metric(hang, "longest_gap", 0.1);
+    diagnose(&[half.clone(), half], &[&hang]).assert(None, &[(Unattributed, 637.0)]);
 }
 
 #[test]

@@ -241,6 +241,7 @@ impl Host {
                 );
             }
         }
+        window.is_in_process = self.targets_simulator;
         Ok(window)
     }
 }

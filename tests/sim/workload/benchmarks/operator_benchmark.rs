@@ -165,7 +165,7 @@ fn example_measures_the_planted_delay_and_metrics() {
         headers.contains("user-agent") && !headers.contains("authorization"),
         "{headers}"
     );
-    for name in ["update_to_reconciled", "controller_requests_per_object"] {
+    for name in ["update to reconciled", "controller requests per object"] {
         assert!(output.stdout.contains(name), "{}", output.stdout);
     }
     let html = fs::read_to_string(testbed.kperf.path("r.html")).unwrap();
@@ -361,7 +361,7 @@ fn unfinished_objects_bound_costs_and_throughput() {
     };
     let is_marked = |output: &ProcessOutput| {
         let mut lines = output.stdout.lines();
-        lines.any(|line| line.contains("controller_cpu_per_object") && line.contains('≥'))
+        lines.any(|line| line.contains("controller cpu per object") && line.contains('≥'))
     };
     let (output, _) = run(Behaviour::GenerationInStatus, "60s", 1.05 * cost, 0);
     assert!(!is_marked(&output), "{}", output.stdout);

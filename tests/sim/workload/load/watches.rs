@@ -79,7 +79,7 @@ fn measures_watch_delivery_latency() {
     let seconds = threshold["measured"].as_f64().unwrap();
     assert!(seconds > 0.0 && seconds < 20.0, "{threshold}");
     assert!(
-        output.stdout.contains("\n  watch_delivery "),
+        output.stdout.contains("\n  watch delivery "),
         "{}",
         output.stdout
     );
