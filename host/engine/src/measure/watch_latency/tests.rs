@@ -295,3 +295,11 @@ fn waits_for_the_last_event_and_then_counts_it_as_missing() {
         assert_eq!((waited, deliveries.missing), (polls, missing));
     }
 }
+
+#[test]
+fn watch_stays_open_while_a_write_is_in_flight() {
+    let tracked = TrackedWatch::new(new_log());
+    tracked.start(watch("labelSelector=a", Instant::now()));
+    assert!((0..1000).all(|_| tracked.extend_wait(true)));
+    assert!(!tracked.extend_wait(false));
+}

@@ -10,7 +10,7 @@ use super::{ObjectEvent, VersionLog, WatchProgress};
 
 /// The wait is a sum of polls, so that a pause of the load generator does not use it up.
 pub(crate) const LAST_EVENTS_POLL: Duration = Duration::from_millis(10);
-/// How long a watch that is behind stays open after the load. The events that it lacks by then are missing.
+/// How long a watch that is behind stays open after the load's last response. The events that it lacks by then are missing.
 pub(super) const MAX_LAST_EVENTS_WAIT: Duration = Duration::from_secs(3);
 /// A watch with a selector often appears to be behind, because the last write need not match.
 const MAX_SELECTOR_WAIT: Duration = Duration::from_millis(250);
@@ -63,12 +63,15 @@ impl TrackedWatch {
         let Some(progress) = progress.as_mut().filter(|progress| progress.is_accountable) else {
             return false;
         };
+        // The slowest writes end last, and the phase waits for them anyway.
+        if has_requests_in_flight {
+            return true;
+        }
         let max_wait = match progress.scope.subset {
             Some(_) => MAX_SELECTOR_WAIT,
             None => MAX_LAST_EVENTS_WAIT,
         };
-        let waits =
-            progress.waited < max_wait && (has_requests_in_flight || self.log.is_behind(progress));
+        let waits = progress.waited < max_wait && self.log.is_behind(progress);
         if waits {
             progress.waited += LAST_EVENTS_POLL;
         }
