@@ -1,7 +1,7 @@
 //! Writes the tables of a diagnosis: the impact on each phase, and the latency breakdown of each load.
 
 use kperf_sdk::report::Report;
-use run_result::{Breakdown, Impact};
+use run_result::{Breakdown, Impact, named, names::metric};
 
 use crate::{
     document::{
@@ -11,7 +11,7 @@ use crate::{
     inline::{self, NO_VALUE},
 };
 
-const MAX_LOADS: usize = 5;
+const MAX_LOADS: usize = 7;
 
 pub(crate) fn value(value: Option<f64>, unit: &str) -> String {
     value.map_or_else(|| NO_VALUE.to_owned(), |value| inline::value(value, unit))
@@ -93,4 +93,21 @@ fn write_breakdown(breakdown: &Breakdown<'_>, document: &mut Document) {
         title.extend([": ", &inline::code(breakdown.load)]);
     }
     document.table(&title, &columns, &rows);
+}
+
+pub(crate) fn write_webhooks(report: &Report, document: &mut Document) {
+    let rows: Vec<Row> = named(report, metric::SERVER_WEBHOOK_TIME)
+        .filter_map(|time| {
+            let calls = named(report, metric::SERVER_WEBHOOK_CALLS)
+                .find(|calls| calls.labels == time.labels)?;
+            let mean = time.value / calls.value.max(1.0);
+            Some(vec![
+                inline::code(time.label("webhook")?),
+                inline::value(calls.value, ""),
+                inline::value(mean, "seconds"),
+            ])
+        })
+        .collect();
+    let columns = [Text("Webhook"), Number("Calls"), Number("Mean")];
+    document.table("Webhooks (all clients)", &columns, &rows);
 }

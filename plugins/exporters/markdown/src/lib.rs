@@ -98,6 +98,7 @@ fn render(report: &Report, title: &str, is_simulated: bool) -> String {
     component_tables::write(report, &mut document);
     workflow_tables::write(report, &mut document);
     user_table::write(report, &mut document);
+    diagnosis_tables::write_webhooks(report, &mut document);
     diagnosis_tables::write_breakdowns(&plain, &mut document);
     benchmark_tables::write_other_metrics(report, &mut document);
     conclusion::write_footer(report, &mut document);
