@@ -152,11 +152,7 @@ pub(crate) fn add_latency_breakdown(
     let breakdown = Breakdown::new(&load, &window, None);
     report.metrics.extend(breakdown.metrics("overall"));
     if is_check {
-        for (name, series) in load.by_series() {
-            report
-                .metrics
-                .extend(Breakdown::new(&series, &window, None).metrics(name));
-        }
+        report.metrics.extend(breakdown.metrics_by_series());
     }
     report
         .findings

@@ -119,6 +119,7 @@ fn errors_name_the_fix() {
         ("load.yaml", "kperf-host validate load.yaml"),
         ("--duration=1s", "at least 2s"),
         ("--rate=10", "--scale FACTOR"),
+        ("--namespace=nope", "--namespace nope:"),
         ("--scale=0", "between 0.1 and 1000"),
         ("--vary=rate=1,2", "kperf-host new check"),
     ] {

@@ -149,6 +149,25 @@ fn stalled_runs_that_hide_a_regression_are_named() {
 }
 
 #[test]
+fn history_excludes_a_run_that_was_cancelled_before_its_load() {
+    let kperf = kperf!();
+    write_series(
+        &kperf,
+        "nightly",
+        [20.0, 20.2, 19.8, 20.0, 20.1, 19.9, 20.0].map(load),
+    );
+    let mut cancelled = kperf.json("nightly/2.json");
+    cancelled["phases"] = json!([]);
+    cancelled["ended"] = "interrupted".into();
+    kperf.write("nightly/2.json", &cancelled.to_string());
+    let text = kperf
+        .run(&["compare", "--history", "nightly"])
+        .assert_exit_code(0)
+        .text();
+    assert!(text.contains("excluded 1 of 7 runs"), "{text}");
+}
+
+#[test]
 fn history_names_a_slow_newest_run() {
     for (earlier, newest_ms, tolerance, is_named) in [
         (3, 200.0, "0%", true),

@@ -312,17 +312,25 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
 /// One read and one write stand for the others, because each column widens the intervals of all.
 fn check_columns(report: &Report) -> Vec<String> {
     let medians = crate::terminal_summary::check::operations(report)
-        .filter(|(title, _)| matches!(*title, "list" | "create" | "pod admission"))
+        .filter(|(title, _)| {
+            matches!(
+                *title,
+                "list" | "list (read-only)" | "create" | "pod admission"
+            )
+        })
         .map(|(title, series)| {
             format!(
                 "response{{name={}}} p50 as {title} p50",
                 quote(&series.name)
             )
         });
+    let mut latencies = report.distributions.iter();
+    let has_events = latencies.any(|latency| latency.name == crate::names::metric::WATCH_DELIVERY);
     let overall = ["response p50", "response p99"].map(str::to_owned);
     overall
         .into_iter()
         .chain(medians)
+        .chain(has_events.then(|| "watch_delivery p50".to_owned()))
         .chain(["errors ratio".to_owned()])
         .collect()
 }

@@ -27,6 +27,9 @@ pub(crate) fn count(count: u64) -> String {
 
 /// Formats a rate per second, without its unit.
 pub(crate) fn rate(rate: f64) -> String {
+    if rate > 0.0 && rate < 1.0 {
+        return value(rate, "");
+    }
     let decimals = usize::from(rate < 99.95);
     group_digits(&format!("{rate:.decimals$}"))
 }

@@ -117,12 +117,13 @@ impl ResultLine {
     }
 }
 
-/// The main figures of a load without thresholds. `None` if the conclusion has a caveat about them.
+/// The main figures of a single load without thresholds. `None` if the conclusion has a caveat about them.
 fn load_result(report: &Report) -> Option<String> {
     let p99 = report.overall.response_time.quantile_ns(0.99)?;
     let rate = run_result::rates::Rates::from_report(report).throughput;
     let (p99, rate) = (number_format::nanoseconds(p99), number_format::rate(rate));
-    (report.answer.message.is_empty()).then(|| format!("p99 {p99} at {rate} req/s, no thresholds"))
+    (report.phases.len() == 1 && !is_benchmark(report) && report.answer.message.is_empty())
+        .then(|| format!("p99 {p99} at {rate} req/s, no thresholds"))
 }
 
 /// The reason of an inconclusive result that no threshold explains. The conclusion has the details.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_cluster::server_metrics::{
     Counters, InstanceDelta, RequestKey, ScrapeDelta, ScrapeFailure,
 };
-use kperf_engine::histogram::TimeHistogram;
+use kperf_engine::{histogram::TimeHistogram, phase_result::counter};
 use kperf_formats::latency_component::Component;
 use kperf_report::{self as report, Metric, Series};
 use kperf_results::{histogram::decode, names::metric};
@@ -39,7 +39,7 @@ const MIN_ROUND_TRIPS: f64 = 3.0;
 /// Competition for cores adds at most this many times as much outside the server's timer as within it.
 const MAX_UNTIMED_RATIO: f64 = 3.0;
 /// The servers' mean does not describe the run's requests if slower requests of other clients took this share of the time.
-const MAX_FOREIGN_SHARE: f64 = 0.25;
+pub(super) const MAX_FOREIGN_SHARE: f64 = 0.25;
 /// The most that the loopback interface and TLS add to a request, in seconds.
 const MAX_LOOPBACK_TIME: f64 = 0.001;
 /// A load is higher than its baseline if its rate grew by this factor.
@@ -149,7 +149,10 @@ impl<'a> Breakdown<'a> {
             });
             let mut times = ComponentTimes::default();
             match sent.zip(server) {
-                _ if breakdown.has_slower_foreign_requests(key.as_ref(), series) == Some(true) => {
+                _ if key
+                    .as_ref()
+                    .is_some_and(|key| breakdown.has_slower_foreign_requests(key, series)) =>
+                {
                     breakdown.leave_unattributed(&mut times, service, Ambiguity::ForeignRequests);
                 }
                 Some((sent, server)) if sent.service_seconds > 0.0 && server.requests > 0.0 => {
@@ -218,6 +221,39 @@ impl<'a> Breakdown<'a> {
         metrics.chain(self.stages.metrics(load)).collect()
     }
 
+    /// Like [`Self::metrics`], for each series. The few samples of one series can make periodic pauses look like a constant
+    /// delay, so the whole load decides whether the network was slow.
+    pub(crate) fn metrics_by_series(&self) -> Vec<Metric> {
+        let was_paused = self.ambiguities.contains(&Ambiguity::IntermittentDelay)
+            && self.times.get(Component::Unattributed) > self.times.get(Component::Network);
+        let metrics = self.load.by_series().flat_map(|(series, load)| {
+            let mut breakdown = Breakdown::new(&load, self.window, None);
+            let times = &mut breakdown.times;
+            let variable = times.get(Component::Network) - series.service_time.min_ns as f64 / 1e9;
+            if was_paused && variable > 0.0 {
+                let moved = times.take(Component::Network, variable);
+                times.add(Component::Unattributed, moved);
+            }
+            breakdown.metrics(&series.name)
+        });
+        metrics.collect()
+    }
+
+    /// Many loads have a few watches, which are the reason only if they account for most of the unattributed time.
+    pub(super) fn main_ambiguity(&self) -> Option<&Ambiguity> {
+        let timed: f64 = self
+            .load
+            .by_series()
+            .map(|(series, _)| ClientTotals::from_series(series).service_seconds)
+            .sum();
+        let untimed = (self.client.service_seconds - timed) / self.client.requests.max(1.0);
+        let is_minor = untimed < self.times.get(Component::Unattributed) / 2.0;
+        let mut reasons = self.ambiguities.iter();
+        reasons
+            .find(|reason| **reason != Ambiguity::UntimedRequests || !is_minor)
+            .or(self.ambiguities.first())
+    }
+
     pub(super) fn mean_service_time(&self) -> f64 {
         self.client.service_seconds / self.client.requests.max(1.0)
     }
@@ -230,24 +266,24 @@ impl<'a> Breakdown<'a> {
 
     /// A request that took the server longer than any request of the series came from another client, for example with
     /// a webhook that applies only to its namespace.
-    pub(super) fn has_slower_foreign_requests(
-        &self,
-        key: Option<&RequestKey>,
-        series: &Series,
-    ) -> Option<bool> {
-        let key = key.filter(|key| server_time::is_timed(key))?;
-        let (sent, served) = (
-            self.window.sent.get(key)?,
-            self.counters.requests.get(key)?.merged_latency(),
-        );
+    pub(super) fn has_slower_foreign_requests(&self, key: &RequestKey, series: &Series) -> bool {
+        let counted = self
+            .window
+            .sent
+            .get(key)
+            .zip(self.counters.requests.get(key));
+        let Some((sent, served)) = counted.filter(|_| server_time::is_timed(key)) else {
+            return false;
+        };
+        let (own, served) = (ClientTotals::from_series(series), served.merged_latency());
         // The run's failed requests and its other series may be slower too.
-        let has_all_requests = series.failed == 0 && sent.requests <= series.succeeded as f64;
-        let foreign = served.min_sum_above(series.service_time.max_ns as f64 / 1e9);
-        Some(
-            has_all_requests
-                && served.count() > sent.requests
-                && foreign > served.sum() * MAX_FOREIGN_SHARE,
-        )
+        let failed = series.counter(counter::FAILED_SERVICE_US) as f64 / 1e6;
+        let others = (sent.service_seconds - own.service_seconds).max(0.0);
+        let foreign =
+            served.min_sum_above(series.service_time.max_ns as f64 / 1e9) - failed - others;
+        own.timeouts + sent.timeouts == 0.0
+            && served.count() > sent.requests
+            && foreign > served.sum().max(own.service_seconds) * MAX_FOREIGN_SHARE
     }
 
     pub(super) fn has_many_foreign_requests(&self, key: &RequestKey, served: f64) -> bool {

@@ -89,8 +89,8 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Splits the load into the series whose latency the server measures, each with its name.
-    pub(crate) fn by_series(&self) -> impl Iterator<Item = (&str, Self)> {
+    /// Splits the load into the series whose latency the server measures.
+    pub(super) fn by_series(&self) -> impl Iterator<Item = (&Series, Self)> {
         let measured = self
             .series
             .iter()
@@ -100,7 +100,7 @@ impl<'a> Load<'a> {
                 phases: self.phases.clone(),
                 series: vec![(key.clone(), series.clone())],
             };
-            (series.name.as_str(), load)
+            (series, load)
         })
     }
 

@@ -49,12 +49,18 @@ impl Diagnosis<'_> {
 
     /// Returns only the findings that the `server/…` findings of a plain load do not cover.
     pub(crate) fn instance_findings(&self) -> impl Iterator<Item = Finding> + use<> {
-        let ambiguity = self.measured.ambiguities.first();
+        let ambiguity = self.measured.main_ambiguity();
         let is_miscounted = matches!(
             ambiguity,
             Some(Ambiguity::UncountedRequests | Ambiguity::ForeignRequests)
         );
-        let missing = self.unattributed_time().filter(|_| is_miscounted);
+        let was_paused = self
+            .measured
+            .ambiguities
+            .contains(&Ambiguity::IntermittentDelay);
+        let missing = self
+            .unattributed_time()
+            .filter(|_| is_miscounted || was_paused);
         self.instance_finding().into_iter().chain(missing)
     }
 

@@ -311,7 +311,7 @@ impl Diagnosis<'_> {
         let failure = self.measured.window.failures.first();
         let failure =
             failure.map(|failure| line(&format!("{}: {}", failure.instance, failure.error)));
-        match (self.measured.ambiguities.first(), failure) {
+        match (self.measured.main_ambiguity(), failure) {
             (Some(Ambiguity::NoMetrics), Some(failure)) => format!("server metrics are unavailable: {failure}"),
             (None, _) => "a few milliseconds outside the server's own timer may be scheduling noise".to_owned(),
             (Some(Ambiguity::NoMetrics), None) => "no API server was scraped at both the start and the end of the period".to_owned(),

@@ -9,7 +9,7 @@ use kperf_results::names::code;
 use kperf_text::seconds;
 
 use super::{
-    breakdown::Breakdown,
+    breakdown::{Breakdown, MAX_FOREIGN_SHARE},
     cause::{Diagnosis, MIN_CONTRIBUTOR_SHARE},
     server_time::is_timed,
 };
@@ -55,8 +55,8 @@ impl Breakdown<'_> {
             };
             let latencies: Vec<Buckets> = instances.iter().map(latency).collect();
             let total: f64 = latencies.iter().map(Buckets::count).sum();
-            let is_comparable = self.has_same_requests_everywhere(key)
-                && !self.is_skewed_by_other_clients(key, total);
+            let is_comparable =
+                self.has_same_requests_everywhere(key) && !self.is_skewed_by_other_clients(key);
             let fastest = (latencies.iter())
                 .filter(|latency| is_comparable && latency.count() >= total * MIN_REFERENCE_RATIO)
                 .filter_map(Buckets::mean)
@@ -78,22 +78,25 @@ impl Breakdown<'_> {
     }
 
     /// Other clients may send their slow requests to one instance. Their writes may call other webhooks than the load's.
-    fn is_skewed_by_other_clients(&self, key: &RequestKey, served: f64) -> bool {
-        let may_call_webhook = !matches!(&*key.verb, "GET" | "LIST")
-            && self
-                .counters
-                .webhooks
-                .values()
-                .any(|calls| calls.count() > 0.0);
+    fn is_skewed_by_other_clients(&self, key: &RequestKey) -> bool {
+        let Some(served) = self
+            .counters
+            .requests
+            .get(key)
+            .map(|stats| stats.merged_latency())
+        else {
+            return false;
+        };
+        let webhook_seconds: f64 = self.counters.webhooks.values().map(Buckets::sum).sum();
+        let is_write = !matches!(&*key.verb, "GET" | "LIST");
+        let has_slow_webhook = is_write && webhook_seconds > served.sum() * MAX_FOREIGN_SHARE;
         let mut of_type = self
             .load
             .series
             .iter()
             .filter(|(other, _)| other.as_ref() == Some(key));
-        may_call_webhook && self.has_many_foreign_requests(key, served)
-            || of_type.any(|(_, series)| {
-                self.has_slower_foreign_requests(Some(key), series) == Some(true)
-            })
+        has_slow_webhook && self.has_many_foreign_requests(key, served.count())
+            || of_type.any(|(_, series)| self.has_slower_foreign_requests(key, series))
     }
 
     /// Returns false if the instances may have received different requests of this type, such as lists of different sizes from

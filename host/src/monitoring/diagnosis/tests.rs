@@ -588,6 +588,29 @@ fn hang_of_one_instance_is_not_network() {
 }
 
 #[test]
+fn pauses_are_not_network_in_any_series() {
+    let server = gets(HEALTHY).serves("PUT", REQUESTS, HEALTHY);
+    let mut mixed = phase(
+        "GET",
+        |index| 5.0 + 20.0 * f64::from(50_u32.saturating_sub(index)),
+        0.0,
+    );
+    mixed
+        .series
+        .extend(phase("PUT", |index| if index < 70 { 155.0 } else { 5.0 }, 0.0).series);
+    let (load, window) = (load(&mixed), window(&[server], &[&mixed]));
+    let metrics = Breakdown::new(&load, &window, None).metrics_by_series();
+    let network = metrics
+        .iter()
+        .filter(|metric| metric.label("component") == Some("network"));
+    assert_eq!(
+        network.filter(|metric| metric.value < 0.006).count(),
+        2,
+        "{metrics:?}"
+    );
+}
+
+#[test]
 fn fast_requests_of_other_clients_do_not_turn_into_network() {
     let server = gets(Planted {
         own: 402.0,

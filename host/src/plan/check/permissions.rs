@@ -10,7 +10,7 @@ use super::RESIDENT_OBJECTS;
 use crate::{
     process::{
         blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
     run::target::{ClusterConnection, TargetChoice},
@@ -68,7 +68,10 @@ impl Permissions {
         };
         runtime.block_on(async {
             tokio::select! {
-                result = query => result.or_exit(Exit::Target),
+                result = query => match (result, namespace) {
+                    (Err(failure), Some(name)) if failure.code == Code::NotFound => bail_usage!("--namespace {name}: {failure}"),
+                    (result, _) => result.or_exit(Exit::Target),
+                },
                 () = shutdown::signal().stopped() => Err(Exit::Interrupted.with_error(anyhow::anyhow!("interrupted; nothing was created"))),
             }
         })
@@ -92,11 +95,12 @@ async fn creation_denial(
     }
     let object = json!({"apiVersion": "v1", "kind": kind, "metadata": {"generateName": "kperf-"}});
     let request = PreparedRequest::create(&resource, namespace, object.to_string())?.dry_run();
-    // The set-up meets any other failure again, and reports it.
-    let failure = cluster.send(&request).await.err();
-    Ok(failure
-        .filter(ApiFailure::is_denial)
-        .map(|denial| denial.message))
+    match cluster.send(&request).await {
+        Err(failure) if failure.is_denial() => Ok(Some(failure.message)),
+        Err(failure) if failure.code == Code::NotFound => Err(failure),
+        // The set-up meets any other failure again, and reports it.
+        _ => Ok(None),
+    }
 }
 
 async fn quota_shortage(cluster: &Cluster, namespace: &str, scale: f64) -> Option<String> {
