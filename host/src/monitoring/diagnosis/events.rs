@@ -54,10 +54,9 @@ impl Diagnosis<'_> {
             ambiguity,
             Some(Ambiguity::UncountedRequests | Ambiguity::ForeignRequests)
         );
-        let was_paused = self
-            .measured
-            .ambiguities
-            .contains(&Ambiguity::IntermittentDelay);
+        // The pause of a single server is visible as a stall of the whole load.
+        let was_paused = ambiguity == Some(&Ambiguity::IntermittentDelay)
+            && self.measured.window.servers.instances.len() > 1;
         let missing = self
             .unattributed_time()
             .filter(|_| is_miscounted || was_paused);
