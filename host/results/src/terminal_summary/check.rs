@@ -167,7 +167,7 @@ pub(super) fn write_thresholds(report: &Report, out: &mut Layout) {
         row
     };
     let mut rows: Vec<Row> = results.into_iter().map(to_row).collect();
-    rows.dedup_by(|next, kept| next.name == kept.name);
+    rows.dedup_by(|next, previous| next.name == previous.name);
     out.limited_table(Table::new("Thresholds", &[], rows), usize::MAX);
 }
 

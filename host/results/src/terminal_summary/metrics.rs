@@ -59,10 +59,10 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .collect();
     if !out.is_verbose() {
         // Some of ClusterLoader2's latencies lie between the same two events.
-        distributions.dedup_by(|next, kept| {
+        distributions.dedup_by(|next, previous| {
             next.times.count > 0
                 && (&next.labels, &next.times, next.missing)
-                    == (&kept.labels, &kept.times, kept.missing)
+                    == (&previous.labels, &previous.times, previous.missing)
         });
     }
     let names = distributions
