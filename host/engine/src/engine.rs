@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::{
     config::{EngineConfig, Pacing, PhaseConfig, Protocol, Stage, Target},
     histogram::TimeHistogram,
+    measure::watch_latency::LastWrites,
     net::{ConnectError, ConnectStage},
     phase_result::{Interval, PhaseResult},
     rate_limiter::clock::as_ns,
@@ -230,6 +231,7 @@ impl Engine {
             .max_outage
             .filter(|_| phase.duration.is_none())
             .map(OutageDetector::new);
+        let last_writes = LastWrites::new(shards);
         let mut start_senders = Vec::new();
         for (index, shard) in (0..shards).zip(&self.shards) {
             let (start_sender, start_receiver) = oneshot::channel();
@@ -248,6 +250,7 @@ impl Engine {
                 clients,
                 stop: stop.subscribe(),
                 stop_all: stop_all.clone(),
+                last_writes: last_writes.clone(),
                 outage: outage.clone(),
                 start_time: start_receiver,
                 messages: messages.clone(),

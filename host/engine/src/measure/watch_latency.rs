@@ -8,6 +8,7 @@
 //! The events of those writes are counted as missing. So are the events that a watch skips, loses by an early end, or
 //! still lacks after a brief wait at the end of the load.
 
+mod last_writes;
 mod scope;
 mod selections;
 mod tracked_watch;
@@ -22,7 +23,10 @@ use std::{
 
 use http::Method;
 
-pub(crate) use self::tracked_watch::{LAST_EVENTS_POLL, TrackedWatch};
+pub(crate) use self::{
+    last_writes::LastWrites,
+    tracked_watch::{LAST_EVENTS_POLL, TrackedWatch},
+};
 use self::{scope::Scope, selections::Selections, tracked_watch::MAX_LAST_EVENTS_WAIT};
 use crate::{
     histogram::TimeHistogram,
@@ -38,13 +42,16 @@ const MAX_LEAD: Duration = Duration::from_secs(5);
 const MAX_UNMATCHED_EVENTS: usize = 1 << 20;
 /// An event may still be in flight for this long, or for twice the highest measured latency if that is longer.
 const MIN_GRACE_PERIOD: Duration = Duration::from_secs(1);
-/// Number of writes that show a shard whether its watches have caught up.
+/// Number of writes per shard that show whether the watches have caught up.
 const MAX_RECENT_WRITES: usize = 64;
 /// The default of kube-apiserver's `--min-request-timeout`.
 const MIN_SERVER_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// A `resourceVersion` and the index of its resource. A server may store some resources in a separate etcd.
 type Version = (u64, u32);
+
+/// The latest writes of a shard, with their versions.
+pub(crate) type RecentWrites = VecDeque<(u64, Write)>;
 
 /// The resource versions that a shard recorded in one interval.
 #[derive(Debug, Default)]
@@ -181,8 +188,7 @@ struct ReceivedEvent {
 pub(crate) struct VersionLog {
     resource: u32,
     versions: Rc<RefCell<RecordedVersions>>,
-    /// The last writes of this shard, with their versions.
-    recent_writes: Rc<RefCell<VecDeque<(u64, Write)>>>,
+    recent_writes: Rc<RefCell<RecentWrites>>,
 }
 
 impl VersionLog {
@@ -218,13 +224,9 @@ impl VersionLog {
         recent_writes.push_front((version, write));
     }
 
-    /// True if a watch has not reached the version of a recent write in its scope.
-    fn is_behind(&self, watch: &WatchProgress) -> bool {
-        self.recent_writes.borrow().iter().any(|(version, write)| {
-            *version > watch.highest_version
-                && write.sent_at > watch.started_at
-                && write.scope.is_some_and(|scope| watch.scope.contains(scope))
-        })
+    /// All logs of a shard share these writes.
+    pub(crate) fn take_recent_writes(&self) -> RecentWrites {
+        self.recent_writes.take()
     }
 
     fn record_watch_end(&self, progress: WatchProgress, ended_at: Instant, is_cancelled: bool) {

@@ -27,7 +27,10 @@ use super::{
 use crate::{
     config::{EngineConfig, Growth, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
-    measure::recorder::{RawMode, RecordKey, Recorder},
+    measure::{
+        recorder::{RawMode, RecordKey, Recorder},
+        watch_latency::LastWrites,
+    },
     net::{ConnectError, connection_pool::ConnectionPool, in_flight_request::Clients},
     phase_result::{EndReason, ShardReport},
     rate_limiter::{
@@ -67,6 +70,7 @@ pub(crate) struct Assignment {
     pub(crate) stop: watch::Receiver<StopState>,
     /// Stops the phase on all shards when it fails on any shard.
     pub(crate) stop_all: StopSignal,
+    pub(crate) last_writes: LastWrites,
     /// Ends the phase when the server has been unreachable for too long; `None` means never.
     pub(crate) outage: Option<OutageDetector>,
     /// Receives the common start time of all shards. The sender is dropped if a shard cannot start.
@@ -306,7 +310,13 @@ async fn drive(
     if let Some(outage) = &assignment.outage {
         outage.is_exceeded(start, true);
     }
-    while !phase.borrow().is_done() {
+    loop {
+        phase
+            .borrow_mut()
+            .publish_last_writes(assignment.context.shard);
+        if phase.borrow().is_done() {
+            break;
+        }
         let next_timer = phase.borrow().timers.next_expiry();
         let (is_closed, is_stopped) = (phase.borrow().is_closed(), phase.borrow().is_stopped());
         let next_poll = phase.borrow().next_credentials_poll();

@@ -60,7 +60,10 @@ use super::{
 };
 use crate::{
     config::Protocol,
-    measure::recorder::{RawMode, Recorder},
+    measure::{
+        recorder::{RawMode, Recorder},
+        watch_latency::LastWrites,
+    },
     net::{
         connection::Connection,
         connection_pool::ConnectionPool,
@@ -112,6 +115,7 @@ pub(super) struct Phase {
     pub(super) recorder: Box<Recorder>,
     pub(super) totals: Totals,
     lifecycle: Lifecycle,
+    last_writes: LastWrites,
     /// A reused buffer for the values that were captured from a response.
     captured: Vec<u8>,
     credentials: Credentials,
@@ -180,6 +184,7 @@ impl Phase {
             recorder: Box::new(recorder),
             totals: Totals::new(phase_config),
             lifecycle: Lifecycle::new(drain, assignment.stop_all.clone()),
+            last_writes: assignment.last_writes.clone(),
             captured: Vec::new(),
             credentials,
         }

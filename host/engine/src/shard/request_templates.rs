@@ -15,7 +15,7 @@ use crate::{
     config::EngineConfig,
     measure::{
         recorder::{RecordKey, Recorder},
-        watch_latency::{RecordedVersions, VersionLog},
+        watch_latency::{RecentWrites, RecordedVersions, VersionLog},
     },
     net::{
         error_message::MessageSampler,
@@ -108,6 +108,14 @@ impl Templates {
             recorded_versions,
             server_messages: Rc::default(),
         })
+    }
+
+    pub(crate) fn take_recent_writes(&self) -> RecentWrites {
+        let log = self
+            .validated
+            .iter()
+            .find_map(|entry| entry.versions.as_ref());
+        log.map(VersionLog::take_recent_writes).unwrap_or_default()
     }
 
     /// Adds the headers to the templates. A template's own headers override `base`. The target's headers (credentials)

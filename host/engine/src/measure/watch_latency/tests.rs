@@ -287,7 +287,11 @@ fn waits_for_the_last_event_and_then_counts_it_as_missing() {
         log.record_write(2, patch(POD, after(20)));
         log.record_write(3, patch("/api/v1/namespaces/b/pods/p", after(30)));
         tracked.record_events(modified(received), after(40));
-        let waited = (0..1000).take_while(|_| tracked.extend_wait(false)).count();
+        let last_writes = LastWrites::new(1);
+        last_writes.publish(0, log.take_recent_writes());
+        let waited = (0..1000)
+            .take_while(|_| tracked.extend_wait(&last_writes))
+            .count();
         tracked.end(true);
         let mut deliveries = DeliveryTracker::default();
         deliveries.add(&mut log.versions.borrow_mut());
@@ -297,9 +301,15 @@ fn waits_for_the_last_event_and_then_counts_it_as_missing() {
 }
 
 #[test]
-fn watch_stays_open_while_a_write_is_in_flight() {
-    let tracked = TrackedWatch::new(new_log());
-    tracked.start(watch("labelSelector=a", Instant::now()));
-    assert!((0..1000).all(|_| tracked.extend_wait(true)));
-    assert!(!tracked.extend_wait(false));
+fn watch_waits_for_the_last_write_of_another_shard() {
+    let (tracked, last_writes) = (TrackedWatch::new(new_log()), LastWrites::new(2));
+    let start = Instant::now();
+    let later = start + Duration::from_millis(10);
+    tracked.start(watch("labelSelector=a", start));
+    last_writes.publish(0, RecentWrites::new());
+    assert!((0..1000).all(|_| tracked.extend_wait(&last_writes)));
+    last_writes.publish(1, [(7, patch(POD, later))].into());
+    assert!(tracked.extend_wait(&last_writes));
+    tracked.record_events(modified(&[7]), later);
+    assert!(!tracked.extend_wait(&last_writes));
 }

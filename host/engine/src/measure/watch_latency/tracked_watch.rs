@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{ObjectEvent, VersionLog, WatchProgress};
+use super::{LastWrites, ObjectEvent, VersionLog, WatchProgress};
 
 /// The wait is a sum of polls, so that a pause of the load generator does not use it up.
 pub(crate) const LAST_EVENTS_POLL: Duration = Duration::from_millis(10);
@@ -58,20 +58,20 @@ impl TrackedWatch {
     }
 
     /// Returns true if the watch should stay open for another [`LAST_EVENTS_POLL`], although the load has ended.
-    pub(crate) fn extend_wait(&self, has_requests_in_flight: bool) -> bool {
+    pub(crate) fn extend_wait(&self, last_writes: &LastWrites) -> bool {
         let mut progress = self.progress.borrow_mut();
         let Some(progress) = progress.as_mut().filter(|progress| progress.is_accountable) else {
             return false;
         };
         // The slowest writes end last, and the phase waits for them anyway.
-        if has_requests_in_flight {
+        let Some(is_behind) = last_writes.are_ahead_of(progress) else {
             return true;
-        }
+        };
         let max_wait = match progress.scope.subset {
             Some(_) => MAX_SELECTOR_WAIT,
             None => MAX_LAST_EVENTS_WAIT,
         };
-        let waits = progress.waited < max_wait && self.log.is_behind(progress);
+        let waits = progress.waited < max_wait && is_behind;
         if waits {
             progress.waited += LAST_EVENTS_POLL;
         }

@@ -22,6 +22,7 @@ pub(super) struct Lifecycle {
     pub(super) drain: DrainPeriod,
     /// True if the watches that are held for the whole phase have been signalled to end.
     pub(super) has_ended_watches: bool,
+    pub(super) has_published_writes: bool,
     pub(super) failure: Option<SourceError>,
     /// Stops the phase on all shards if this shard fails, because the other shards alone would send less than the
     /// configured load.
@@ -36,6 +37,7 @@ impl Lifecycle {
             cutoff: Cutoff::None,
             drain,
             has_ended_watches: false,
+            has_published_writes: false,
             failure: None,
             stop_all,
             has_panicked: false,

@@ -88,16 +88,30 @@ impl Phase {
         })
     }
 
+    /// True if no more requests will be sent, and at most watches remain.
+    fn has_finished_requests(&self) -> bool {
+        let is_finished = |client: &Client| {
+            matches!(client.state, ClientState::Idle) || client.state.is_watching()
+        };
+        self.is_closed() && self.clients.in_flight() == 0 && self.clients.iter().all(is_finished)
+    }
+
+    /// Lets the watches of all shards wait for the events of this shard's last writes.
+    pub(in crate::shard) fn publish_last_writes(&mut self, shard: u32) {
+        if !self.lifecycle.has_published_writes && self.has_finished_requests() {
+            self.lifecycle.has_published_writes = true;
+            self.last_writes
+                .publish(shard, self.templates.take_recent_writes());
+        }
+    }
+
     /// Ends the watches that are held for the whole phase, once there is nothing else to wait for.
     pub(super) fn end_remaining_watches(&mut self) {
-        if self.lifecycle.has_ended_watches || !self.is_closed() || self.clients.in_flight() > 0 {
+        if self.lifecycle.has_ended_watches || !self.is_closed() {
             return;
         }
         let now = Instant::now();
-        let is_waiting = |client: &Client| {
-            !matches!(client.state, ClientState::Idle) && !client.state.is_watching()
-        };
-        if self.lifecycle.drain.holds_watches(now) || self.clients.iter().any(is_waiting) {
+        if self.lifecycle.drain.holds_watches(now) || !self.has_finished_requests() {
             return;
         }
         self.lifecycle.has_ended_watches = true;
@@ -145,7 +159,7 @@ impl Phase {
         let watch = client.and_then(|client| client.request.as_ref()?.tracked_watch.as_ref());
         if self.is_closed()
             && !self.is_stopped()
-            && watch.is_some_and(|watch| watch.extend_wait(self.clients.in_flight() > 0))
+            && watch.is_some_and(|watch| watch.extend_wait(&self.last_writes))
         {
             self.set_timer(client_id, Some(now + LAST_EVENTS_POLL));
         } else {
