@@ -70,3 +70,58 @@ fn tenant_measures_what_the_role_allows() {
         json!([])
     );
 }
+
+#[test]
+#[ignore = "needs a control plane"]
+fn writes_nothing_if_a_policy_denies_deletions() {
+    const NAME: &str = "check-undeletable";
+    let (plane, kperf) = (kwok_cluster::lock_exclusive(), kperf!());
+    let admin = plane.client().unwrap();
+    let create = |path: &str, spec| {
+        let object = json!({"metadata": {"name": NAME}, "spec": spec});
+        admin
+            .post(path, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap()
+    };
+    create("/api/v1/namespaces", json!({}));
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["DELETE"], "resources": ["configmaps"]});
+    create(
+        "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies",
+        json!({
+            "matchConstraints": {"resourceRules": [rule], "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": NAME}}},
+            "validations": [{"expression": "false"}],
+        }),
+    );
+    create(
+        "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings",
+        json!({"policyName": NAME, "validationActions": ["Deny"]}),
+    );
+    let path = format!("/api/v1/namespaces/{NAME}/configmaps");
+    eventually("the policy takes effect", || {
+        let status = admin
+            .delete(&format!("{path}/kube-root-ca.crt?dryRun=All"))
+            .unwrap()
+            .json();
+        (status["code"] == 422)
+            .then_some(())
+            .ok_or_else(|| status.to_string())
+    });
+    let config_maps = || admin.get(&path).unwrap().json()["items"].take();
+    let before = config_maps();
+    let kubeconfig = plane
+        .kubeconfig_for_user("admin", &["system:masters"])
+        .unwrap();
+    let arguments = [
+        "check",
+        "--duration=4s",
+        "--namespace",
+        NAME,
+        "--kubeconfig",
+        kubeconfig.to_str().unwrap(),
+    ];
+    let text = kperf.run(&arguments).text();
+    assert!(text.contains("skipped create, patch, delete"), "{text}");
+    assert_eq!(config_maps(), before);
+}

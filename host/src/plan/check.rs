@@ -20,6 +20,8 @@ use crate::{
 const PROFILE: &str = include_str!("../../templates/check/check.yaml");
 /// The number of objects in the profile's set-up.
 const RESIDENT_OBJECTS: u32 = 30;
+/// Kubernetes publishes its CA certificate in every namespace.
+const ROOT_CA_CONFIG_MAP: &str = "kube-root-ca.crt";
 /// A page of etcd for a revision, and space for the updates of a ResourceQuota that it may cause.
 const REVISION_BYTES: f64 = 5500.0;
 /// With fewer iterations, an operation could lack samples, because the entries are selected at random.
@@ -107,7 +109,7 @@ impl Check {
         })
     }
 
-    /// Leaves the requests that need no objects of the run. Kubernetes publishes its CA certificate in every namespace.
+    /// Leaves the requests that need no objects of the run.
     /// The reads get other names, so that they are not compared with those of a complete check.
     fn remove_writes(&mut self) {
         self.profile.description.push_str(READ_ONLY_SUFFIX);
@@ -116,7 +118,7 @@ impl Check {
         self.spec.entries.retain_mut(|entry| {
             let name = entry.name.get_or_insert_default();
             let path = match name.as_str() {
-                "get" => format!("{collection}/kube-root-ca.crt"),
+                "get" => format!("{collection}/{ROOT_CA_CONFIG_MAP}"),
                 "list" => format!("{collection}?limit=1"),
                 name => return name == "pod admission",
             };

@@ -1,12 +1,13 @@
 //! Finds out in which namespace the check can run, and whether it may create objects there. Changes nothing.
 
+use http::Method;
 use kperf_cluster::{
     access::rbac_preflight::{Permission, find_missing},
     api::{ApiFailure, Cluster, Code, PreparedRequest, json_accessors::array_items},
 };
 use serde_json::{Value, json};
 
-use super::RESIDENT_OBJECTS;
+use super::{RESIDENT_OBJECTS, ROOT_CA_CONFIG_MAP};
 use crate::{
     process::{
         blocking_runtime::BlockingRuntime,
@@ -56,11 +57,15 @@ impl Permissions {
                 });
             }
             let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
-            let write_denial =
-                match creation_denial(cluster, "ConfigMap", namespace, &[CONFIG_MAPS]).await? {
-                    None => quota_shortage(cluster, namespace, scale).await,
-                    denial => denial,
-                };
+            let mut write_denial =
+                creation_denial(cluster, "ConfigMap", namespace, &[CONFIG_MAPS]).await?;
+            if write_denial.is_none() {
+                let (deletion, quota) = tokio::join!(
+                    deletion_denial(cluster, namespace),
+                    quota_shortage(cluster, namespace, scale)
+                );
+                write_denial = deletion.or(quota);
+            }
             Ok(Self {
                 namespace: Some(namespace.to_owned()),
                 write_denial,
@@ -101,6 +106,16 @@ async fn creation_denial(
         // The set-up meets any other failure again, and reports it.
         _ => Ok(None),
     }
+}
+
+/// Returns why admission would deny the cleanup. Only the deletion of an existing object reaches admission, even in a dry run.
+async fn deletion_denial(cluster: &Cluster, namespace: &str) -> Option<String> {
+    let path = format!("/api/v1/namespaces/{namespace}/configmaps/{ROOT_CA_CONFIG_MAP}");
+    let dry_run = PreparedRequest::probe(Method::DELETE, &path, Vec::new());
+    let failure = cluster.send(&dry_run).await.err()?;
+    failure.is_denial().then(|| {
+        format!("a dry run of a deletion was denied, so the check could not clean up: {failure}")
+    })
 }
 
 async fn quota_shortage(cluster: &Cluster, namespace: &str, scale: f64) -> Option<String> {
