@@ -138,15 +138,9 @@ impl<'a> Breakdown<'a> {
             }
             let service = client.service_seconds / client.requests;
             let sent = key.as_ref().and_then(|key| window.sent.get(key));
-            // The name of a series does not show whether a PATCH is an apply.
-            let as_apply = |key: &RequestKey| RequestKey {
-                verb: "APPLY".to_owned(),
-                ..key.clone()
-            };
-            let server = key.as_ref().and_then(|key| {
-                let counted = by_type.get(key).filter(|server| server.requests > 0.0);
-                counted.or_else(|| by_type.get(&as_apply(key)).filter(|_| key.verb == "PATCH"))
-            });
+            let server = key
+                .as_ref()
+                .and_then(|key| by_type.get(&breakdown.served_key(key)));
             let mut times = ComponentTimes::default();
             match sent.zip(server) {
                 _ if key
@@ -193,6 +187,16 @@ impl<'a> Breakdown<'a> {
         breakdown.stages = breakdown.stages.scaled(1.0 / breakdown.client.requests);
         breakdown.cpu_wait /= breakdown.client.requests.max(1.0);
         breakdown
+    }
+
+    /// Returns the key under which the servers counted requests. The name of a series does not show whether a PATCH is an apply.
+    pub(super) fn served_key(&self, key: &RequestKey) -> RequestKey {
+        let stats = self.counters.requests.get(key);
+        let mut served = key.clone();
+        if key.verb == "PATCH" && stats.is_none_or(|stats| stats.merged_latency().count() == 0.0) {
+            "APPLY".clone_into(&mut served.verb);
+        }
+        served
     }
 
     pub(super) fn baseline_of(&self, instance: &InstanceDelta) -> Option<&InstanceDelta> {
@@ -271,7 +275,7 @@ impl<'a> Breakdown<'a> {
             .window
             .sent
             .get(key)
-            .zip(self.counters.requests.get(key));
+            .zip(self.counters.requests.get(&self.served_key(key)));
         let Some((sent, served)) = counted.filter(|_| server_time::is_timed(key)) else {
             return false;
         };

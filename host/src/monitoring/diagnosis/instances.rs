@@ -48,7 +48,7 @@ impl Breakdown<'_> {
             .collect::<BTreeSet<_>>()
         {
             let latency = |instance: &InstanceDelta| {
-                let stats = instance.counters.requests.get(key);
+                let stats = instance.counters.requests.get(&self.served_key(key));
                 stats
                     .map(|stats| stats.merged_latency())
                     .unwrap_or_default()
@@ -82,7 +82,7 @@ impl Breakdown<'_> {
         let Some(served) = self
             .counters
             .requests
-            .get(key)
+            .get(&self.served_key(key))
             .map(|stats| stats.merged_latency())
         else {
             return false;
