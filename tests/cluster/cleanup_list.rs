@@ -77,7 +77,7 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
         .assert_exit_code(4)
         .assert_stderr_contains(&["name your namespace with --namespace"]);
     let roles = format!("{rbac}/namespaces/default");
-    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]}]);
+    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list", "get", "delete"]}]);
     let (metadata_of_role, role) = (
         json!({"name": "tenant"}),
         json!({"kind": "Role", "name": "tenant"}),
@@ -110,8 +110,11 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
 
     let tenant = |args: &[&str]| kperf.run(&[args, &["--kubeconfig=tenant.kubeconfig"]].concat());
     tenant(&["cleanup", "--run=own"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted 1 configmap"]);
+    tenant(&["cleanup", "--run=elsewhere"])
         .assert_exit_code(7)
-        .assert_stderr_contains(&["if your permissions cover only one namespace"]);
+        .assert_stderr_contains(&["select another with --namespace"]);
 
     // A namespace that the server has refused to create is no leftover.
     let denied = tenant(&["run", "--plugin=pod_startup_latency", "--yes"]).text();

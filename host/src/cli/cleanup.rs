@@ -33,25 +33,27 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         runtime,
         resolved,
     } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
+    let context_namespace = &resolved.config.default_namespace;
     let Some(id) = id else {
-        let context_namespace = &resolved.config.default_namespace;
         return runtime.block_on(list::run(cluster, args, context_namespace, live));
     };
-    let namespace = args.namespace.as_deref();
-    let outcome = runtime.block_on(leftovers::delete(
-        cluster,
-        &id,
-        namespace,
-        args.timeout,
-        live,
-    ));
+    let delete = |namespace| {
+        runtime.block_on(leftovers::delete(
+            cluster,
+            &id,
+            namespace,
+            args.timeout,
+            live,
+        ))
+    };
+    let mut outcome = delete(args.namespace.as_deref());
+    if outcome.is_forbidden && !outcome.found_any {
+        live.print_message(&format!("run {id}: not permitted to search the whole cluster, so only namespace {context_namespace} is searched; select another with --namespace"));
+        outcome = delete(Some(context_namespace));
+        // The objects may be in another namespace.
+        outcome.has_leftovers |= !outcome.found_any;
+    }
     if outcome.has_leftovers {
-        if namespace.is_none() && outcome.is_incomplete_search {
-            let own = kperf_text::flag("--namespace", &resolved.config.default_namespace);
-            live.print_message(&format!(
-                "run {id}: if your permissions cover only one namespace, name it, as in {own}"
-            ));
-        }
         return Ok(Exit::Leftovers);
     }
     if !outcome.found_any {
@@ -75,9 +77,9 @@ pub struct CleanupArgs {
     pub run: Option<String>,
     /// Delete or list only the objects in this namespace.
     ///
-    /// This needs no permission outside the namespace. If the cluster-wide search is forbidden, --list uses the namespace
-    /// of the context.
-    #[arg(long, value_name = "NAME", value_parser = super::namespace_flag::parse_namespace)]
+    /// This needs no permission outside the namespace. If the cluster-wide search is forbidden, the namespace of the
+    /// context is used.
+    #[arg(long, short, value_name = "NAME", value_parser = super::namespace_flag::parse_namespace)]
     pub namespace: Option<String>,
     /// List the runs that have leftover objects, without deleting anything.
     ///

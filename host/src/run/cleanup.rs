@@ -12,7 +12,7 @@ use kperf_report::Finding;
 use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
-use super::{Run, signals, workload::ActiveRun};
+use super::{Run, signals, target::TargetChoice, workload::ActiveRun};
 use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
@@ -138,8 +138,12 @@ impl Run {
         )
     }
 
+    pub(super) fn cleanup_command(&self, namespace: Option<&str>) -> String {
+        cleanup_command(&self.id, namespace, Some(&self.job.target))
+    }
+
     fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
-        let command = cleanup_command(&self.id, self.job.setup.existing_namespace());
+        let command = self.cleanup_command(self.job.setup.existing_namespace());
         CleanupOutcome::leftovers(format!("cannot clean up: {error}; run {command} to retry"))
     }
 }
@@ -157,8 +161,8 @@ fn delete_objects(
     if objects.is_empty() || is_rejected {
         return Ok(CleanupOutcome::default());
     }
+    let cleanup_command = run.cleanup_command(objects.only_namespace());
     let run = session.run();
-    let cleanup_command = cleanup_command(run, objects.only_namespace());
     signals::set_cleanup_command(run.as_str(), &cleanup_command);
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
@@ -233,9 +237,15 @@ fn format_progress(progress: &CleanupProgress) -> String {
 }
 
 /// Formats the command that deletes the objects of a run, which are all in `namespace` if there is one.
-pub(super) fn cleanup_command(run: impl fmt::Display, namespace: Option<&str>) -> String {
+/// A runner does not know how the user selected the target.
+pub fn cleanup_command(
+    run: impl fmt::Display,
+    namespace: Option<&str>,
+    target: Option<&TargetChoice>,
+) -> String {
     let mut flags = vec![kperf_text::flag("--run", run)];
     flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
+    flags.extend(target.into_iter().flat_map(TargetChoice::kubeconfig_flags));
     format!("`kperf-host cleanup {}`", flags.join(" "))
 }
 

@@ -40,7 +40,7 @@ pub async fn delete(
     DeletionOutcome {
         found_any: !report.deleted.is_empty() || groups.found_any || pools.found_any,
         has_leftovers: !report.is_complete() || groups.has_leftovers || pools.has_leftovers,
-        is_incomplete_search: !report.errors.is_empty(),
+        is_forbidden: groups.is_forbidden && !report.errors.is_empty(),
     }
 }
 
@@ -48,7 +48,8 @@ pub async fn delete(
 pub struct DeletionOutcome {
     pub found_any: bool,
     pub has_leftovers: bool,
-    pub is_incomplete_search: bool,
+    /// The user may not search the whole cluster.
+    pub is_forbidden: bool,
 }
 
 impl DeletionOutcome {
@@ -57,6 +58,7 @@ impl DeletionOutcome {
         live.print_message(&format!("run {run}: cannot list {kind}: {failure}"));
         Self {
             has_leftovers: failure.code != Code::Forbidden,
+            is_forbidden: failure.code == Code::Forbidden,
             ..Self::default()
         }
     }

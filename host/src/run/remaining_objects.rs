@@ -47,10 +47,17 @@ impl Run {
         if objects.is_deletion_requested {
             return add_missing(objects, cleanup.load_object_count, report);
         }
+        let command = self.cleanup_command(objects.only_namespace());
         let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
-            return add_created(&run, objects, Subject::Run, report);
+            return add_created(&command, objects, Subject::Run, report);
         };
-        let found = runtime.block_on(add_remaining(session.cluster(), &run, objects, report));
+        let found = runtime.block_on(add_remaining(
+            session.cluster(),
+            &run,
+            &command,
+            objects,
+            report,
+        ));
         add_missing(objects, found, report);
     }
 
@@ -66,12 +73,10 @@ impl Run {
         for finding in &report.findings {
             live.print_message(&finding.message);
         }
-        if let Some(run) = self.label_value()
-            && runners_may_leave_objects(objects)
-        {
+        if self.label_value().is_some() && runners_may_leave_objects(objects) {
             live.print_message(&format!(
                 "the runners may have left objects behind; run {} to delete them",
-                cleanup_command(run, self.job.setup.existing_namespace())
+                self.cleanup_command(self.job.setup.existing_namespace())
             ));
         }
     }
@@ -79,13 +84,14 @@ impl Run {
     /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
-        if let Some(run) = self.label_value().and(run.parse().ok()) {
+        if let Some(run) = self.label_value().and(run.parse::<RunId>().ok()) {
             add_untracked(objects, Subject::Runner, report);
             if objects.may_outlive_setup
                 && !objects.labelled.is_empty()
                 && !objects.is_deletion_requested
             {
-                add_created(&run, objects, Subject::Runner, report);
+                let command = cleanup_command(run, objects.only_namespace(), None);
+                add_created(&command, objects, Subject::Runner, report);
             }
         }
     }
@@ -149,6 +155,7 @@ fn add_missing(objects: &LoadObjects, found: Option<u64>, report: &mut Report) {
 async fn add_remaining(
     cluster: &Cluster,
     run: &RunId,
+    command: &str,
     objects: &LoadObjects,
     report: &mut Report,
 ) -> Option<u64> {
@@ -179,9 +186,8 @@ async fn add_remaining(
             .then(|| "possibly other objects".to_owned()),
     );
     let mut message = format!(
-        "the load left {} behind; run {} to delete them",
-        join(parts.iter()),
-        cleanup_command(run, objects.only_namespace())
+        "the load left {} behind; run {command} to delete them",
+        join(parts.iter())
     );
     if let Some(failure) = first_failure {
         let failure = kperf_text::one_line(&failure.to_string(), 300);
@@ -194,15 +200,14 @@ async fn add_remaining(
 }
 
 /// Reports the labelled objects without asking the server.
-fn add_created(run: &RunId, objects: &LoadObjects, subject: Subject, report: &mut Report) {
+fn add_created(command: &str, objects: &LoadObjects, subject: Subject, report: &mut Report) {
     let count = objects.labelled_count;
     let created = match subject {
         Subject::Run => describe(count, &objects.labelled.keys().cloned().collect()),
         Subject::Runner => join(objects.labelled.keys()),
     };
     let message = format!(
-        "the load created {created}, which remain unless it deleted them; run {} to delete them",
-        cleanup_command(run, objects.only_namespace())
+        "the load created {created}, which remain unless it deleted them; run {command} to delete them"
     );
     report
         .findings

@@ -19,7 +19,7 @@ use nix::libc;
 use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::{cleanup::cleanup_command, earlier_reports};
+use super::earlier_reports;
 use crate::{
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit, shutdown},
     terminal::{self, print_message},
@@ -72,9 +72,8 @@ pub fn forbid_early_exit() {
 pub struct CleanupGuard(Option<String>);
 
 impl CleanupGuard {
-    /// `namespace` is the existing namespace to which the run is confined.
-    pub fn for_run(run_id: &str, namespace: Option<&str>) -> Self {
-        let command = cleanup_command(run_id, namespace);
+    /// `command` deletes the objects of the run.
+    pub fn for_run(run_id: &str, command: String) -> Self {
         OWNING_RUNS.lock().insert(run_id.to_owned(), command);
         Self(Some(run_id.to_owned()))
     }

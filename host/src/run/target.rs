@@ -38,6 +38,24 @@ pub struct ClusterChoice {
 }
 
 impl TargetChoice {
+    /// Returns the flags that select the same kubeconfig and context in another command.
+    pub(super) fn kubeconfig_flags(&self) -> Vec<String> {
+        let Self::Cluster(ClusterChoice {
+            source: TargetSource::Kubeconfig { path, context },
+            ..
+        }) = self
+        else {
+            return Vec::new();
+        };
+        let path = path
+            .iter()
+            .map(|path| kperf_text::flag("--kubeconfig", path.display()));
+        let context = context
+            .iter()
+            .map(|context| kperf_text::flag("--context", context));
+        path.chain(context).collect()
+    }
+
     /// Reads the run's credentials, so that they are registered with [`kperf_cluster::target::known_credentials`]. Runs no exec
     /// credential plugin.
     pub fn read_credentials(&self) -> anyhow::Result<()> {

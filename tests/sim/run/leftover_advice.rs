@@ -81,7 +81,9 @@ specs: [{rate: 50, total: 1000000, requests: [{request: {path: /api/v1/nodes/nod
     let id = report["run_id"].as_str().unwrap();
     let advice = finding(&report, "cleanup/left").unwrap();
     assert!(
-        advice.contains(&format!("cleanup --run {id} --namespace default")),
+        advice.contains(&format!(
+            "cleanup --run {id} --namespace default --kubeconfig"
+        )),
         "{advice}"
     );
 }

@@ -35,6 +35,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
+        cleanup::cleanup_command,
         earlier_reports, run_id,
         signals::{self, CleanupGuard},
     },
@@ -85,7 +86,10 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .with_worker_image(&spec.worker_image);
     let stop = signals::new_stop();
     spec.credentials = generate_credentials()?;
-    let cleanup_guard = CleanupGuard::for_run(&id, None);
+    let cleanup_guard = CleanupGuard::for_run(
+        &id,
+        cleanup_command(&id, None, Some(&args.target.choice().or_exit(Exit::Usage)?)),
+    );
     let launched = runtime.block_on(launch(cluster, &spec, &stop, &|event| {
         live.print_message(&progress_and_results::format_event(&event, &spec));
     }));

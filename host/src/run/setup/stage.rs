@@ -24,7 +24,10 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         active.cleanup_guard = Some(if run.target.in_process_server() {
             CleanupGuard::without_warning()
         } else {
-            CleanupGuard::for_run(&run.id, run.job.setup.existing_namespace())
+            CleanupGuard::for_run(
+                &run.id,
+                run.cleanup_command(run.job.setup.existing_namespace()),
+            )
         });
     }
     if has_setup {
