@@ -8,6 +8,7 @@ mod inline_manifests;
 mod input_limits;
 mod invalid_input;
 mod large_inputs;
+mod mutated_values;
 mod unused_input;
 mod unused_request_keys;
 mod unused_search_input;

@@ -231,3 +231,32 @@ impl Journal {
             .with_context(|| format!("cannot write {}", self.path.display()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn fuzz_journal() {
+        let run = json!({"report": "a.json", "levels": ["1"], "repetition": 1});
+        let header = json!({
+            "schema": SCHEMA, "factors": [{"name": "n", "levels": ["1"]}], "seed": 1,
+            "table": TableOptions::default(), "command": "", "inputs": {}, "runs": [run],
+        });
+        let (extension, state) = (
+            json!({"command": "", "added_runs": [run]}),
+            json!(RunState::default()),
+        );
+        let sample = format!("{header}\n[0,{state}]\n{extension}\n[1,{state}]\n[0,");
+        kperf_test_support::fuzz(&[sample], |bytes| {
+            let Ok(Some(progress)) = Progress::parse(bytes) else {
+                return false;
+            };
+            assert_eq!(progress.states.len(), progress.header.runs.len());
+            assert!(bytes[..progress.complete_bytes].ends_with(b"\n"));
+            true
+        });
+    }
+}

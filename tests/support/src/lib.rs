@@ -8,12 +8,14 @@
 
 mod child_process;
 pub mod dirs;
+mod fuzzing;
 pub mod plugin_build;
 mod port_reservation;
 mod prerequisites;
 mod pushgateway;
 
 pub use child_process::{ChildProcess, ProcessOutput, WAIT_TIMEOUT, eventually, send_signal};
+pub use fuzzing::{fuzz, fuzz_text};
 pub use port_reservation::Port;
 pub use prerequisites::require_programs;
 pub use pushgateway::Pushgateway;

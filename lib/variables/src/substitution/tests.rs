@@ -224,3 +224,26 @@ fn rendered_size_matches_the_rendered_value() {
         rendered.to_string().len() as u64
     );
 }
+
+#[test]
+fn fuzz_variables() {
+    let samples = [
+        "$n $kind-${name}th $$ $list",
+        "${{random(1, $n)}}",
+        "$padding($n)$unique$payload",
+        "$random(4)/$namespace",
+        r#"{"a": "$kind", "b": $n}"#,
+    ];
+    let variables = variables();
+    kperf_test_support::fuzz_text(&samples, |text| {
+        let escaped = text.replace('$', "$$").into();
+        assert_eq!(variables.substitute(&escaped, OBJECT), Ok(text.into()));
+        let value = Value::from(text);
+        let _ = (
+            variables.substitute_declared(&value),
+            variables.substitute_for_generator(&value),
+            variables.rendered_size(&value, 3),
+        );
+        variables.substitute(&value, OBJECT).is_ok()
+    });
+}

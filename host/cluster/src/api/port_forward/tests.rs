@@ -27,3 +27,20 @@ fn shortens_errors_of_containerd() {
         IPv4: dial tcp4 127.0.0.1:8443: connect: connection refused IPv6 dial tcp6: address localhost: no suitable address found ";
     assert_eq!(root_cause(error), "connection refused");
 }
+
+#[test]
+fn fuzz_frames() {
+    let samples: [&[u8]; 2] = [
+        b"\x82\x03\x00\x50\x00\x82\x03\x01\x50\x00\x02\x03\x00ab\x89\x01p\x80\x01c\x82\x08\x01refused",
+        b"\x82\x7e\x00\x03\x00\x50\x00\x82\x7f\0\0\0\0\0\0\0\x02\x00a\x88\x00",
+    ];
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    kperf_test_support::fuzz(&samples, |frames| {
+        let mut data = Vec::new();
+        runtime.block_on(receive(frames, &mut data));
+        assert!(data.len() <= frames.len());
+        !data.is_empty()
+    });
+}

@@ -87,3 +87,9 @@ fn reads_types_and_timestamps_and_skips_extensions() {
     ];
     assert_eq!(samples, expected);
 }
+
+#[test]
+fn fuzz_labels() {
+    let samples = [r#"verb="GET",le="+Inf"} 12"#, r#"path="a\\b\"c\n",} 1e3"#];
+    kperf_test_support::fuzz_text(&samples, |text| parse_labels(text).is_ok());
+}
