@@ -234,11 +234,19 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         Command::Completions(args) => completions_and_man::completions(&args),
         Command::Man(args) => completions_and_man::man(&args),
     };
-    match result.as_ref().map_err(|error| error.exit) {
-        Ok(Exit::Interrupted) | Err(Exit::Interrupted) => earlier_reports::record_interruption(),
+    match &result {
+        Ok(Exit::Interrupted)
+        | Err(ExitError {
+            exit: Exit::Interrupted,
+            ..
+        }) => earlier_reports::record_interruption(),
         // Invalid input and a plugin that cannot be loaded leave the files of an earlier run unchanged.
-        Ok(_) | Err(Exit::Usage | Exit::Plugin) => {}
-        Err(_) => earlier_reports::replace(),
+        Ok(_)
+        | Err(ExitError {
+            exit: Exit::Usage | Exit::Plugin,
+            ..
+        }) => {}
+        Err(error) => earlier_reports::record_error(error),
     }
     result
 }

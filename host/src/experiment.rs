@@ -23,6 +23,8 @@ mod time_estimate;
 mod validation;
 mod variants;
 
+pub use self::journal::stored_run_facts;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -226,7 +228,7 @@ impl<'a> Experiment<'a> {
             live.print_message(&format!("error: {error}"));
         }
         live.print_message(&format!("the reports are in {}", directory.display()));
-        if execution.is_unfinished() {
+        if execution.is_unfinished() || !execution.has_exported_all_runs() {
             live.print_message("to finish the experiment, repeat the command with --resume");
         }
         let exit = self.export_table(directory, stopped, outputs)?;

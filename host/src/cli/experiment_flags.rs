@@ -19,6 +19,7 @@ use crate::{
     output::live_progress::LiveView,
     plan::{self, Mode, RunRequest},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::earlier_reports,
 };
 
 #[derive(Clone, Debug, Args)]
@@ -146,6 +147,9 @@ impl<A: Args + Clone> CommandLine<'_, A> {
     /// Runs the experiment that the flags or the file define, or else an ordinary run.
     pub(super) fn run(&self, flags: &ExperimentArgs, live: LiveView) -> Result<Exit, ExitError> {
         let request = (self.to_request)(self.args)?;
+        if request.mode == plan::Mode::Execute {
+            earlier_reports::track_selection(&request.outputs);
+        }
         match Experiment::detect(self, &request, flags.to_request())? {
             Some(experiment) => experiment.run(&live),
             None => plan::run(&request, live),

@@ -1,7 +1,6 @@
 //! Executes the runs of an experiment. The journal records each obligation before it arises, so that `--resume` can meet it.
 
 use std::{
-    cell::Cell,
     collections::BTreeSet,
     fs,
     iter::zip,
@@ -33,7 +32,11 @@ use crate::{
         report_files::{compressed_path, stored_path},
         variables::fingerprint,
     },
-    output::{live_progress::LiveView, run_exporters::ExportTarget, selection::OutputSelection},
+    output::{
+        live_progress::LiveView,
+        run_exporters::{ExportTarget, Exporters},
+        selection::OutputSelection,
+    },
     plan::{self, RunRequest},
     plugins::shorthands,
     process::{
@@ -61,7 +64,6 @@ pub(super) struct Execution<'a> {
     expected_targets: Option<String>,
     /// The outputs that receive each run.
     run_outputs: Vec<ExportTarget>,
-    has_exported_all_runs: Cell<bool>,
     live: &'a LiveView,
 }
 
@@ -86,7 +88,6 @@ impl<'a> Execution<'a> {
             targets,
             expected_targets,
             run_outputs,
-            has_exported_all_runs: Cell::new(true),
             live,
         };
         execution.check_kubeconfig()?;
@@ -98,7 +99,8 @@ impl<'a> Execution<'a> {
     }
 
     pub(super) fn has_exported_all_runs(&self) -> bool {
-        self.has_exported_all_runs.get()
+        let states = self.directory.states.lock();
+        self.run_outputs.is_empty() || !states.iter().any(|state| state.pending_export)
     }
 
     pub(super) fn is_unfinished(&self) -> bool {
@@ -122,6 +124,7 @@ impl<'a> Execution<'a> {
         ));
         (0..total).try_for_each(|index| self.recover(index))?;
         self.check_reports();
+        (0..total).try_for_each(|index| self.retry_export(index))?;
         let pending: Vec<usize> = (0..total)
             .filter(|&index| !directory.state(index).has_report())
             .collect();
@@ -305,7 +308,7 @@ impl<'a> Execution<'a> {
 
     /// Executes the ordinary run, and makes sure that its objects are deleted.
     fn measure(&self, index: usize, mut request: RunRequest) -> Result<(), ExitError> {
-        let (variant, run) = self.planned(index);
+        let run = self.planned(index).1;
         let path = self.directory.path.join(&run.report);
         // The new report replaces a partial report, even if that was compressed.
         fs::remove_file(compressed_path(&path)).ok();
@@ -319,7 +322,7 @@ impl<'a> Execution<'a> {
             .push((REPETITION_LABEL.to_owned(), run.repetition.to_string()));
         request.outputs = OutputSelection {
             outputs: vec![format!("{}={}", shorthands::REPORT, path.display())],
-            settings: Vec::new(),
+            ..OutputSelection::default()
         };
         if let Ok(TargetChoice::Cluster(cluster)) = &mut request.target.choice {
             cluster.assume_yes |= run.repetition > 1;
@@ -335,7 +338,7 @@ impl<'a> Execution<'a> {
         let exit =
             plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(|mut plan| {
                 plan.job.supervisor = Some(Arc::clone(&recorder) as Arc<dyn Supervisor>);
-                plan.job.outputs.extend(self.outputs_of(variant, run));
+                plan.job.outputs.extend(self.outputs_of(run));
                 plan.job.input_warnings.extend(&self.validated.warnings);
                 plan.job.measure(&self.experiment.columns);
                 Ok(plan.run(self.live.detached())?.exit)
@@ -347,12 +350,10 @@ impl<'a> Execution<'a> {
             self.record_failure(index, &error)?;
             return self.delete_leftovers(index, &request);
         };
-        if !result.is_exported {
-            self.has_exported_all_runs.set(false);
-        }
         self.directory.update(index, |state| {
             state.end =
                 (result.is_saved && !result.is_interrupted).then_some(RunEnd { error: None });
+            state.pending_export = !result.is_exported;
             state.pending_cleanup.take_if(|_| !result.has_leftovers);
         })?;
         if !matches!(exit, Ok(Exit::Success)) {
@@ -376,19 +377,31 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// The facts let an exporter keep the runs apart at its destination.
-    fn outputs_of(&self, variant: &Variant, run: &PlannedRun) -> Vec<ExportTarget> {
+    fn outputs_of(&self, run: &PlannedRun) -> Vec<ExportTarget> {
         let mut outputs = self.run_outputs.clone();
         for output in &mut outputs {
-            output.facts = vec![
-                ("experiment/variant".to_owned(), variant.name.clone()),
-                (
-                    "experiment/repetition".to_owned(),
-                    run.repetition.to_string(),
-                ),
-            ];
+            output.facts = run.facts(&self.experiment.factors);
         }
         outputs
+    }
+
+    fn retry_export(&self, index: usize) -> Result<(), ExitError> {
+        let (state, run) = (self.directory.state(index), self.planned(index).1);
+        if state.pending_export
+            && state.has_report()
+            && !self.run_outputs.is_empty()
+            && let Ok(Some(report)) = read_run(&stored_path(self.directory.path.join(&run.report)))
+        {
+            check_interrupt()?;
+            self.live
+                .print_message(&format!("run {}: retrying the export", index + 1));
+            let exporters = Exporters::start(self.outputs_of(run), &report.run_id)?;
+            if exporters.finish(*report).print_failures() {
+                self.directory
+                    .update(index, |state| state.pending_export = false)?;
+            }
+        }
+        Ok(())
     }
 
     fn record_failure(&self, index: usize, error: &ExitError) -> Result<(), ExitError> {

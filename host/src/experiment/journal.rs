@@ -88,6 +88,31 @@ pub struct PlannedRun {
     pub repetition: usize,
 }
 
+impl PlannedRun {
+    /// The facts that let an exporter keep the runs apart at its destination.
+    pub fn facts(&self, factors: &[Factor]) -> Vec<(String, String)> {
+        let levels = factors.iter().zip(&self.levels);
+        let variant: Vec<_> = levels
+            .map(|(factor, level)| format!("{}={level}", factor.name))
+            .collect();
+        vec![
+            ("experiment/variant".to_owned(), variant.join(" ")),
+            (
+                "experiment/repetition".to_owned(),
+                self.repetition.to_string(),
+            ),
+        ]
+    }
+}
+
+/// Returns [`PlannedRun::facts`] if the report is in the results directory of an experiment.
+pub fn stored_run_facts(report: &Path) -> Option<Vec<(String, String)>> {
+    let header = Progress::read(report.parent()?).ok()??.header;
+    let name = report.file_name()?.to_str()?.trim_end_matches(".gz");
+    let run = header.runs.iter().find(|run| run.report == name)?;
+    Some(run.facts(&header.factors))
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RunState {
     /// `None` if the run has not started, or was interrupted. Its report is then partial.
@@ -96,6 +121,9 @@ pub struct RunState {
     pub pending_cleanup: Option<String>,
     /// Whether the `after` commands have yet to succeed.
     pub pending_after: bool,
+    /// Whether an output has yet to receive the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pending_export: bool,
     /// The contexts and servers of all variants at the time of the change, if they are known.
     pub targets: Option<String>,
 }

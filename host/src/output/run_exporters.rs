@@ -268,7 +268,7 @@ impl Exporters {
 /// The finding omits the reason, which may name a destination that other exporters must not learn.
 fn add_failed_output(report: &mut report::Report, output: &str) {
     let effect = match Exit::from_report(report) {
-        Exit::Success => ", so the command ended with exit code 6",
+        Exit::Success => ", so the run ended with exit code 6",
         _ => "",
     };
     let message = format!("{output} could not be written{effect}");

@@ -11,7 +11,7 @@ use kperf_text::flag;
 
 use super::{
     run_exporters::ExportTarget,
-    sink::{Destination, is_job_summary},
+    sink::{Destination, is_job_summary, is_stream},
     url_redaction::{is_url, redact_urls},
 };
 use crate::{
@@ -27,12 +27,14 @@ pub struct OutputSelection {
     pub outputs: Vec<String>,
     /// `NAME.KEY=VALUE`.
     pub settings: Vec<String>,
+    /// Identifies one of several runs of a command.
+    pub input_name: Option<String>,
 }
 
 impl OutputSelection {
     /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
     /// directories get a subdirectory for the run. ConfigMap keys get the number as a prefix. All runs append to the same
-    /// job summary.
+    /// job summary or stream.
     pub fn for_run(&self, number: usize, run: &str) -> Self {
         let name: String = Path::new(run)
             .file_stem()
@@ -42,7 +44,9 @@ impl OutputSelection {
         let rewrite = |output: &String| {
             let (exporter, destination) = output.split_once('=')?;
             let path = match Destination::parse(destination).ok()? {
-                Destination::File(path) if is_job_summary(&path) => return None,
+                Destination::File(path) if is_job_summary(&path) || is_stream(&path) => {
+                    return None;
+                }
                 Destination::File(path) => {
                     let stem = path.file_stem()?.to_string_lossy();
                     let file = match path.extension() {
@@ -65,6 +69,11 @@ impl OutputSelection {
             outputs: outputs
                 .map(|output| rewrite(output).unwrap_or_else(|| output.clone()))
                 .collect(),
+            // A suite may be one of several files.
+            input_name: Some(match &self.input_name {
+                Some(suite) => format!("{suite}-{name}"),
+                None => name,
+            }),
             ..self.clone()
         }
     }
@@ -95,7 +104,13 @@ impl OutputSelection {
             .collect();
         let mut outputs = Vec::with_capacity(self.outputs.len());
         for text in &self.outputs {
-            outputs.push(load_exporter(text, &mut settings, plugins)?);
+            let mut output = load_exporter(text, &mut settings, plugins)?;
+            output.facts.extend(
+                self.input_name
+                    .clone()
+                    .map(|name| ("input/name".to_owned(), name)),
+            );
+            outputs.push(output);
         }
         check_settings(&settings, &outputs).or_exit(Exit::Usage)?;
         check_destinations(&outputs).or_exit(Exit::Usage)?;

@@ -23,7 +23,7 @@ mod write_policy;
 use write_policy::WritePolicy;
 
 pub use config_map::ConfigMapKey;
-pub use file::{is_job_summary, is_replaceable};
+pub use file::{is_job_summary, is_replaceable, is_stream};
 pub use http::{HttpDestination, HttpLimits};
 
 /// Where an exporter writes.

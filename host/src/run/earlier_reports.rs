@@ -9,25 +9,40 @@ use std::{
     time::SystemTime,
 };
 
-use kperf_engine::phase_result::EndReason;
+use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
 use kperf_report::{Answer, Outcome};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
 use parking_lot::Mutex;
 
 use super::{conclusion::to_provisional, run_id};
-use crate::output::{
-    run_exporters::{ExportTarget, Exporters, FileVersion},
-    sink::is_replaceable,
+use crate::{
+    output::{
+        run_exporters::{ExportTarget, Exporters, FileVersion},
+        selection::OutputSelection,
+        sink::is_replaceable,
+    },
+    plugins::Plugins,
+    process::exit_code::{Exit, ExitError},
 };
 
+const MAX_ERROR_BYTES: usize = 1000;
+
+/// The outputs as written, until [`track`] is called.
+static SELECTED: Mutex<Option<OutputSelection>> = Mutex::new(None);
 static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
 /// The outputs after [`replace`], by destination. A file that still has this version has received no report.
 static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
     Mutex::new(BTreeMap::new());
 static RESULT_FILE: Mutex<Option<PathBuf>> = Mutex::new(None);
 
+/// Like [`track`], for the seconds in which a command loads its input and its plugins.
+pub fn track_selection(selection: &OutputSelection) {
+    *SELECTED.lock() = Some(selection.clone());
+}
+
 /// Sets the outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
 pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
+    SELECTED.lock().take();
     let outputs = outputs.into_iter();
     *TRACKED.lock() = outputs
         .filter(|output| output.supports_checkpoints())
@@ -42,7 +57,7 @@ pub fn track_result_file(file: Option<&Path>) {
 
 /// Leaves the tracked files unchanged.
 pub fn keep() {
-    TRACKED.lock().clear();
+    track([]);
     track_result_file(None);
 }
 
@@ -65,14 +80,34 @@ pub fn replace() {
 
 /// Writes the result of an interrupted command to the files that have received no report.
 pub fn record_interruption() {
+    let message = "the run was interrupted before it had any results".to_owned();
+    record(Answer::new(Outcome::Interrupted, message));
+}
+
+/// Writes the error of a command to the files that have received no report.
+pub fn record_error(error: &ExitError) {
+    let outcome = match error.exit {
+        Exit::Target => Outcome::Unreachable,
+        _ => Outcome::Incomplete,
+    };
+    let message = kperf_text::one_line(&redact_output(&error.to_string()), MAX_ERROR_BYTES);
+    record(Answer::new(outcome, message));
+}
+
+fn record(result: Answer) {
+    let selection = SELECTED.lock().take();
+    if let Some(outputs) =
+        selection.and_then(|selection| selection.prepare(&mut Plugins::new().ok()?).ok())
+    {
+        track(&outputs);
+    }
     replace();
     let mut replaced = REPLACED.lock();
     let outputs = std::mem::take(&mut *replaced)
         .into_values()
         .filter_map(|(version, output)| (version == output.version()).then_some(output))
         .collect();
-    let message = "the run was interrupted before it had any results".to_owned();
-    write_empty_report(outputs, Some(Answer::new(Outcome::Interrupted, message)));
+    write_empty_report(outputs, Some(result));
 }
 
 /// The report is provisional unless it has a `result`.

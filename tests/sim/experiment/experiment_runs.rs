@@ -533,6 +533,21 @@ fn each_run_is_pushed_to_its_own_group() {
         format!("/metrics/job/kperf/experiment_repetition/{repetition}/experiment_variant/total%3D{total}")
     });
     assert_eq!(paths, expected);
+    let _ = run(&kperf, &[SIM, &output, "--resume"]).assert_exit_code(6);
+    let healthy = MetricsEndpoint::start(|_| Response::new(200, ""));
+    let output = format!("--output=pushgateway=http://127.0.0.1:{}", healthy.port());
+    for _ in 0..2 {
+        let _ = run(&kperf, &[SIM, &output, "--resume"]).assert_exit_code(0);
+    }
+    let pushed = || Vec::from_iter(healthy.requests().into_iter().map(|request| request.path));
+    assert_eq!(pushed(), expected[3..]);
+    // Stored runs keep their groups.
+    for entry in fs::read_dir(kperf.path("out")).unwrap() {
+        let _ = kperf.run(&["report", entry.unwrap().path().to_str().unwrap(), &output]);
+    }
+    let mut paths = pushed().split_off(1);
+    paths.sort();
+    assert_eq!(paths, expected);
     // The failed push loses no run.
     assert_eq!(kperf.json("table.json")["answer"]["outcome"], "measured");
 }

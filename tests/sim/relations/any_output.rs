@@ -396,7 +396,7 @@ fn every_output_names_a_failed_output() {
         .iter()
         .chain([&output.assert_exit_code(6).stdout, &retry.stdout])
     {
-        let expected = "output csv could not be written, so the command ended with exit code 6";
+        let expected = "output csv could not be written, so the run ended with exit code 6";
         assert!(text.contains(expected), "{text}");
     }
 }

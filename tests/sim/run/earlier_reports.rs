@@ -55,7 +55,29 @@ fn unresolved_target_replaces_the_report_but_invalid_input_does_not() {
     assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 1);
 
     let _ = run("a.yaml", "--kubeconfig=missing").assert_exit_code(4);
-    assert_is_provisional(&kperf, "r.json");
+    let _ = kperf.run(&["report", "r.json"]).assert_exit_code(4);
+}
+
+#[test]
+fn new_files_state_why_the_run_did_not_start() {
+    let kperf = kperf!();
+    kperf.write("a.yaml", LOAD);
+    let command = [
+        "run",
+        "a.yaml",
+        "--kubeconfig=nowhere",
+        "-o",
+        "r.xml",
+        "-o",
+        "r.md",
+        "-o",
+        "r.html",
+    ];
+    let _ = kperf.run(&command).assert_exit_code(4);
+    for file in ["r.xml", "r.md", "r.html"] {
+        let text = std::fs::read_to_string(kperf.path(file)).unwrap();
+        assert!(text.contains("nowhere"), "{text}");
+    }
 }
 
 const QUERIES: &str = "queries: [{name: up, expr: up, thresholds: ['> 0']}]\n";
@@ -77,6 +99,7 @@ fn every_command_replaces_the_report_if_its_target_is_missing() {
         "run a.yaml --runners=1 --local",
         "run a.yaml --vary=rate=5,10",
         "search a.yaml",
+        "check",
         "bench node10_job1_pod100",
         "rg run --runnergroup=g.yaml --local",
         "rg run --runnergroup=g.yaml --wait --runner-image=example.test/runner",
@@ -84,7 +107,7 @@ fn every_command_replaces_the_report_if_its_target_is_missing() {
     ] {
         let command = format!("{command} --kubeconfig=missing");
         let _ = kperf.run(&prepare(&kperf, &command)).assert_exit_code(4);
-        assert_is_provisional(&kperf, "r.json");
+        let _ = kperf.run(&["report", "r.json"]).assert_exit_code(4);
     }
 }
 

@@ -4,7 +4,7 @@
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, IsTerminal as _, Write as _},
-    os::fd::AsFd as _,
+    os::{fd::AsFd as _, unix::fs::MetadataExt as _},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -39,6 +39,21 @@ pub fn is_replaceable(path: &Path) -> bool {
     !is_job_summary(path) && path.symlink_metadata().map_or(true, |file| file.is_file())
 }
 
+/// Returns true if `path` is a pipe, a device, or a link to the standard output or error.
+pub fn is_stream(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| !file.is_file()) || standard_stream(path).is_some()
+}
+
+/// Duplicates the descriptor to which a link such as `/dev/stdout` points, which keeps its position in a redirected log.
+fn standard_stream(path: &Path) -> Option<File> {
+    let identity = |file: fs::Metadata| (file.dev(), file.ino());
+    let target = identity(path.metadata().ok().filter(|_| path.is_symlink())?);
+    [io::stdout().as_fd(), io::stderr().as_fd()]
+        .into_iter()
+        .filter_map(|stream| stream.try_clone_to_owned().ok().map(File::from))
+        .find(|file| file.metadata().is_ok_and(|file| identity(file) == target))
+}
+
 /// A file being written.
 pub(super) struct OutputFile {
     /// The path as the user wrote it, for messages.
@@ -54,8 +69,8 @@ enum Target {
         spool: SpooledTempFile,
         path: PathBuf,
     },
-    /// The data is buffered and appended at the end.
-    JobSummary {
+    /// A file that others also write. The data is buffered and appended at the end.
+    Shared {
         spool: SpooledTempFile,
         file: File,
     },
@@ -85,9 +100,15 @@ impl Target {
                 });
             }
             _ if is_job_summary(path) => {
-                return Ok(Self::JobSummary {
+                return Ok(Self::Shared {
                     spool: SpooledTempFile::new(SPOOL_BYTES),
                     file: OpenOptions::new().append(true).create(true).open(path)?,
+                });
+            }
+            Ok(_) if let Some(file) = standard_stream(path) => {
+                return Ok(Self::Shared {
+                    spool: SpooledTempFile::new(SPOOL_BYTES),
+                    file,
                 });
             }
             // Renaming onto a symbolic link would replace the link.
@@ -105,7 +126,7 @@ impl Target {
     fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         match self {
             Self::Regular(file) => file.write(chunk),
-            Self::Special { spool, .. } | Self::JobSummary { spool, .. } => spool.write_all(chunk),
+            Self::Special { spool, .. } | Self::Shared { spool, .. } => spool.write_all(chunk),
         }
     }
 
@@ -118,7 +139,7 @@ impl Target {
                 let is_terminal = device.is_terminal();
                 write_spool(spool, device, is_terminal)
             }
-            Self::JobSummary { spool, file } => write_spool(spool, file, false),
+            Self::Shared { spool, file } => write_spool(spool, file, false),
         }
     }
 }

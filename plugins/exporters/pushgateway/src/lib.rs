@@ -46,10 +46,10 @@ impl Exporter for Pushgateway {
         if is_url {
             label_collisions::check(&config, &context)?;
         }
-        // Each run of an experiment has its own group, because a push replaces the group.
+        // Each run of a command has its own group, because a push replaces the group.
         for fact in context.labels.iter().filter(|fact| !fact.value.is_empty()) {
-            if let Some(name) = fact.key.strip_prefix("experiment/") {
-                let label = format!("experiment_{name}");
+            if fact.key.starts_with("experiment/") || fact.key == "input/name" {
+                let label = fact.key.replace('/', "_");
                 config.grouping.insert(label, fact.value.clone());
             }
         }

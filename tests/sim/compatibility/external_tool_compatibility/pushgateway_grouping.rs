@@ -82,3 +82,35 @@ fn adds_exported_prefix_to_labels_that_collide_with_grouping_key() {
             .contains("kperf_threshold_passed{exported_threshold=")
     );
 }
+
+#[test]
+fn each_input_file_has_its_own_group_and_appends_to_a_redirected_log() {
+    let (kperf, (sender, pushes)) = (kperf!(), mpsc::channel());
+    let url = serve(move |request| {
+        sender.send(request.line.clone()).unwrap();
+        Action::Respond(200, String::new())
+    });
+    kperf.write(
+        "a.yaml",
+        "version: 1\nspecs: [{total: 1, requests: [{request: {path: /api/v1/nodes}}]}]",
+    );
+    let log = kperf.write("log", "earlier\n");
+    let mut command = kperf.command(&[
+        "run",
+        "a.yaml",
+        "a.yaml",
+        "--sim=pods=0",
+        "-o",
+        "junit=/dev/stdout",
+        "-o",
+        &format!("pushgateway={url}"),
+    ]);
+    command.stdout(std::fs::File::options().append(true).open(&log).unwrap());
+    assert!(command.output().unwrap().status.success());
+    for group in ["/input_name/1-a", "/input_name/2-a"] {
+        assert!(pushes.try_recv().unwrap().contains(group));
+    }
+    let log = std::fs::read_to_string(log).unwrap();
+    assert!(log.starts_with("earlier\n"), "{log}");
+    assert_eq!(log.matches("</testsuites>").count(), 2, "{log}");
+}
