@@ -593,6 +593,10 @@
       severity: [error]
       meaning: "A worker disconnected and did not reconnect."
       fix: "Check the worker's log and its node."
+    - code: network/resumed
+      severity: [warning]
+      meaning: "Some or all samples come from the journal of an earlier run."
+      fix: "To measure them again, use an empty `--state` directory."
     - code: network/cancelled
       severity: [warning]
       meaning: "The run was stopped, or exceeded its deadline, before all samples had finished."

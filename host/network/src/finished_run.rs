@@ -6,6 +6,7 @@ use kperf_results::statistics::{SampleMean, estimate};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    path_tolerance::Tolerance,
     task::{TaskRecord, TaskState},
     task_order::WorkerInfo,
     worker_pairs::Placement,
@@ -22,6 +23,23 @@ pub struct NetworkRun {
     /// All tasks, in the order in which they ended. Tasks that never started are cancelled and come last.
     pub tasks: Vec<TaskRecord>,
     pub end: RunEnd,
+    /// Number of tasks that an earlier process had finished.
+    pub restored_tasks: usize,
+    pub criteria: StoredCriteria,
+}
+
+/// The pass/fail criteria of a run, which its results file keeps.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StoredCriteria {
+    pub thresholds: Vec<String>,
+    pub tolerances: Vec<Tolerance>,
+}
+
+impl StoredCriteria {
+    pub fn is_empty(&self) -> bool {
+        self.thresholds.is_empty() && self.tolerances.is_empty()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

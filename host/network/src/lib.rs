@@ -32,7 +32,7 @@ mod worker_registry;
 pub use benchmark_tool::{Command, Output, Plan, Port, Reading, Tool, ToolError};
 pub use command_allow_list::{ALLOWED_PROGRAMS, AllowList};
 pub use error::NetworkError;
-pub use finished_run::{NetworkRun, RunEnd, Summary};
+pub use finished_run::{NetworkRun, RunEnd, StoredCriteria, Summary};
 pub use path_tolerance::{Tolerance, ToleranceCheck, ToleranceError, ToleranceOutcome};
 pub use results_file::{
     RESULTS_FILE, ResultsFile, Task, TaskEndpoint, TaskOptions, TaskResult, Vm,

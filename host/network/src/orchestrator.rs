@@ -243,14 +243,21 @@ impl ActiveRun {
         self.total_tasks = pending.len();
         self.records = std::mem::take(&mut self.journal.ended_tasks);
         pending.retain(|key| !self.records.iter().any(|record| record.key == *key));
+        let (restored_tasks, needs_workers) = (self.records.len(), !pending.is_empty());
         self.run_tasks(pending).await?;
         let run = NetworkRun {
             benchmark: self.options.benchmark.clone(),
             main_metric: self.options.main_metric.clone(),
             workers: self.registry.workers(),
-            lost: self.registry.disconnected_names(),
+            lost: if needs_workers {
+                self.registry.disconnected_names()
+            } else {
+                Vec::new()
+            },
             tasks: std::mem::take(&mut self.records),
             end: self.end,
+            restored_tasks,
+            criteria: self.options.criteria.clone(),
         };
         ResultsFile::from_run(&run).write(&self.options.directory.join(RESULTS_FILE))?;
         Ok(run)

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     benchmark_tool::{Output, Reading, ToolError},
     error::NetworkError,
-    finished_run::{NetworkRun, RunEnd, Summary},
+    finished_run::{NetworkRun, RunEnd, StoredCriteria, Summary},
     task::{TaskRecord, TaskState},
     task_order::WorkerInfo,
     worker_pairs::Placement,
@@ -44,6 +44,9 @@ pub struct ResultsFile {
     /// Extension: mean and 95 % confidence interval of the samples.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub summaries: Vec<Summary>,
+    /// Extension: the thresholds and tolerances of the run.
+    #[serde(default, skip_serializing_if = "StoredCriteria::is_empty")]
+    pub criteria: StoredCriteria,
 }
 
 /// A task with the output of its client.
@@ -163,6 +166,7 @@ impl ResultsFile {
             lost: run.lost.clone(),
             end: Some(run.end),
             summaries: run.summaries(),
+            criteria: run.criteria.clone(),
         }
     }
 

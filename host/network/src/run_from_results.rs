@@ -44,6 +44,8 @@ impl ResultsFile {
             lost: self.lost.clone(),
             tasks,
             end: self.end.unwrap_or(RunEnd::Complete),
+            restored_tasks: 0,
+            criteria: self.criteria.clone(),
         }
     }
 }

@@ -9,7 +9,7 @@ fn orchestrator_resumes_from_journal_after_kill() {
     require_programs(&["iperf3"]);
     let kperf = kperf!();
     let (orchestrator_port, tool_port) = (Port::reserve().unwrap(), Port::reserve().unwrap());
-    let listen = format!("127.0.0.1:{}", orchestrator_port.number());
+    let listen = format!("[::1]:{}", orchestrator_port.number());
     kperf.write(
         "measurement.yaml",
         &format!(
@@ -71,6 +71,12 @@ fn orchestrator_resumes_from_journal_after_kill() {
     // The restarted orchestrator does not repeat finished tasks.
     assert!(first.stderr().contains("[1/6]"));
     assert!(!second.stderr.contains("[1/6]"), "{}", second.stderr);
+    let repeated = kperf.run(&orchestrator_args).assert_exit_code(0).text();
+    assert!(
+        repeated.contains("6 of 6 samples were not measured now"),
+        "{repeated}"
+    );
+    assert!(!repeated.contains("disconnected"), "{repeated}");
     let results = kperf.json("results.json");
     let done = results["results"]
         .as_array()

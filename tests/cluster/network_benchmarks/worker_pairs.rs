@@ -101,6 +101,20 @@ fn measures_local_pairs_sequentially_and_exports_results() {
     assert!(output.stdout.contains("\n  PASS  "), "{}", output.stdout);
     output.assert_stderr_contains(&["3 of 3 workers", "[6/6] "]);
     assert_eq!(max_busy_workers(&kperf.path("state/journal.jsonl")), 2);
+    for results in ["results.json", "state/results.json"] {
+        let _ = kperf
+            .run(&["net", "report", results, "-o", "stored.json", "-o", "r.csv"])
+            .assert_exit_code(0);
+        assert_eq!(
+            kperf.json("stored.json")["answer"],
+            kperf.json("r.json")["answer"]
+        );
+        assert!(
+            std::fs::read_to_string(kperf.path("r.csv"))
+                .unwrap()
+                .contains("network_bandwidth")
+        );
+    }
     // A different port makes this a different run, so the existing journal is rejected.
     let rerun_args = ["--workers", "3", "--state", "state"];
     net_run(&kperf, "iperf3-tcp", &rerun_args)

@@ -163,6 +163,11 @@ fn ignored_parts_of_a_request_are_reported() {
             format!("{list}}}"),
             Some("ignores the manifest's `metadata.labels`"),
         ),
+        (
+            "",
+            "request: {verb: list, manifest: {apiVersion: v1, kind: Pod, namespace: a}}".to_owned(),
+            Some("top-level `namespace` has no effect"),
+        ),
         ("", format!("{list}, query: {{labelSelector: a=b}}}}"), None),
         (
             ", contentType: protobuf",

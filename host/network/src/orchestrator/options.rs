@@ -6,6 +6,7 @@ use super::task_execution::call_blocking;
 use crate::{
     benchmark_tool::{Command, Tool},
     error::NetworkError,
+    finished_run::StoredCriteria,
     task::{TaskKey, TaskRecord},
     tls_certificates::RunCertificates,
     worker_pairs::Selection,
@@ -25,6 +26,7 @@ pub struct OrchestratorOptions {
     pub main_metric: String,
     /// Pairs of workers and paths to measure.
     pub selection: Selection,
+    pub criteria: StoredCriteria,
     pub workers: usize,
     /// Number of measurements per pair.
     pub samples: u32,

@@ -40,6 +40,8 @@ fn task(client: &str, server: &str, path: &str, sample: u32, value: Option<f64>)
 
 fn run(workers: Vec<WorkerInfo>, tasks: Vec<TaskRecord>) -> NetworkRun {
     NetworkRun {
+        restored_tasks: 0,
+        criteria: crate::StoredCriteria::default(),
         benchmark: "b".to_owned(),
         main_metric: "bandwidth".to_owned(),
         workers,

@@ -38,6 +38,8 @@ pub(crate) fn sample_run() -> NetworkRun {
         tasks.push(record);
     }
     NetworkRun {
+        restored_tasks: 0,
+        criteria: crate::StoredCriteria::default(),
         benchmark: "iperf3_tcp".to_owned(),
         main_metric: "bandwidth_bits_per_second".to_owned(),
         workers: vec![worker("a", "10.0.0.1"), worker("b", "10.0.0.2")],

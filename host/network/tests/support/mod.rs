@@ -93,6 +93,7 @@ pub fn options(directory: &Path, workers: usize) -> OrchestratorOptions {
         benchmark: "scripts".to_owned(),
         main_metric: "value".to_owned(),
         selection: Selection::default(),
+        criteria: kperf_network::StoredCriteria::default(),
         workers,
         samples: 1,
         registration_timeout: Duration::from_secs(120),

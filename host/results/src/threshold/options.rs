@@ -168,11 +168,19 @@ impl ThresholdSpec {
 
     /// Returns a warning if the limit of an error ratio seems to lack its percent sign.
     pub fn ratio_warning(&self) -> Option<String> {
-        let always_holds = self.is_upper_bound() && self.operator.holds(1.0, self.limit);
-        (self.is_error_ratio() && self.unit == Unit::Plain && always_holds).then(|| format!(
-            "the threshold `{}` can never fail, because a ratio is at most 1; did you mean `{}%`?",
-            kperf_text::line(&self.expression), self.limit
-        ))
+        let is_lenient = self.is_upper_bound() && self.limit >= 1.0;
+        let effect = if self.operator.holds(1.0, self.limit) {
+            "can never fail"
+        } else {
+            "fails only if every request fails"
+        };
+        (self.is_error_ratio() && self.unit == Unit::Plain && is_lenient).then(|| {
+            format!(
+                "the threshold `{}` {effect}, because a ratio is at most 1; did you mean `{}%`?",
+                kperf_text::line(&self.expression),
+                self.limit
+            )
+        })
     }
 
     pub fn is_on(&self, metric: &str) -> bool {

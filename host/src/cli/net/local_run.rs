@@ -96,7 +96,7 @@ pub struct RunArgs {
     pub results: Option<PathBuf>,
     /// Directory for the journal and the results.
     ///
-    /// An interrupted run resumes from this directory.
+    /// An interrupted run resumes from this directory, and a finished run is only reported again.
     #[arg(long, value_name = "DIR", help_heading = "Workers")]
     pub state: Option<PathBuf>,
     /// Maximum time to wait for workers to register.

@@ -81,7 +81,13 @@ fn measure(
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
-    let reporter = RunReporter::new(outputs, run_id, start, tool, "its workers")?;
+    let reporter = RunReporter::new(
+        outputs,
+        run_id,
+        start,
+        tool,
+        "the workers of an orchestrator",
+    )?;
     let mut options = prepared.options(
         usize::try_from(args.workers).unwrap_or(usize::MAX),
         &args.state,
@@ -162,7 +168,7 @@ pub struct OrchestratorArgs {
     pub tls: PathBuf,
     /// Directory for the journal and the results.
     ///
-    /// An interrupted run resumes from this directory.
+    /// An interrupted run resumes from this directory, and a finished run is only reported again.
     #[arg(long, value_name = "DIR")]
     pub state: PathBuf,
     /// Measurement tool, by name or plugin file.

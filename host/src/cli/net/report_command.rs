@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_network::{NetworkRun, ResultsFile, TaskState, Tool as _};
+use kperf_network::{NetworkRun, ResultsFile, StoredCriteria, TaskState, Tool as _};
 use kperf_runtime::Plugin;
 use kperf_text::flag;
 
@@ -29,9 +29,18 @@ use crate::{
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let thresholds = PassCriteria::new(&args.limits.thresholds, args.limits.tolerances.clone())
-        .or_exit(Exit::Usage)?;
     let (run, tool) = load_run(args, &mut plugins)?;
+    let given = StoredCriteria {
+        thresholds: args.limits.thresholds.clone(),
+        tolerances: args.limits.tolerances.clone(),
+    };
+    let criteria = if given.is_empty() {
+        &run.criteria
+    } else {
+        &given
+    };
+    let thresholds = PassCriteria::new(&criteria.thresholds, criteria.tolerances.clone())
+        .or_exit(Exit::Usage)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     output_flags::protect_inputs(&outputs, slice::from_ref(&args.results))?;
     let start = start_time(&run).unwrap_or_else(SystemTime::now);
@@ -102,6 +111,8 @@ Examples:
     --tolerance 'loopback6 within 50% of loopback'"))]
 pub struct ReportArgs {
     /// Results file to read.
+    ///
+    /// The thresholds and tolerances of its run apply, unless you pass others.
     #[arg(value_name = "RESULTS_FILE")]
     pub results: PathBuf,
     /// Tool that produced the output, by name or plugin file.

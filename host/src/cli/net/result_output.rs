@@ -4,7 +4,9 @@ use std::{path::Path, sync::Arc, time::SystemTime};
 
 use anyhow::{Context as _, anyhow};
 use kperf_engine::StopSignal;
-use kperf_network::{NetworkError, NetworkRun, ResultsFile, RunEnd, orchestrator::Abort};
+use kperf_network::{
+    NetworkError, NetworkRun, ResultsFile, RunEnd, StoredCriteria, orchestrator::Abort,
+};
 use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;
 
@@ -132,6 +134,8 @@ pub fn run_or_failure(
             lost: Vec::new(),
             tasks: Vec::new(),
             end: RunEnd::Stopped,
+            restored_tasks: 0,
+            criteria: StoredCriteria::default(),
         }),
         error => Err(ExitError {
             exit: match error {

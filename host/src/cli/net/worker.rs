@@ -23,7 +23,9 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
     let (host, port) = args
         .orchestrator
         .rsplit_once(':')
-        .and_then(|(host, port)| Some((host.to_owned(), port.parse().ok()?)))
+        .and_then(|(host, port)| {
+            Some((host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?))
+        })
         .with_context(|| {
             format!(
                 "{}: expected HOST:PORT",

@@ -221,6 +221,16 @@ fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
     };
     add_sample_counts(run, &mut results);
     results.findings.extend(cancellation_finding(run));
+    if run.restored_tasks > 0 {
+        let message = format!(
+            "{} of {} samples were not measured now, but come from the journal of an earlier run; to measure them again, use an empty --state directory",
+            run.restored_tasks,
+            run.tasks.len()
+        );
+        results
+            .findings
+            .push(report::Finding::warning(code::NETWORK_RESUMED, message));
+    }
     for worker in &run.lost {
         results.findings.push(report::Finding::error(
             code::NETWORK_WORKER_LOST,

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use kperf_network::{
-    AllowList, Plan, Selection, Tolerance, ToolError, matrix,
+    AllowList, Plan, Selection, StoredCriteria, Tolerance, ToolError, matrix,
     orchestrator::{OrchestratorOptions, Variant, never_abort},
     variant_name,
 };
@@ -282,6 +282,15 @@ impl PreparedMeasurement {
             benchmark: self.benchmark.clone(),
             main_metric: self.main_metric.clone(),
             selection: self.selection.clone(),
+            criteria: StoredCriteria {
+                thresholds: self
+                    .criteria
+                    .thresholds
+                    .iter()
+                    .map(|spec| spec.expression().to_owned())
+                    .collect(),
+                tolerances: self.criteria.tolerances.clone(),
+            },
             workers,
             samples: self.samples,
             registration_timeout: Duration::from_secs(30),

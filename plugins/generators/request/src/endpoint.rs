@@ -136,6 +136,7 @@ impl<'a> Endpoint<'a> {
             }
             _ => None,
         };
+        let misplaced = selectors::misplaced_key_warning(object);
         let is_named = object.pointer("/metadata/name").is_some();
         let object = (is_named
             && !on_collection
@@ -151,6 +152,7 @@ impl<'a> Endpoint<'a> {
             Verb::Patch | Verb::Apply => ("PATCH", true),
             Verb::Delete | Verb::DeleteCollection => ("DELETE", false),
         };
+        let warning = misplaced.filter(|_| !sends_manifest).or(warning);
         let body = match &config.body {
             Some(_) if method == "GET" => {
                 return Err(invalid("body", "`get` and `list` have no body"));

@@ -27,6 +27,27 @@ pub(crate) fn list_warning(metadata: &Value, config: &RequestConfig) -> Option<S
     })
 }
 
+/// Returns a warning for a key that belongs in `metadata`. The server cannot warn about a manifest that is not sent.
+pub(crate) fn misplaced_key_warning(manifest: &Value) -> Option<String> {
+    let key = [
+        "namespace",
+        "name",
+        "labels",
+        "labelSelector",
+        "fieldSelector",
+    ]
+    .into_iter()
+    .find(|key| !manifest[key].is_null())?;
+    let parent = if key.ends_with("Selector") {
+        "query"
+    } else {
+        "metadata"
+    };
+    Some(format!(
+        "the manifest's top-level `{key}` has no effect; move it into `{parent}`"
+    ))
+}
+
 /// Appends selectors for the labels and the name in `metadata`. A selector in `query` takes precedence, so that the
 /// manifest from which a load creates many objects can also delete them. Returns a warning in that case.
 pub(crate) fn push(

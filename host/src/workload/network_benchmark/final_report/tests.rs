@@ -39,6 +39,8 @@ fn run(values: &[(&str, f64)]) -> NetworkRun {
         record
     };
     NetworkRun {
+        restored_tasks: 0,
+        criteria: kperf_network::StoredCriteria::default(),
         benchmark: "qperf-tcp".to_owned(),
         main_metric: "latency_mean_seconds".to_owned(),
         workers,

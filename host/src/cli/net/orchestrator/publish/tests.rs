@@ -15,6 +15,8 @@ fn run(errors: [Option<ToolError>; 2]) -> NetworkRun {
         })
     };
     NetworkRun {
+        restored_tasks: 0,
+        criteria: kperf_network::StoredCriteria::default(),
         benchmark: "iperf3-tcp".to_owned(),
         main_metric: String::new(),
         workers: Vec::new(),
