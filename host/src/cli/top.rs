@@ -28,6 +28,7 @@ use crate::{
     },
     plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
 };
 
 #[derive(Debug, Args)]
@@ -146,9 +147,34 @@ impl DataFiles for ConcatenatedFiles {
                 let (path, problem) = (path.clone(), error.into());
                 failure("invalid", FileError { path, problem }.to_string())
             })?;
+            let content = NamedLog {
+                content: Box::new(content),
+                path: path.clone(),
+            };
             // The last line of a file may lack its line feed.
             all = Box::new(all.chain(content).chain(&b"\n"[..]));
         }
         Ok(all)
+    }
+}
+
+/// Names its file in errors. A truncated gzip file ends early, as a truncated plain file does.
+struct NamedLog {
+    content: Box<dyn Read + Send>,
+    path: PathBuf,
+}
+
+impl Read for NamedLog {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.content.read(buffer).or_else(|error| {
+            let path = self.path.display();
+            if error.kind() != io::ErrorKind::UnexpectedEof {
+                return Err(io::Error::new(error.kind(), format!("{path}: {error}")));
+            }
+            terminal::warn(format!(
+                "{path} is truncated, so only its first part is counted"
+            ));
+            Ok(0)
+        })
     }
 }

@@ -8,7 +8,7 @@ use super::{Input, Mode, Resolver, RunRequest, input_file::relative_path};
 use crate::{
     input::format_detection::{FileKind, SuiteTest},
     output::live_progress::LiveView,
-    plugins::{file_access::FileAccess, opened_files},
+    plugins::{file_access::FileAccess, opened_files, shorthands},
     process::{
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
@@ -27,9 +27,17 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
         }
         let checked = check_all(&runs[1..]);
         earlier_reports::keep();
-        opened_files::take();
         checked?;
         replace_earlier_reports(&runs)?;
+        if runs
+            .iter()
+            .filter(|(_, request)| is_recording(request))
+            .count()
+            > 1
+        {
+            live.warn("each log is replayed alone, one after another; for the combined load of several API servers, merge their logs by time: jq -r '.stageTimestamp + \" \" + tojson' LOGS | sort -u > merged.log");
+        }
+        opened_files::take();
     }
     let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
     for (number, (name, request)) in (1..).zip(runs) {
@@ -75,6 +83,13 @@ fn check(request: &RunRequest) -> Result<(), ExitError> {
         Some(runs) => check_all(&runs),
         None => resolver.resolve(kind).map(drop),
     }
+}
+
+fn is_recording(request: &RunRequest) -> bool {
+    let kind = request
+        .new_plugins()
+        .and_then(|plugins| Resolver::new(request, plugins, &mut drop).detect_input());
+    matches!(kind, Ok(Some(FileKind::Workload(file_type))) if file_type.plugin == shorthands::TOP)
 }
 
 /// A run that is skipped must not keep the report of an earlier command.

@@ -475,3 +475,27 @@ fn top_counts_requests_that_fail_authentication() {
     let total = &top(&kperf, &["audit.log"])["total"];
     assert_eq!([&total["requests"], &total["errors"]], [3, 3]);
 }
+
+#[test]
+fn warns_about_overlapping_truncated_and_separately_replayed_logs() {
+    let kperf = kperf!();
+    let log = to_log((0..3).map(|ms| event("a", "get", NODE, ms, 1)));
+    kperf.write("a.log", &log);
+    kperf.write("twice.log", &log.repeat(2));
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::none());
+    encoder.write_all(log.as_bytes()).unwrap();
+    fs::write(
+        kperf.path("cut.gz"),
+        &encoder.finish().unwrap()[..log.len() - 50],
+    )
+    .unwrap();
+    assert!(!kperf.run(&["top", "a.log"]).text().contains("duplicate"));
+    kperf
+        .run(&["top", "a.log", "cut.gz"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["duplicate events", "cut.gz is truncated"]);
+    kperf
+        .run(&["run", "a.log", "twice.log", "--sim=pods=0"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["duplicate events", "each log is replayed alone"]);
+}

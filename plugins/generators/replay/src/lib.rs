@@ -18,6 +18,7 @@
 mod audit_event_extraction;
 mod byte_search;
 mod cost_table;
+mod duplicate_events;
 mod file_types;
 mod json_scanner;
 mod line_parser;

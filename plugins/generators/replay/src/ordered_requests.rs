@@ -13,6 +13,7 @@ use std::{
 use kperf_sdk::Failure;
 
 use crate::{
+    duplicate_events::DuplicateDetector,
     line_parser::Record,
     line_reader::LineReader,
     replay_rules::ReplayRules,
@@ -46,6 +47,7 @@ pub(crate) struct TimedRequest {
 /// Statistics about the lines read so far.
 #[derive(Debug, Default)]
 struct LogStats {
+    duplicates: DuplicateDetector,
     /// Requests other than watches.
     requests: u64,
     watches: u64,
@@ -335,6 +337,7 @@ impl Log {
             }
         };
         self.stats.add_time(&record);
+        self.stats.duplicates.observe(&record);
         if record.is_open {
             return Ok(());
         }
@@ -380,10 +383,14 @@ impl Log {
             format!("{log}: {requests} requests in {seconds:.1} s (watches: {watches})")
         } else {
             format!(
-                "{log}: {requests} requests in its first {seconds:.1} s, excluding watches; the rest is read during the replay"
+                "{log}: {requests} requests in its first {seconds:.1} s, excluding watches; the rest is read during the replay, and must be sorted by time"
             )
         };
-        if let Some(warning) = warning {
+        for warning in warning
+            .as_deref()
+            .into_iter()
+            .chain(self.stats.duplicates.warning())
+        {
             text.push_str(&format!("; {warning}"));
         }
         if !self.rules.users.factors.is_empty() {

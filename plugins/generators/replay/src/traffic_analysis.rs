@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{
     cost_table::{Cost, CostTable},
+    duplicate_events::DuplicateDetector,
     line_parser::Record,
     line_reader::LineReader,
     replay_rules::ReplayRules,
@@ -102,6 +103,7 @@ impl Analysis {
         let mut all_users = CostTable::default();
         let mut unmatched = UnmatchedPatterns::new(selection);
         let mut stages = StagePairs::default();
+        let mut duplicates = DuplicateDetector::default();
         let mut lines = LineReader::open(log)?;
         while (purpose == Purpose::Summary || !unmatched.is_empty())
             && let Some(line) = lines.next()?
@@ -114,6 +116,7 @@ impl Analysis {
                     continue;
                 }
             };
+            duplicates.observe(&record);
             let (first_ns, last_ns) = analysis.period_ns.unwrap_or((u64::MAX, 0));
             analysis.period_ns = Some((first_ns.min(record.end_ns), last_ns.max(record.end_ns)));
             let path = record.uri.split('?').next().unwrap_or_default();
@@ -152,6 +155,9 @@ impl Analysis {
             .exclusions()
             .map(|pattern| format!("the exclusion `{pattern}` matches no user in {log}"))
             .collect();
+        analysis
+            .warnings
+            .extend(duplicates.warning().map(str::to_owned));
         Ok(analysis)
     }
 
