@@ -119,7 +119,8 @@
     - {name: watches_ended, in: [series-counters], meaning: "Held watches that the server or a proxy closed, except at their own `timeoutSeconds`."}
     - {name: uncompressed_bytes, in: [series-counters], meaning: "Size of the response bodies after decompression."}
     - {name: extra_pages, in: [series-counters], meaning: "Pages of paginated lists after the first page."}
-    - {name: failed_service_us, in: [series-counters], meaning: "Total service time, in microseconds, of requests that failed with an HTTP status other than 401, 403 and 429, and of the `connection_errors`."}
+    - {name: failed_service_us, in: [series-counters], meaning: "Total service time, in microseconds, of requests that failed with an HTTP status other than 401, 403 and 429, and of the `connection_errors`. Excludes the `slow_failures`."}
+    - {name: slow_failures, in: [series-counters], meaning: "Requests that got a 5xx status or lost their connection after 3 s or more. They count as timeouts, so latencies include them."}
     - {name: connection_errors, in: [series-counters], meaning: "Requests that lost their connection or stream after they were sent, or whose dial timed out."}
     - {name: credential_waits, in: [series-counters], meaning: "Requests that waited while credentials were renewed."}
     - {name: in_flight, in: [intervals], meaning: "Requests in flight at the end of an interval. Only in `intervals`, so thresholds cannot use it."}

@@ -164,6 +164,9 @@ pub mod counter {
     /// Requests that lost their connection or stream after they were sent, or whose dial timed out. Only in the counters
     /// of a series.
     pub const CONNECTION_ERRORS: &str = "connection_errors";
+    /// Failures with a 5xx status or a connection error that count as timeouts. Their time is in the latency histograms, not in
+    /// [`FAILED_SERVICE_US`].
+    pub const SLOW_FAILURES: &str = "slow_failures";
     /// Requests that waited for renewed credentials. Only in the counters of a series.
     pub const CREDENTIAL_WAITS: &str = "credential_waits";
     /// Connections on which the server sent a GOAWAY.

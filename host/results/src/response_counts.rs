@@ -30,13 +30,15 @@ impl ResponseCounts {
             })
         };
         let is_served = |status| reaches_handler(status) && status < 500;
+        let slow_failures = series.counter(counter::SLOW_FAILURES);
         // Bulks and older releases do not measure the time of failed requests.
-        let has_failure_times = series.counter(counter::FAILED_SERVICE_US) > 0;
+        let has_failure_times = series.counter(counter::FAILED_SERVICE_US) > 0 || slow_failures > 0;
         let timed_failures = sum(failures(), |status| {
             has_failure_times && reaches_handler(status)
         });
-        let timed_failures =
-            timed_failures.saturating_add(series.counter(counter::CONNECTION_ERRORS));
+        let timed_failures = timed_failures
+            .saturating_add(series.counter(counter::CONNECTION_ERRORS))
+            .saturating_sub(slow_failures);
         let unserved = sum(expected_statuses(series), |status| !is_served(status));
         Self {
             timed: series.response_time.count.saturating_add(timed_failures),

@@ -203,6 +203,8 @@ pub struct Counters {
     pub webhooks: BTreeMap<WebhookKey, Buckets>,
     /// Failed calls that the server ignored because of `failurePolicy: Ignore`.
     pub failed_open: BTreeMap<WebhookKey, f64>,
+    /// Requests that were rejected because a webhook denied them or failed.
+    pub webhook_rejections: BTreeMap<WebhookKey, f64>,
     /// Seconds in each request filter, such as `authorization`, and in the admission controllers for CEL policies.
     pub stages: BTreeMap<String, Buckets>,
     /// Latency of the server's own POST requests in seconds, by host. They include the calls of all kinds of webhooks.
@@ -253,6 +255,11 @@ impl Counters {
             cache_waits: series_since(&self.cache_waits, &earlier.cache_waits, Buckets::since)?,
             webhooks: series_since(&self.webhooks, &earlier.webhooks, Buckets::since)?,
             failed_open: series_since(&self.failed_open, &earlier.failed_open, counter_increase)?,
+            webhook_rejections: series_since(
+                &self.webhook_rejections,
+                &earlier.webhook_rejections,
+                counter_increase,
+            )?,
             stages: series_since(&self.stages, &earlier.stages, Buckets::since)?,
             outgoing_posts: series_since(
                 &self.outgoing_posts,
@@ -298,6 +305,11 @@ impl Counters {
         add_series(&mut self.cache_waits, &other.cache_waits, Buckets::add);
         add_series(&mut self.webhooks, &other.webhooks, Buckets::add);
         add_series(&mut self.failed_open, &other.failed_open, add_count);
+        add_series(
+            &mut self.webhook_rejections,
+            &other.webhook_rejections,
+            add_count,
+        );
         add_series(&mut self.stages, &other.stages, Buckets::add);
         add_series(
             &mut self.outgoing_posts,

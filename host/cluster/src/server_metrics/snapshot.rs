@@ -13,13 +13,14 @@ use super::{
 /// The metric names that are collected, sorted. `apiserver_watch_cache_read_wait_seconds` exists since 1.30.
 /// `apiserver_resource_objects` replaces `apiserver_storage_objects` in 1.34, and `…_fail_open_total` replaces
 /// `…_fail_open_count` in 1.38.
-const COLLECTED_METRICS: [&str; 47] = [
+const COLLECTED_METRICS: [&str; 48] = [
     "apiserver_admission_controller_admission_duration_seconds_count",
     "apiserver_admission_controller_admission_duration_seconds_sum",
     "apiserver_admission_webhook_admission_duration_seconds_bucket",
     "apiserver_admission_webhook_admission_duration_seconds_sum",
     "apiserver_admission_webhook_fail_open_count",
     "apiserver_admission_webhook_fail_open_total",
+    "apiserver_admission_webhook_rejection_count",
     "apiserver_audit_event_total",
     "apiserver_crd_conversion_webhook_duration_seconds_bucket",
     "apiserver_crd_conversion_webhook_duration_seconds_sum",
@@ -201,6 +202,15 @@ impl InstanceSample {
                 let key = webhook_key(sample);
                 if let Some(calls) = series_entry(&mut counters.failed_open, key, truncated) {
                     *calls = value;
+                }
+            }
+            "apiserver_admission_webhook_rejection_count" => {
+                if let Some(count) = series_entry(
+                    &mut counters.webhook_rejections,
+                    webhook_key(sample),
+                    truncated,
+                ) {
+                    *count += value;
                 }
             }
             "apiserver_current_inflight_requests" => {

@@ -75,6 +75,7 @@ pub(crate) struct SeriesRecord {
     pub(crate) follow_up_steps: u64,
     failed_service_us: u64,
     connection_errors: u64,
+    slow_failures: u64,
     /// The counters of the successes of templates with expected statuses, and of retried responses.
     statuses: Vec<(&'static str, u64)>,
     errors: BTreeMap<String, u64>,
@@ -160,6 +161,7 @@ impl SeriesRecord {
             (counter::FOLLOW_UP_STEPS, self.follow_up_steps),
             (counter::FAILED_SERVICE_US, self.failed_service_us),
             (counter::CONNECTION_ERRORS, self.connection_errors),
+            (counter::SLOW_FAILURES, self.slow_failures),
             (counter::CREDENTIAL_WAITS, self.credential_waits),
         ] {
             if count > 0 {
@@ -243,6 +245,11 @@ impl Recorder {
                     record.record_failure(failure.key());
                     if completion.is_timeout() {
                         record.record_latency(response_ns, service_ns);
+                    } else if completion.is_slow_failure(service_ns.unwrap_or_default()) {
+                        record.record_latency(response_ns, service_ns);
+                        record.slow_failures += 1;
+                        record.connection_errors +=
+                            u64::from(!failure.is_status(completion.status));
                     } else if failure.is_status(completion.status) {
                         if reaches_handler(completion.status) {
                             record.failed_service_us += service_ns.unwrap_or_default() / 1000;

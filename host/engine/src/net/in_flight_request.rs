@@ -149,6 +149,13 @@ impl Completion {
     pub(crate) fn is_timeout(&self) -> bool {
         self.has_reached_deadline() || matches!(self.end, ExchangeEnd::Abandoned)
     }
+
+    /// Returns true if a failed request has waited for a timeout of the server, etcd, a webhook, a proxy or its connection.
+    pub(crate) fn is_slow_failure(&self, service_ns: u64) -> bool {
+        /// The API server's shortest timeout, which is that of a read from a stale watch cache.
+        const MIN_SERVICE_NS: u64 = 3_000_000_000;
+        service_ns >= MIN_SERVICE_NS && (self.status >= 500 || self.is_timed_connection_error(true))
+    }
 }
 
 /// An in-flight exchange, and the part of its response that has arrived.

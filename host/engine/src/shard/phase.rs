@@ -404,7 +404,14 @@ impl Phase {
         let continuation = self.record(&request, &completion, ended_ns);
         if let Some((iteration, continuation)) = request.iteration.zip(continuation) {
             self.close_watch(&request, completion.is_cancelled());
-            return self.continue_iteration(client_id, iteration, continuation, &completion);
+            let step_ns = request.service_ns(&completion).unwrap_or_default();
+            return self.continue_iteration(
+                client_id,
+                iteration,
+                continuation,
+                &completion,
+                step_ns,
+            );
         }
         if matches!(request.template.kind, ExchangeKind::Watch { .. }) {
             return self.on_watch_ended(client_id, request, &completion, was_held);

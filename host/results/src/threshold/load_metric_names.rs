@@ -14,7 +14,7 @@ pub const LOAD_DISTRIBUTIONS: [&str; 4] = [
 ];
 
 /// Names of all metrics and counters of a load, except for the server's own metrics and the counters by status.
-pub const LOAD_METRICS: [&str; 54] = [
+pub const LOAD_METRICS: [&str; 55] = [
     metric::ACHIEVED_RATE.as_str(),
     metric::RECEIVED_RATE.as_str(),
     metric::ROUND_TRIP.as_str(),
@@ -61,6 +61,7 @@ pub const LOAD_METRICS: [&str; 54] = [
     counter::EXTRA_PAGES,
     counter::FAILED_SERVICE_US,
     counter::CONNECTION_ERRORS,
+    counter::SLOW_FAILURES,
     counter::CREDENTIAL_WAITS,
     counter::GOAWAYS,
     counter::REDIALS,

@@ -152,6 +152,7 @@ impl Selector {
             (counter::WATCH_EVENTS, has_load),
             (counter::WATCHES_ENDED, has_load),
             (counter::CONNECTION_ERRORS, has_load),
+            (counter::SLOW_FAILURES, has_load),
             (counter::CREDENTIAL_WAITS, has_load),
             (
                 counter::UNCOMPRESSED_BYTES,

@@ -544,6 +544,13 @@ fn labelled_server_event_is_zero_only_if_the_scrapes_would_show_it() {
     ] {
         assert_eq!(measured(name, &[]), expected, "{name}");
     }
+    let rejected = r#"server_rejected{flow_schema="mine"}"#;
+    let apf = [
+        metric("server_seats", 9.0, "count", &[]),
+        metric("server_rejected", 1.0, "requests", &[("flow_schema", "my")]),
+    ];
+    assert_eq!(measured(rejected, &apf[..1]), Some(0.0));
+    assert_eq!(measured(rejected, &apf), None);
     let others = [("resource", "(others)")];
     for hiding in [
         metric("server_restarted", 1.0, "count", &[]),

@@ -43,7 +43,8 @@ impl ClientTotals {
             forbidden: counts.forbidden as f64,
             extra_pages: count(counter::EXTRA_PAGES),
             timeouts: response.count.saturating_sub(series.succeeded) as f64
-                + count(counter::CONNECTION_ERRORS),
+                + count(counter::CONNECTION_ERRORS)
+                - count(counter::SLOW_FAILURES),
             service_seconds: seconds(service) + failed_seconds,
             waiting_seconds: (seconds(response) - seconds(service)).max(0.0),
         }

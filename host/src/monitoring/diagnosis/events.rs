@@ -14,6 +14,8 @@ use super::{
 };
 
 const REJECTED: &str = "http/429";
+/// The period of a load and the window between two scrapes differ slightly.
+const MAX_COUNT_RATIO: f64 = 1.5;
 
 impl Diagnosis<'_> {
     pub(crate) fn findings(&self) -> Vec<Finding> {
@@ -65,6 +67,24 @@ impl Diagnosis<'_> {
 
     pub(super) fn has_more_rejections(&self) -> bool {
         self.has_more_errors(|key| key == REJECTED)
+    }
+
+    /// Returns the webhook whose number of rejections matches the load's failures. The server counts those of all clients.
+    pub(super) fn rejecting_webhook(&self) -> Option<&str> {
+        let load = self.measured.load;
+        let has_writes = load
+            .keys()
+            .any(|key| !matches!(&*key.verb, "GET" | "LIST" | "WATCH"));
+        let failed =
+            load.errors(|key| matches!(key, "http/400" | "http/403" | "http/422" | "http/500"));
+        if !has_writes || failed * 2 <= load.errors(|_| true) {
+            return None;
+        }
+        let similar = failed as f64 / MAX_COUNT_RATIO..=failed as f64 * MAX_COUNT_RATIO;
+        let mut rejections = self.measured.counters.webhook_rejections.iter();
+        rejections
+            .find(|(_, count)| similar.contains(*count))
+            .map(|(key, _)| key.webhook.as_str())
     }
 
     fn rejections(&self) -> Option<Finding> {

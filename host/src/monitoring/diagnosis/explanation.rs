@@ -105,7 +105,10 @@ impl Diagnosis<'_> {
         match contributors.as_slice() {
             [] if self.has_more_rejections() => "requests were rejected with HTTP 429".to_owned(),
             [] if self.has_more_errors(|_| true) => {
-                "unknown, because the added latency is too small to explain the failures; see the errors".to_owned()
+                self.rejecting_webhook().map_or_else(
+                    || "unknown, because the added latency is too small to explain the failures; see the errors".to_owned(),
+                    |name| format!("the admission webhook `{}` failed or denied the requests", line(name)),
+                )
             }
             [] => "unknown, because the mean latency did not grow significantly".to_owned(),
             [Component::Unattributed] => format!("unknown, because {}", self.describe_ambiguity()),

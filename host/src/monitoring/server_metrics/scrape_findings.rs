@@ -58,7 +58,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
     for (key, calls) in failed_open.take(MAX_WEBHOOK_FINDINGS) {
         let (name, calls) = (line(&key.webhook), count(calls as u64, "call"));
         let message = format!(
-            "the admission webhook `{name}` failed open in {calls}: the API server skipped it (`failurePolicy: Ignore`), so the requests show no error"
+            "the admission webhook `{name}` failed open in {calls} (all clients): the API server skipped it (`failurePolicy: Ignore`), so the requests show no error"
         );
         findings.push(Finding::warning(code::SERVER_WEBHOOK_FAILED_OPEN, message));
     }

@@ -45,6 +45,10 @@ pub fn is_stream(path: &Path) -> bool {
 }
 
 /// Duplicates the descriptor to which a link such as `/dev/stdout` points, which keeps its position in a redirected log.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the stream is a regular file, not a terminal"
+)]
 fn standard_stream(path: &Path) -> Option<File> {
     let identity = |file: fs::Metadata| (file.dev(), file.ino());
     let target = identity(path.metadata().ok().filter(|_| path.is_symlink())?);

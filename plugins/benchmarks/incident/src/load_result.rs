@@ -190,7 +190,7 @@ impl LoadResult {
         let gap = measured
             .longest_gap_seconds
             .filter(|_| has_worsened("gap") && measured.p50_seconds.is_some());
-        figures.extend(gap.map(|gap| format!("no response for {}", seconds(gap))));
+        figures.extend(gap.map(|gap| format!("no successful response for {}", seconds(gap))));
         let (name, figures) = (line(&self.name), figures.join(", "));
         if !self.is_degraded() {
             return format!("{name}: no significant degradation ({figures})");

@@ -280,3 +280,29 @@ fn server_shutdown_does_not_hang_run() {
     assert!(report["overall"]["succeeded"].as_u64().unwrap() > 50);
     assert!(assert_error_classes(&report, &["connection/"]) > 0);
 }
+
+#[test]
+fn error_budget_does_not_hide_the_timeouts_of_a_server() {
+    let kperf = kperf!();
+    let steps = "[{name: flow, steps: [{path: /api/v1/nodes/node-1}]}]";
+    kperf.write(
+        "a.yaml",
+        &format!("version: 1\nspecs: [{{total: 4, client: 4, requests: {steps}}}]"),
+    );
+    let faults = "--sim-faults=latency=3s,respond=500:get:nodes:1";
+    let thresholds = [
+        "--threshold=errors ratio < 50%",
+        "--threshold=response max < 1m",
+    ];
+    let run = ["run", "a.yaml", "--sim=pods=0", faults, "-o", "r.json"];
+    let _ = kperf
+        .run(&[&run[..], &thresholds].concat())
+        .assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(report["overall"]["failed"], 1);
+    assert_eq!(report["overall"]["response_time"]["count"], 4);
+    assert_eq!(
+        kperf_tests::report_assertions::distribution(&report, "workflow")["times"]["count"],
+        4
+    );
+}

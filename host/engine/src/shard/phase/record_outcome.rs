@@ -73,6 +73,16 @@ impl Totals {
     }
 }
 
+impl ActiveRequest {
+    /// Returns `None` if the request was never sent.
+    pub(super) fn service_ns(&self, completion: &Completion) -> Option<u64> {
+        let service = completion
+            .ended_at
+            .saturating_duration_since(self.first_sent_at?);
+        Some(as_ns(service.saturating_sub(self.excluded_time)))
+    }
+}
+
 impl Phase {
     /// Records the send lag of an arrival that a client claimed at `claimed_at`. The first arrival in the second half
     /// of the phase also records the number of in-flight requests.
@@ -173,10 +183,7 @@ impl Phase {
                 completion.ended_at,
             );
         }
-        let sent_at = request.first_sent_at.unwrap_or(completion.ended_at);
-        let service = completion.ended_at.saturating_duration_since(sent_at);
-        let service_ns = as_ns(service.saturating_sub(request.excluded_time));
-        let mut service_ns = request.first_sent_at.is_some().then_some(service_ns);
+        let mut service_ns = request.service_ns(completion);
         let mut response_ns = ended_ns.saturating_sub(request.scheduled_ns);
         if completion.has_reached_deadline() {
             let deadline_ns = request.deadline.map_or(0, as_ns);

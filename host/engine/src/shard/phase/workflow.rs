@@ -58,6 +58,7 @@ impl Phase {
         iteration: Iteration,
         continuation: Continuation,
         completion: &Completion,
+        step_ns: u64,
     ) {
         let is_cancelled = matches!(
             completion.end,
@@ -83,7 +84,7 @@ impl Phase {
                 Err(reason) => {
                     workflow.record_failure(reason);
                     // As for requests: without the timeouts, a stalled server would show good percentiles.
-                    if completion.is_timeout() {
+                    if completion.is_timeout() || completion.is_slow_failure(step_ns) {
                         workflow.record_latency(response_ns, service_ns);
                     }
                 }

@@ -52,7 +52,7 @@ fn describes_impact_and_recovery_time() {
     assert_eq!(
         describe(stalled, &["p50", "p99", "errors", "gap"], Some(41.2)),
         "reads: degraded during the incident: p50 9.00ms → 476ms (× 52.9), p99 85.0ms → 5.90s, 3.0% of requests failed, \
-         20.0% of requests were never sent, no response for 6.05s; recovery time 41 s"
+         20.0% of requests were never sent, no successful response for 6.05s; recovery time 41 s"
     );
     assert_eq!(
         describe(stats(0.009, 7.6), &["p99"], None),
