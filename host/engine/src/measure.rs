@@ -7,6 +7,7 @@ pub mod busy_clients;
 mod failure_classification;
 pub mod generator_self_check;
 pub(crate) mod recorder;
+pub(crate) mod response_gaps;
 pub(crate) mod watch_latency;
 
 pub use generator_self_check::{Finding, SelfCheckResult, SelfCheckStatus, Severity, self_check};

@@ -59,11 +59,9 @@ impl Selector {
             let is_error_status = value.len() == 3 && matches!(value.parse(), Ok(400..600_u16));
             !(name == metric::SERVER_REQUESTS_FAILED && key == "code" && is_error_status)
         });
-        // No other metric has these labels, but their spelling cannot matter if nothing was rejected.
+        // No other metric has this label, but its spelling cannot matter if nothing was rejected.
         if name == metric::SERVER_REJECTED && report.metric(name).is_none() {
-            shared
-                .labels
-                .retain(|(key, _)| !matches!(key.as_str(), "flow_schema" | "reason"));
+            shared.labels.retain(|(key, _)| key != "flow_schema");
         }
         // A restart loses the events since the last scrape.
         let may_be_lost = name != metric::SERVER_RESTARTED

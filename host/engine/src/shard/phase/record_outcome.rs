@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     config::PhaseConfig,
+    measure::response_gaps::ResponseGaps,
     net::in_flight_request::{Completion, ExchangeEnd},
     phase_result::HeldWatchUsage,
     rate_limiter::{clock::as_ns, limiter::Arrival},
@@ -33,12 +34,10 @@ pub(in crate::shard) struct Totals {
     pub(in crate::shard) last_send_ns: u64,
     /// Excludes reopened watches, as does `last_send_ns`.
     pub(in crate::shard) last_success_ns: u64,
-    /// The last success of any request.
-    gap_start_ns: u64,
+    pub(in crate::shard) gaps: ResponseGaps,
     /// When the last watch with a planned end was closed.
     pub(in crate::shard) last_watch_end_ns: u64,
     pub(in crate::shard) held_watches: HeldWatchUsage,
-    max_gap_ns: u64,
     /// Half of the planned duration; `None` once that time has passed.
     halfway_ns: Option<u64>,
 }
@@ -59,17 +58,10 @@ impl Totals {
     }
 
     fn count_success(&mut self, ended_ns: u64, trigger: Trigger) {
-        self.max_gap_ns = self.max_gap_ns(ended_ns);
-        self.gap_start_ns = self.gap_start_ns.max(ended_ns);
+        self.gaps.on_success(ended_ns);
         if trigger != Trigger::ClosedWatch {
             self.last_success_ns = self.last_success_ns.max(ended_ns);
         }
-    }
-
-    /// Returns the longest time without a successful response until `now_ns`.
-    pub(in crate::shard) fn max_gap_ns(&self, now_ns: u64) -> u64 {
-        let current_gap_ns = now_ns.saturating_sub(self.gap_start_ns);
-        self.max_gap_ns.max(current_gap_ns)
     }
 }
 

@@ -40,7 +40,9 @@ impl Phase {
 
     fn close(&mut self) {
         self.recorder.counters.in_flight_at_end += u64::from(self.clients.busy());
-        self.lifecycle.closed = Some(self.progress());
+        let progress = self.progress();
+        self.lifecycle.closed = Some(progress);
+        self.totals.gaps.on_sending_ended(progress.at_ns);
         self.update_drain(DrainPeriod::start);
         self.end_remaining_watches();
         self.signals.pacer.notify_one();
