@@ -6,6 +6,8 @@ use super::gaps::MAX_GAP_RATIO;
 
 /// A rate covers further scrapes until a delayed response can distort it by no more than this share.
 const MAX_RATE_ERROR: f64 = 0.2;
+/// A peak may lack a rise of up to this share after the last sample.
+const MAX_PEAK_ERROR: f64 = 0.02;
 
 /// The samples of a gauge, or the rates of a counter.
 #[derive(Clone, Debug, Default)]
@@ -14,6 +16,8 @@ pub(super) struct Samples {
     /// The time and the value of the previous sample, or `None` after a gap.
     pub(super) latest: Option<(f64, f64)>,
     pub(super) peak: Option<f64>,
+    /// The change per second between the two latest samples.
+    slope: f64,
     /// A running mean has no rounding error for a constant gauge.
     mean: f64,
     seconds: f64,
@@ -26,6 +30,7 @@ impl Samples {
         let (start, previous) = self.latest.unwrap_or((since.max(earliest), value));
         let end = at.max(start);
         if end > start {
+            self.slope = (value - previous) / (end - start);
             self.seconds += end - start;
             self.mean += (previous.midpoint(value) - self.mean) * ((end - start) / self.seconds);
         }
@@ -36,6 +41,13 @@ impl Samples {
         }
         self.latest = Some((end, value));
         self.raise_peak(value);
+    }
+
+    /// Returns the value at a later time if the latest rise continues, and if it then clearly exceeds the peak.
+    pub(super) fn extrapolated_peak(&self, at: f64) -> Option<f64> {
+        let (since, latest) = self.latest?;
+        let value = latest + self.slope * (at - since).max(0.0);
+        (value > self.peak? * (1.0 + MAX_PEAK_ERROR)).then_some(value)
     }
 
     pub(super) fn raise_peak(&mut self, value: f64) {

@@ -39,7 +39,7 @@ pub(super) struct Gaps {
 }
 
 impl Gaps {
-    /// A pod's usage after its last reading is lost. That time is within the resolution, so it affects no peak.
+    /// A pod's usage after its last reading is lost. That time is within the resolution, so it affects only a rising peak.
     pub(super) fn miss_pod_end(&mut self, seconds: f64, pods: usize) {
         self.lost_seconds += seconds.max(0.0) / pods.max(1) as f64;
     }

@@ -398,7 +398,15 @@ impl Recorder {
                     record.early_values.entry(*quantity).or_insert(value);
                     None
                 }
-                Value::Gauge(_) if span.end > end && self.is_closed => None,
+                // A later value only confirms that a rise continued until the end.
+                Value::Gauge(later) if span.end > end && self.is_closed => {
+                    let samples = record
+                        .samples
+                        .get(quantity)
+                        .filter(|samples| samples.peak < Some(later));
+                    let peak = samples.and_then(|samples| samples.extrapolated_peak(end));
+                    peak.map(|peak| (end, peak.min(later)))
+                }
                 Value::Gauge(value) => {
                     if let Some(early) = record.early_values.remove(quantity) {
                         total.replace_early_value(early, value);

@@ -183,6 +183,23 @@ fn samples_outside_the_period_set_no_peak() {
 }
 
 #[test]
+fn peak_includes_the_end_of_a_leak_or_is_a_lower_bound() {
+    for (is_deleted, expected) in [(false, Some(80.0)), (true, None)] {
+        let mut pods = Pods::new();
+        for (at, bytes) in [(100, 20.0), (110, 40.0), (120, 60.0)] {
+            pods.add(at, vec![pods.pod("a", at, 0.1, bytes)]);
+        }
+        pods.recorder.stop(pods.instant(130));
+        pods.add(130, vec![Instance::new("a".to_owned(), Ok(None))]);
+        pods.add(
+            136,
+            Vec::from_iter((!is_deleted).then(|| pods.pod("a", 135, 0.1, 90.0))),
+        );
+        assert_eq!(exact(&pods.results(), "component_memory", "max"), expected);
+    }
+}
+
+#[test]
 fn failed_instance_leaves_a_gap_in_the_total() {
     let mut pods = Pods::new();
     for at in (START..160).step_by(10) {

@@ -97,11 +97,18 @@ impl Recorder {
 
     pub(super) fn evict_former_instances(&mut self) {
         let end = self.end_offset();
+        let reads_kubelets = self.reads_kubelets();
         let largest = instance_record::largest(&self.instances, end);
         self.instances.retain(|name, record| {
             if record.last_round == self.rounds {
                 return true;
             }
+            let memory = record
+                .samples
+                .get(&Quantity::Memory)
+                .filter(|_| reads_kubelets);
+            self.gaps.may_hide_peak |= memory
+                .is_some_and(|memory| memory.extrapolated_peak(self.elapsed.min(end)).is_some());
             record.interrupt();
             if record.last_round + 1 == self.rounds {
                 let measured_until = record.last_reading.unwrap_or(0.0).max(0.0);
