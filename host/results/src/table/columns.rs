@@ -364,6 +364,15 @@ fn workload_columns(report: &Report) -> Vec<String> {
             },
         );
         columns.push(RUN_DURATION.to_owned());
+        let later_stages = [metric::UPDATE_TO_RECONCILED, metric::DELETE_TO_GONE]
+            .into_iter()
+            .filter(|name| {
+                report
+                    .distributions
+                    .iter()
+                    .any(|latency| latency.name == *name)
+            });
+        columns.extend(later_stages.map(|name| format!("{name} p50")));
         return columns;
     }
     if (2..=MAX_SUBJECTS).contains(&loads.len()) {

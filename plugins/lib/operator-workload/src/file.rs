@@ -51,8 +51,8 @@ pub struct OperatorFile {
     pub(crate) ready: Ready,
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
     pub(crate) update: Option<Map<String, Value>>,
-    /// When an update is reconciled, for a controller that writes no `observedGeneration`. It must not hold before the
-    /// update.
+    /// When an update is reconciled, for a controller that writes no `observedGeneration`, or if the update changes the field
+    /// of `ready`. It must not hold before the update.
     updated: Option<Ready>,
     /// JSON pointer to the generation that the controller has reconciled. Defaults to `/status/observedGeneration` or,
     /// if the objects lack that field, to `observedGeneration` of the `ready` condition.
@@ -200,6 +200,13 @@ impl Ready {
                 Err(Failure::invalid_config(format!("{key}.condition"), message))
             }
             (Some(condition), None, None) => Ok(Readiness::Condition(condition.clone())),
+            (None, Some(_), Some(Value::String(value)))
+                if kperf_variables::used_in(value, &Map::new()).contains("index") =>
+            {
+                let message =
+                    "the expected value is the same for all objects, so it cannot contain `$index`";
+                Err(Failure::invalid_config(format!("{key}.equals"), message))
+            }
             (None, Some(path), value) => {
                 check_pointer(&format!("{key}.field"), path)?;
                 Ok(Readiness::Field {
@@ -234,7 +241,12 @@ impl Readiness {
             Self::Condition(condition) => {
                 Some(format!("/status/conditions/[type={condition}]/{field}"))
             }
-            Self::Field { .. } => None,
+            Self::Field { path, .. } => {
+                let condition = path
+                    .strip_suffix("]/status")
+                    .filter(|path| path.contains("/conditions/["))?;
+                Some(format!("{condition}]/{field}"))
+            }
         }
     }
 }

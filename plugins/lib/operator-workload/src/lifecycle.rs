@@ -215,7 +215,19 @@ fn update_stage(
         .is_some_and(|goal| goal.readiness.check().path == readiness.check().path);
     if child == workload.ready.child && !replaces_ready {
         milestone = milestone.when(readiness.check());
-        state_fields.extend(readiness_fields(readiness));
+        let mut fields = readiness_fields(readiness);
+        if let (
+            Readiness::Field {
+                value: Some(value), ..
+            },
+            [(name, _)],
+        ) = (readiness, fields.as_mut_slice())
+        {
+            name.push_str(&format!(
+                " (`ready` still expects {value}; set `updated` for another value)"
+            ));
+        }
+        state_fields.extend(fields);
     }
     Some(Stage {
         write: Write::Update,

@@ -194,6 +194,15 @@ fn finds_observed_generation_in_a_condition_of_an_existing_namespace() {
 }
 
 #[test]
+fn pointer_to_a_condition_uses_its_observed_generation() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInCondition);
+    testbed.file["ready"] =
+        json!({"field": "/status/conditions/[type=Ready]/status", "equals": "True"});
+    assert_all_delayed(&testbed.run("run", &[], 0).1, COUNT);
+}
+
+#[test]
 fn second_replica_is_not_taken_for_a_restart() {
     let mut testbed = Testbed::new();
     let controller = testbed.start_controller(Behaviour::TwoReplicas);
