@@ -112,6 +112,9 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
     tenant(&["cleanup", "--run=own"])
         .assert_exit_code(0)
         .assert_stderr_contains(&["deleted 1 configmap"]);
+    tenant(&["cleanup", "--run=own", "-n", "kube-system"])
+        .assert_exit_code(7)
+        .assert_stderr_contains(&["forbidden"]);
     tenant(&["cleanup", "--run=elsewhere"])
         .assert_exit_code(7)
         .assert_stderr_contains(&["select another with --namespace"]);

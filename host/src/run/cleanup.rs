@@ -21,6 +21,8 @@ use crate::{
 /// Most cleanups end before their progress is first shown.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+/// Each kind of object may have the same error.
+const MAX_PRINTED_ERRORS: usize = 5;
 const MAX_REASON_BYTES: usize = 600;
 
 #[derive(Clone, Copy, Debug)]
@@ -311,7 +313,14 @@ pub fn print_cleanup_report(report: &CleanupReport, run: &RunId, live: &LiveView
         .leftovers
         .iter()
         .for_each(|leftover| print(format!("leftover: {leftover}")));
-    report.errors.iter().for_each(|error| print(error.clone()));
+    report
+        .errors
+        .iter()
+        .take(MAX_PRINTED_ERRORS)
+        .for_each(|error| print(error.clone()));
+    if let more @ 1.. = report.errors.len().saturating_sub(MAX_PRINTED_ERRORS) {
+        print(format!("and {}", kperf_text::count(more, "more error")));
+    }
     report
         .notes
         .iter()

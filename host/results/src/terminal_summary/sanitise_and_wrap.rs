@@ -107,7 +107,7 @@ pub(super) fn break_words(text: &str, limit: usize) -> String {
 }
 
 /// Splits text where a line may break: between words, but not after a number, whose unit may follow, and not within a
-/// command in backticks. A phrase that is wider than `limit` is split all the same.
+/// command in backticks. A phrase that is wider than `limit` is split all the same, unless users will copy it.
 fn phrases(text: &str, limit: usize) -> Vec<String> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let mut is_in_code = false;
@@ -118,7 +118,10 @@ fn phrases(text: &str, limit: usize) -> Vec<String> {
     let mut phrases = Vec::new();
     for group in groups {
         let whole = group.join(" ");
-        if width(&whole) <= limit {
+        // The first line of a split command may be valid for another cluster.
+        if width(&whole) <= limit
+            || whole.starts_with("`kperf-host ") && whole.matches('`').count() == 2
+        {
             phrases.push(whole);
             continue;
         }

@@ -23,6 +23,8 @@ enum SearchResult {
     NeedsCleanup,
     /// The user may create objects of the kind, but may not list them.
     Unlistable,
+    /// The user may neither create nor list objects of the kind.
+    Forbidden(ApiFailure),
 }
 
 /// Adds the kinds with labelled objects to `objects`. Returns notes on the kinds that could not be searched.
@@ -47,10 +49,19 @@ pub(super) async fn add_labelled_kinds(
             (resource, result)
         }
     });
+    let mut results = searches.await;
+    // A user without any access cannot know whether objects remain.
+    if results
+        .iter()
+        .all(|(_, result)| matches!(result, SearchResult::Forbidden(_)))
+        && let Some((_, SearchResult::Forbidden(failure))) = results.pop()
+    {
+        return Err(failure);
+    }
     let mut notes = Vec::new();
-    for result in searches.await {
+    for result in results {
         match result {
-            (_, SearchResult::Clean) => {}
+            (_, SearchResult::Clean | SearchResult::Forbidden(_)) => {}
             (resource, SearchResult::NeedsCleanup) => objects.add(&Arc::new(resource), &namespace),
             (resource, SearchResult::Unlistable) => notes.push(format!(
                 "{resource}: cannot check for objects of the run without the permission to list them in {namespace}"
@@ -82,7 +93,7 @@ async fn search(
             };
             match with_deadline(deadline, review_access(cluster, attributes)).await {
                 Ok(true) => SearchResult::Unlistable,
-                _ => SearchResult::Clean,
+                _ => SearchResult::Forbidden(failure),
             }
         }
         _ => SearchResult::Clean,
