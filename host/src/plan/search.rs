@@ -161,7 +161,7 @@ impl Resolver<'_> {
             StepWorkload::None => {}
             StepWorkload::Requests(profile) => config["profile"] = profile,
             StepWorkload::Pods(pod) => {
-                self.check_copied_manifest(file.unwrap_or(Path::new("")), &pod, &job)?;
+                self.check_copied_manifest(file.unwrap_or(Path::new("")), &pod, &job);
                 config["pod"] = pod;
             }
             StepWorkload::Operator(file) => {
@@ -173,7 +173,7 @@ impl Resolver<'_> {
         if let Some(grow) = &options.grow {
             config["grow"] = options.grow_config(grow)?;
             if let Some(manifest) = config["grow"]["objects"].get("manifest") {
-                self.check_copied_manifest(grow, manifest, &job)?;
+                self.check_copied_manifest(grow, manifest, &job);
             }
             max_step_duration = MAX_GROWTH_STEP_DURATION;
         }

@@ -40,16 +40,35 @@ fn search_reports_ignored_parts_of_a_manifest() {
         let command = format!("search {file} --grow map.yaml --dry-run");
         assert_warnings(&warnings(&kperf, &command, 0), expected.as_slice());
     }
-    kperf
-        .run(&[
-            "search",
-            "--grow=map.yaml",
-            "--namespace=default",
-            "--sim",
-            "--dry-run",
-        ])
-        .assert_exit_code(2)
-        .assert_stderr_contains(&["remove --namespace"]);
+}
+
+#[test]
+fn search_creates_its_copies_in_an_existing_namespace() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+    kperf.write("pod.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: pause}]}}");
+    let run = |command: &str| {
+        kperf
+            .run(&Vec::from_iter(
+                command.split(' ').chain(["--kubeconfig", sim.kubeconfig()]),
+            ))
+            .text()
+    };
+    let client =
+        kperf_control_plane::Client::from_kubeconfig(std::path::Path::new(sim.kubeconfig()))
+            .unwrap();
+    let pods = || client.get("/api/v1/namespaces/ns-0/pods").unwrap().json()["items"].take();
+    let before = pods();
+    for input in ["pod.yaml", "--grow=pod.yaml"] {
+        let text = run(&format!(
+            "search {input} -n ns-0 --from=100 --to=100 --step=1s -o r.json"
+        ));
+        assert!(
+            kperf.json("r.json")["overall"]["succeeded"].as_u64() > Some(0),
+            "{text}"
+        );
+        assert_eq!(pods(), before);
+    }
 }
 
 #[test]

@@ -84,7 +84,10 @@ impl Resolver<'_> {
             entries.filter_map(|entry| is_namespaced_request(entry.config.as_ref()?, kind)),
         );
         let misses_copies = !scopes.is_empty() && !scopes.contains(&false);
-        if misses_copies && !CLUSTER_SCOPED_KINDS.contains(&kind) {
+        if misses_copies
+            && self.request.namespace.is_none()
+            && !CLUSTER_SCOPED_KINDS.contains(&kind)
+        {
             let message = "--grow creates namespaced objects in a namespace of its own, so requests to another namespace do not see them; \
                            to measure their effect on a list, list all namespaces";
             (self.warn)(Warning::General(message.to_owned()));
@@ -92,21 +95,11 @@ impl Resolver<'_> {
     }
 
     /// Checks a manifest of which the search creates copies in its own namespace.
-    pub(super) fn check_copied_manifest(
-        &mut self,
-        path: &Path,
-        manifest: &Value,
-        job: &Job,
-    ) -> Result<(), ExitError> {
+    pub(super) fn check_copied_manifest(&mut self, path: &Path, manifest: &Value, job: &Job) {
         let path = path.display();
-        if self.request.namespace.is_some() {
-            bail_usage!(
-                "a search needs its own namespace for the copies of {path}; remove --namespace"
-            );
-        }
         if manifest["metadata"]["namespace"].is_string() {
             (self.warn)(Warning::General(format!(
-                "{path}: `metadata.namespace` has no effect, because a search creates the copies in its own namespace; remove the key"
+                "{path}: `metadata.namespace` has no effect, because a search creates the copies in its own namespace or that of --namespace; remove the key"
             )));
         }
         let is_variable = |name: &str| {
@@ -133,7 +126,6 @@ impl Resolver<'_> {
                 "{path}: `${name}` is sent as literal text, because a search substitutes no variables in this manifest; write the value instead"
             )));
         }
-        Ok(())
     }
 }
 

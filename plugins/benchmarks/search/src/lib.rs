@@ -157,9 +157,14 @@ impl Benchmark for Search {
 
 kperf_sdk::export_benchmark!(Search);
 
+/// Returns the namespace of `--namespace`, or else the name of a new namespace.
+fn namespace_for_copies(context: &RunContext) -> String {
+    workload::namespaces::existing(context).map_or_else(|| context.name("search"), str::to_owned)
+}
+
 /// Declares the objects of a search in a dry run. The host denies these calls, but checks the permissions for them.
 fn declare_objects(context: &RunContext, manifest: &Value, deletion: &str) {
-    let namespace = context.name("search");
+    let namespace = namespace_for_copies(context);
     cluster::create_namespace(&namespace, &[]).ok();
     let kind = Kind::from(&workload::manifest::Kind::from_manifest(manifest));
     Need::Required.declare(&["create", "list", "watch", deletion], &kind, &namespace);

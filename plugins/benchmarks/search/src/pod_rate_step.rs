@@ -9,6 +9,7 @@ use crate::{
     creation_rate::{CreationRate, MIN_OBJECTS},
     names::metric,
     pod_capacity::free_pod_capacity,
+    scale_step::LABEL,
 };
 
 /// The number of pods passed to the host in one call.
@@ -26,6 +27,8 @@ const DEFAULT_THRESHOLDS: [&str; 1] = ["pod_startup p99 < 5s"];
 /// Creates pods at the rate of each step.
 pub(crate) struct PodWorkload {
     pod: Value,
+    /// Prefix of the names of the pods, and value of [`LABEL`].
+    name: String,
     namespace: String,
     thresholds: Vec<String>,
     min_step_seconds: f64,
@@ -43,7 +46,8 @@ impl PodWorkload {
         }
         Ok(Self {
             pod: pod.clone(),
-            namespace: context.name("search"),
+            name: context.name("search"),
+            namespace: crate::namespace_for_copies(context),
             thresholds: config.thresholds(DEFAULT_THRESHOLDS),
             min_step_seconds: config.step_seconds as f64,
             capacity: f64::INFINITY,
@@ -104,7 +108,7 @@ impl PodWorkload {
         checkpoint()?;
         let period = Period::start(name, &self.thresholds)?;
         let kind = Kind::new("v1", "Pod");
-        let scope = Scope::namespace(&self.namespace);
+        let scope = Scope::namespace(&self.namespace).labels(format!("{LABEL}={}", self.name));
         let tracker = Tracker::start(
             &TrackerOptions::new(name, kind.clone(), scope.clone())
                 .milestone(Milestone::new("ready").when(Check::condition("Ready"))),
@@ -195,7 +199,8 @@ impl PodWorkload {
         let mut actions = Vec::new();
         for index in 0..pods {
             let mut pod = self.pod.clone();
-            pod["metadata"]["name"] = json!(format!("pod-{index}"));
+            pod["metadata"]["name"] = json!(format!("{}-{index}", self.name));
+            workload::manifest::add_labels(&mut pod, [(LABEL, self.name.as_str())]);
             pod["metadata"]["namespace"] = json!(self.namespace);
             actions.push(Action::of(Operation::create(&pod)));
             if actions.len() == CHUNK_SIZE || index + 1 == pods {
@@ -206,7 +211,7 @@ impl PodWorkload {
         bulk.finish()
     }
 
-    /// Deletes all pods, so that the next step starts with an empty namespace.
+    /// Deletes the step's pods, so that the next step starts without them.
     fn delete(&self, kind: &Kind, scope: &Scope) -> Result<(), Failure> {
         let options = TrackerOptions::new("pods that go", kind.clone(), scope.clone())
             .milestone(Milestone::new("seen"));

@@ -20,7 +20,7 @@ const MAX_IN_FLIGHT: u32 = 100;
 /// The number of objects passed to the host in one call.
 const CHUNK_SIZE: usize = 100;
 /// Label of the search's objects.
-const LABEL: &str = "search";
+pub(crate) const LABEL: &str = "search";
 /// Each step times the creation of this many objects. A larger batch at a larger size would measure its own burst.
 const TIMED_OBJECTS: usize = 20;
 /// A controller may process all untimed objects once before the first of them reaches its condition.
@@ -51,7 +51,7 @@ pub(crate) struct GrowthWorkload<'c> {
     /// The load whose thresholds must pass at every size.
     load: Option<RequestWorkload>,
     thresholds: &'c [String],
-    /// Name of the search's namespace, and value of [`LABEL`].
+    /// Prefix of the names of the copies, and value of [`LABEL`].
     name: String,
     /// The namespace of the objects. Empty if their kind is cluster-scoped.
     namespace: String,
@@ -94,7 +94,7 @@ impl<'c> GrowthWorkload<'c> {
             load,
             thresholds: &config.limits,
             name: context.name("search"),
-            namespace: String::new(),
+            namespace: crate::namespace_for_copies(context),
             min_step_seconds: config.step_seconds,
             objects: RefCell::default(),
             created: Cell::new(0),
@@ -159,9 +159,9 @@ impl<'c> GrowthWorkload<'c> {
         let Grow::Objects { manifest, .. } = self.grow else {
             return Ok(());
         };
-        cluster::create_namespace(&self.name, &[])?;
-        if cluster::discover(&kind(manifest))?.namespaced {
-            self.namespace.clone_from(&self.name);
+        cluster::create_namespace(&self.namespace, &[])?;
+        if !cluster::discover(&kind(manifest))?.namespaced {
+            self.namespace.clear();
         }
         Ok(())
     }
