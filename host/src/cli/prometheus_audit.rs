@@ -110,7 +110,7 @@ pub struct AuditArgs {
     /// Length of the time window, counted back from --end, for example 1h.
     #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration, help_heading = "Time window")]
     pub last: Option<Duration>,
-    /// Start of the time window (RFC 3339).
+    /// Start of the time window (RFC 3339 or Unix seconds).
     #[arg(
         long,
         value_name = "TIME",
@@ -120,7 +120,7 @@ pub struct AuditArgs {
         help_heading = "Time window"
     )]
     pub start: Option<SystemTime>,
-    /// End of the time window (RFC 3339) [default: now].
+    /// End of the time window (RFC 3339 or Unix seconds) [default: now].
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp, help_heading = "Time window")]
     pub end: Option<SystemTime>,
     #[command(flatten)]
@@ -144,9 +144,10 @@ impl AuditArgs {
     }
 }
 
-/// Parses an RFC 3339 timestamp.
+/// Parses an RFC 3339 timestamp, or Unix seconds as in kube-burner.
 fn parse_timestamp(text: &str) -> Result<SystemTime, String> {
-    text.parse::<jiff::Timestamp>()
+    text.parse()
+        .map_or_else(|_| text.parse(), jiff::Timestamp::from_second)
         .map(SystemTime::from)
         .map_err(|error| {
             format!("{error}; expected an RFC 3339 timestamp such as 2026-11-28T19:00:00Z")

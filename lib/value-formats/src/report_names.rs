@@ -26,6 +26,8 @@ pub const COUNT_ANNOTATION: &str = "kperf-host.io/count";
 
 /// The label of the run context that is present if the run has top-level thresholds, which the host evaluates.
 pub const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
+/// The label of the run context that is present with `--keep`.
+pub const KEEP_LABEL: &str = "kperf-host.io/keep";
 /// The prefix of a label of the run context for each distribution of objects whose threshold aborts the run.
 pub const ABORT_LABEL_PREFIX: &str = "kperf-host.io/abort.";
 

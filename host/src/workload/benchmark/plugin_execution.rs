@@ -7,7 +7,7 @@ use std::{
 
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
-use kperf_formats::report_names::{ABORT_LABEL_PREFIX, THRESHOLDS_LABEL};
+use kperf_formats::report_names::{ABORT_LABEL_PREFIX, KEEP_LABEL, THRESHOLDS_LABEL};
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -78,6 +78,9 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     labels.extend(namespace.map(|name| (NAMESPACE_LABEL.to_owned(), name.to_owned())));
     let namespace = run.job.setup.namespace();
     labels.extend(namespace.map(|name| (RUN_NAMESPACE_LABEL.to_owned(), name.to_owned())));
+    if run.job.cleanup.keep {
+        labels.push((KEEP_LABEL.to_owned(), true.to_string()));
+    }
     if !run.job.thresholds.is_empty() {
         labels.push((THRESHOLDS_LABEL.to_owned(), true.to_string()));
     }

@@ -151,7 +151,13 @@ pub(crate) fn run(
     workload::bulk_operations::start_measurement();
     let mut windows = Vec::new();
     for (index, plan) in plans.iter().enumerate() {
-        windows.push(execution.run_job(*plan, index + 1 == plans.len())?);
+        let start_ns = run::now_ns();
+        let window = execution.run_job(*plan, index + 1 == plans.len());
+        if window.is_err() {
+            report_job(plan.job, start_ns, run::now_ns(), 1);
+            job_summary::report(plan.job);
+        }
+        windows.push(window?);
     }
     if windows.is_empty() {
         standalone_measurement::run(&mut execution)?;

@@ -267,6 +267,10 @@ impl Query {
 
     fn report(&self, window: &JobWindow, suffix: &str, samples: &[prometheus::Sample]) {
         let name = format!("{}{suffix}", self.metric_name);
+        // The host replaces the hyphens in the name of a metric.
+        if name.contains('-') && !samples.is_empty() {
+            run::report_document("metricName", &[], &Value::from(name.as_str()).to_string());
+        }
         for sample in samples.iter().take(MAX_SERIES) {
             let mut labels = vec![label("job", &window.job)];
             labels.extend(

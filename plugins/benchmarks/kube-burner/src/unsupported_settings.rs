@@ -105,8 +105,23 @@ impl ConfigFile {
         });
         hooks
             .chain(owners)
+            .chain(self.replaced_key_warnings())
             .chain(self.unused_key_warnings())
             .collect()
+    }
+
+    /// Names the flags that replace keys of the file.
+    fn replaced_key_warnings(&self) -> impl Iterator<Item = String> {
+        let has_indexer = self.undeclared_keys().into_iter().any(|(_, keys)| {
+            ["indexer", "indexers", "indexerConfig"]
+                .iter()
+                .any(|key| keys.contains_key(*key))
+        });
+        let keeps_objects = self.global.other_keys.get("gc") == Some(&Value::Bool(false));
+        [
+  has_indexer.then_some("the file's indexer has no effect; only `--output kube_burner_json=DIR/` or `=URL` writes the documents"),
+  keeps_objects.then_some("`global.gc: false` takes effect only with --keep"),
+ ].into_iter().flatten().map(str::to_owned)
     }
 
     /// kube-burner ignores these keys too.

@@ -32,7 +32,17 @@ impl Benchmark for KubevirtDensity {
             .into_iter()
             .map(|file| Ok((file.clone(), run::read_file(&file)?)))
             .collect::<Result<BTreeMap<_, _>, Failure>>()?;
-        let plan = Plan::new(&config, &templates, &context.run_id)?;
+        let mut plan = Plan::new(&config, &templates, &context.run_id)?;
+        // Only `workloads` has a key for the deletion. Otherwise it is the final cleanup, as with `-delete`.
+        if config.workloads.is_none()
+            && context
+                .label(kperf_formats::report_names::KEEP_LABEL)
+                .is_some()
+        {
+            for plan in &mut plan.workloads {
+                plan.workload.cleanup = false;
+            }
+        }
         if context.dry_run {
             return execute::describe(&plan);
         }

@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
-use kperf_sdk::report::{self, Severity};
+use kperf_sdk::report::{self, Outcome, Severity};
 use run_result::names::metric;
 use serde_json::{Value, json};
 
@@ -114,20 +114,32 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
         let file = files.entry("jobSummary".to_owned()).or_default();
         file.extend(split_by_step(report, elapsed, job_summary(report, elapsed)));
     }
+    if let Some(summaries) = files.get_mut("jobSummary") {
+        add_run_failure(report, summaries);
+    }
     let profile_metrics = report
         .metrics
         .iter()
         .filter(|metric| !BUILT_IN_METRICS.contains(&&*metric.name));
     let job_end = |metric: &report::Metric| job_end_ns(report, metric.labels.get("job")?);
     for (metric, end_ns) in profile_metrics.filter_map(|metric| Some((metric, job_end(metric)?))) {
-        let file = files.entry(metric.name.clone()).or_default();
+        let file = files.entry(written_name(report, metric)).or_default();
         file.push(metric_document(report, metric, end_ns));
     }
     let has_jobs = !files.is_empty();
+    // The report of `audit` has only the results of its queries.
+    if !has_jobs && report.phases.is_empty() && report.distributions.is_empty() {
+        for metric in &report.metrics {
+            let mut document = metric_document(report, metric, report.length_ns);
+            (document["jobName"], document["labels"]) =
+                (json!("kube-burner-indexing"), json!(metric.labels));
+            files.entry(metric.name.clone()).or_default().push(document);
+        }
+    }
     // Components are observed during the whole run, so their documents belong to no job.
     for metric in &report.metrics {
         if has_jobs && run_result::component::covers(metric) && job_end(metric).is_none() {
-            let file = files.entry(metric.name.clone()).or_default();
+            let file = files.entry(written_name(report, metric)).or_default();
             file.push(metric_document(report, metric, report.length_ns));
         }
     }
@@ -279,12 +291,41 @@ fn job_end_ns(report: &report::Report, job: &str) -> Option<u64> {
     Some(((job_metric(metric::JOB_START)? + job_metric(metric::JOB_ELAPSED)?) * 1e9) as u64)
 }
 
+/// Returns the name of a metric as its profile spells it.
+fn written_name(report: &report::Report, metric: &report::Metric) -> String {
+    let documents = report
+        .documents
+        .iter()
+        .filter(|document| document.name == "metricName");
+    let mut names = documents.map(|document| document.text.trim_matches('"'));
+    let is_match =
+        |name: &&str| name.len() == metric.name.len() && name.replace('-', "_") == metric.name;
+    names.find(is_match).unwrap_or(&metric.name).to_owned()
+}
+
+/// Fails every job if the run did not pass for a reason that no job shows, such as a timeout or a threshold of the host.
+fn add_run_failure(report: &report::Report, summaries: &mut [Value]) {
+    let has_failed_job = summaries.iter().any(|summary| summary["passed"] == false);
+    match report.answer.outcome() {
+        None | Some(Outcome::Passed | Outcome::Completed) => {}
+        Some(Outcome::Failed) if has_failed_job => {}
+        Some(_) => {
+            for summary in summaries {
+                summary["passed"] = false.into();
+                if summary["executionErrors"].is_null() {
+                    summary["executionErrors"] = report.answer.message.as_str().into();
+                }
+            }
+        }
+    }
+}
+
 fn metric_document(report: &report::Report, metric: &report::Metric, end_ns: u64) -> Value {
     let labels = metric.labels.iter().filter(|(key, _)| *key != "job");
     // In the report, `job` is the kube-burner job, so the Prometheus `job` label is stored as `series_job`.
     let labels = labels.map(|(key, value)| (if key == "series_job" { "job" } else { key }, value));
     json!({
-        "metricName": metric.name,
+        "metricName": written_name(report, metric),
         "uuid": report.run_id,
         "timestamp": timestamp(report, end_ns),
         "jobName": metric.labels.get("job"),

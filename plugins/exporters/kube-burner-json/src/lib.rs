@@ -49,7 +49,7 @@ impl Exporter for KubeBurnerJson {
         let files = documents::from_report(&report);
         if files.is_empty() {
             kperf_sdk::warn!(
-                "kube_burner_json wrote nothing: it exports only kube_burner runs, and omits jobs with `skipIndexing: true`"
+                "kube_burner_json wrote nothing: it exports only kube_burner runs and audits, and omits jobs with `skipIndexing: true`"
             );
             return Ok(());
         }

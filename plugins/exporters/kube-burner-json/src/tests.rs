@@ -385,3 +385,34 @@ fn warns_about_empty_report_and_rejects_single_file_output() {
     assert_eq!(testing::logs().len(), 1);
     assert_eq!(begin("file").err().unwrap().code, "wrong-kind");
 }
+
+#[test]
+fn keeps_hyphens_and_the_failure_of_the_run() {
+    let mut report = report();
+    report.answer = report::Answer::new(report::Outcome::Failed, "too slow".to_owned());
+    report.metrics.push(report::Metric {
+        labels: labels([("job", "kubelet/density")]),
+        ..report::Metric::new("cpu_max", 1.0, "")
+    });
+    report
+        .metrics
+        .retain(|metric| metric.name != "job_problems");
+    report.documents.push(report::Document {
+        name: "metricName".to_owned(),
+        text: json!("cpu-max").to_string(),
+        ..report::Document::default()
+    });
+    let files = documents::from_report(&report);
+    assert_eq!(files["cpu-max"][0]["metricName"], "cpu-max");
+    assert_eq!(files["jobSummary"][0]["passed"], false);
+}
+
+#[test]
+fn indexes_the_queries_of_an_audit() {
+    let metrics = vec![report::Metric::new("up", 1.0, "")];
+    let files = documents::from_report(&Report {
+        metrics,
+        ..Report::default()
+    });
+    assert_eq!(files["up"][0]["value"], 1.0);
+}

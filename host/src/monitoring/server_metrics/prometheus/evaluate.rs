@@ -214,7 +214,7 @@ pub(super) async fn run_queries(
             Severity::Warning,
             code::PROMETHEUS_SHORT_WINDOW,
             format!(
-                "the scrape interval of Prometheus is {} s, but the queried time window is only {:.1} s, so rate queries may return no values",
+                "the scrape interval of Prometheus is assumed to be {} s, but the queried time window is only {:.1} s, so rate queries may return no values",
                 queries.scrape_interval.as_secs_f64(),
                 window.length().as_secs_f64()
             ),
