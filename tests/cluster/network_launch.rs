@@ -32,7 +32,7 @@ fn clean_up_as_suggested(kperf: &Kperf, plane: &ControlPlane, stderr: &str) {
     let (_, rest) = stderr
         .split_once("kperf-host cleanup --run ")
         .expect(stderr);
-    let (run_id, _) = rest.split_once('`').unwrap();
+    let (run_id, _) = rest.split_once([' ', '`']).unwrap();
     let args = [
         "cleanup",
         "--run",

@@ -18,7 +18,9 @@ impl ClusterCli<'_> {
     #[track_caller]
     pub fn run(&self, args: &str) -> ProcessOutput {
         let mut args: Vec<&str> = args.split_whitespace().collect();
-        args.extend(["--kubeconfig", self.kubeconfig]);
+        if !args.contains(&"--kubeconfig") {
+            args.extend(["--kubeconfig", self.kubeconfig]);
+        }
         self.kperf.run(&args)
     }
 

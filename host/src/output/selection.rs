@@ -233,7 +233,7 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
 }
 
 fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
-    let is_stdout = |output: &&ExportTarget| output.destination.is_stdout();
+    let is_stdout = |output: &&ExportTarget| matches!(output.destination, Destination::Stdout);
     let on_stdout = outputs.iter().filter(is_stdout).count();
     if on_stdout > 1 {
         bail!(

@@ -109,7 +109,12 @@ impl Destination {
     }
 
     pub fn is_stdout(&self) -> bool {
-        matches!(self, Self::Stdout)
+        match self {
+            Self::File(path) => ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"]
+                .map(PathBuf::from)
+                .contains(path),
+            _ => matches!(self, Self::Stdout),
+        }
     }
 
     /// Returns whether the destination is a file or a directory that is not empty.

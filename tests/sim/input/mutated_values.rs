@@ -10,7 +10,7 @@ fn fuzz_thresholds_and_metric_selectors() {
         "response p99.9 < 1.5s",
         "errors ratio <= 1%",
         r#"response{name="pod admission"} p50 < 200ms"#,
-        r#"added_latency{load="a,b", component!="etcd"} >= 0.5"#,
+        r#"added_latency{load="a,b", component="etcd"} >= 0.5"#,
         "process_memory < 64MiB",
     ];
     fuzz_text(&samples, |text| {

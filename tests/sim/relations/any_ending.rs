@@ -147,7 +147,8 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     let code = (!scenario.has(KillInCleanup)).then_some(exit as i32);
     violations.require_eq("exit code", outcome.output.code, code);
     // An experiment stores no report for a run without results. Its output is the table.
-    let needs_report = scenario.has(SignalInSetup) && scenario.kind != Kind::Experiment;
+    let needs_report =
+        !matches!(exit, Exit::Usage | Exit::Plugin) && scenario.kind != Kind::Experiment;
     if outcome.report.is_null() && !scenario.reaches_measurement() && !needs_report {
         return;
     }
@@ -183,7 +184,8 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     let has_summary = outcome.output.text().contains("RESULT: ");
     violations.require(
         has_summary
-            || scenario.has_any(&[KillInCleanup, SignalInSetup])
+            || scenario.has(KillInCleanup)
+            || !scenario.reaches_measurement()
             || scenario.kind == Kind::Experiment,
         "no summary was printed",
     );

@@ -10,7 +10,6 @@ use serde_json::Value;
 use crate::{
     input::profile::{CountOrAuto, Profile},
     plan::{Resolver, Warning},
-    process::exit_code::{ExitError, bail_usage},
     run::job::Job,
     terminal,
     workload::load::phases::PreparedPhase,

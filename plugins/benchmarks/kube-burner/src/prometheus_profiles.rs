@@ -140,6 +140,7 @@ impl Profiles {
         windows: &[JobWindow],
         problems: &mut Problems,
     ) -> Result<(), Failure> {
+        self.report_metric_names();
         for window in windows {
             let mut alerts = Vec::new();
             let result = self.evaluate_window(window, problems, &mut alerts);
@@ -155,6 +156,23 @@ impl Profiles {
             result?;
         }
         Ok(())
+    }
+
+    /// Keeps the names as written for the exporter, because the host replaces the hyphens in the name of a metric.
+    fn report_metric_names(&self) {
+        let mut names = Vec::new();
+        for query in &self.queries {
+            names.push(query.metric_name.clone());
+            names.extend(
+                query
+                    .capture_start
+                    .then(|| format!("{}-start", query.metric_name)),
+            );
+        }
+        names.retain(|name| name.contains('-'));
+        if !names.is_empty() {
+            run::report_document("metricNames", &[], &Value::from(names).to_string());
+        }
     }
 
     /// Evaluates the profiles over the time of one job, and appends the alerts that fire to `alerts`.
@@ -267,10 +285,6 @@ impl Query {
 
     fn report(&self, window: &JobWindow, suffix: &str, samples: &[prometheus::Sample]) {
         let name = format!("{}{suffix}", self.metric_name);
-        // The host replaces the hyphens in the name of a metric.
-        if name.contains('-') && !samples.is_empty() {
-            run::report_document("metricName", &[], &Value::from(name.as_str()).to_string());
-        }
         for sample in samples.iter().take(MAX_SERIES) {
             let mut labels = vec![label("job", &window.job)];
             labels.extend(

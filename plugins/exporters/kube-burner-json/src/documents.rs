@@ -123,9 +123,10 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
         .filter(|metric| !BUILT_IN_METRICS.contains(&&*metric.name));
     let job_end = |metric: &report::Metric| job_end_ns(report, metric.labels.get("job")?);
     for (metric, end_ns) in profile_metrics.filter_map(|metric| Some((metric, job_end(metric)?))) {
-        let file = files.entry(written_name(report, metric)).or_default();
+        let file = files.entry(metric.name.clone()).or_default();
         file.push(metric_document(report, metric, end_ns));
     }
+    restore_metric_names(report, &mut files);
     let has_jobs = !files.is_empty();
     // The report of `audit` has only the results of its queries.
     if !has_jobs && report.phases.is_empty() && report.distributions.is_empty() {
@@ -139,7 +140,7 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
     // Components are observed during the whole run, so their documents belong to no job.
     for metric in &report.metrics {
         if has_jobs && run_result::component::covers(metric) && job_end(metric).is_none() {
-            let file = files.entry(written_name(report, metric)).or_default();
+            let file = files.entry(metric.name.clone()).or_default();
             file.push(metric_document(report, metric, report.length_ns));
         }
     }
@@ -291,16 +292,21 @@ fn job_end_ns(report: &report::Report, job: &str) -> Option<u64> {
     Some(((job_metric(metric::JOB_START)? + job_metric(metric::JOB_ELAPSED)?) * 1e9) as u64)
 }
 
-/// Returns the name of a metric as its profile spells it.
-fn written_name(report: &report::Report, metric: &report::Metric) -> String {
-    let documents = report
+/// Restores the hyphens in the names of a metrics profile.
+fn restore_metric_names(report: &report::Report, files: &mut Files) {
+    let listed = report
         .documents
         .iter()
-        .filter(|document| document.name == "metricName");
-    let mut names = documents.map(|document| document.text.trim_matches('"'));
-    let is_match =
-        |name: &&str| name.len() == metric.name.len() && name.replace('-', "_") == metric.name;
-    names.find(is_match).unwrap_or(&metric.name).to_owned()
+        .find(|document| document.name == "metricNames");
+    let names = listed.and_then(|listed| serde_json::from_str::<Vec<String>>(&listed.text).ok());
+    for name in names.unwrap_or_default() {
+        if let Some(mut documents) = files.remove(&name.replace('-', "_")) {
+            for document in &mut documents {
+                document["metricName"] = name.as_str().into();
+            }
+            files.insert(name, documents);
+        }
+    }
 }
 
 /// Fails every job if the run did not pass for a reason that no job shows, such as a timeout or a threshold of the host.
@@ -325,7 +331,7 @@ fn metric_document(report: &report::Report, metric: &report::Metric, end_ns: u64
     // In the report, `job` is the kube-burner job, so the Prometheus `job` label is stored as `series_job`.
     let labels = labels.map(|(key, value)| (if key == "series_job" { "job" } else { key }, value));
     json!({
-        "metricName": written_name(report, metric),
+        "metricName": metric.name,
         "uuid": report.run_id,
         "timestamp": timestamp(report, end_ns),
         "jobName": metric.labels.get("job"),

@@ -398,8 +398,8 @@ fn keeps_hyphens_and_the_failure_of_the_run() {
         .metrics
         .retain(|metric| metric.name != "job_problems");
     report.documents.push(report::Document {
-        name: "metricName".to_owned(),
-        text: json!("cpu-max").to_string(),
+        name: "metricNames".to_owned(),
+        text: json!(["cpu-max"]).to_string(),
         ..report::Document::default()
     });
     let files = documents::from_report(&report);

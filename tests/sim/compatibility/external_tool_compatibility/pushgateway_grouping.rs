@@ -112,5 +112,5 @@ fn each_input_file_has_its_own_group_and_appends_to_a_redirected_log() {
     }
     let log = std::fs::read_to_string(log).unwrap();
     assert!(log.starts_with("earlier\n"), "{log}");
-    assert_eq!(log.matches("</testsuites>").count(), 2, "{log}");
+    assert_eq!(log.matches("</testsuite>").count(), 2, "{log}");
 }

@@ -151,7 +151,12 @@ fn suggested_cleanup_deletes_cluster_scoped_objects() {
     ] {
         let report = fixture.cli().run_json(command);
         let cleanup = format!("cleanup --run {}", report["run_id"].as_str().unwrap());
-        assert_eq!(cleanup_command(&report, code), Some(&*cleanup), "{command}");
+        let suggested = cleanup_command(&report, code).unwrap();
+        assert_eq!(
+            suggested.split(" --kubeconfig").next(),
+            Some(&*cleanup),
+            "{command}"
+        );
         assert_eq!(fixture.names(ROLES).len(), before.len() + 1);
         fixture.cli().run(&cleanup).assert_exit_code(0);
         assert_eq!(fixture.names(ROLES), before);
