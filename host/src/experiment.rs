@@ -203,6 +203,7 @@ impl<'a> Experiment<'a> {
     /// Validates every variant, and then previews or executes the runs.
     pub fn run(&self, live: &LiveView) -> Result<Exit, ExitError> {
         let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
+        self.base.protect_inputs(&outputs)?;
         let (run_outputs, mut outputs): (Vec<_>, Vec<_>) = outputs
             .into_iter()
             .partition(ExportTarget::receives_each_run);

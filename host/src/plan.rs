@@ -334,6 +334,7 @@ impl<'a> Resolver<'a> {
             (self.warn)(Warning::General(warning));
         }
         let outputs = request.outputs.prepare(&mut self.plugins)?;
+        request.protect_inputs(&outputs)?;
         // An experiment records the failures of its runs itself.
         if request.mode == Mode::Execute && !request.is_in_experiment {
             earlier_reports::track(&outputs);

@@ -147,7 +147,10 @@ impl<A: Args + Clone> CommandLine<'_, A> {
     /// Runs the experiment that the flags or the file define, or else an ordinary run.
     pub(super) fn run(&self, flags: &ExperimentArgs, live: LiveView) -> Result<Exit, ExitError> {
         let request = (self.to_request)(self.args)?;
-        if request.mode == plan::Mode::Execute {
+        // With several files, each run has other output files.
+        let has_one_run =
+            !matches!(&request.input, plan::Input::Files { paths, .. } if paths.len() > 1);
+        if request.mode == plan::Mode::Execute && has_one_run {
             earlier_reports::track_selection(&request.outputs);
         }
         match Experiment::detect(self, &request, flags.to_request())? {

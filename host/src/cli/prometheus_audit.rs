@@ -146,8 +146,10 @@ impl AuditArgs {
 
 /// Parses an RFC 3339 timestamp, or Unix seconds as in kube-burner.
 fn parse_timestamp(text: &str) -> Result<SystemTime, String> {
-    text.parse()
-        .map_or_else(|_| text.parse(), jiff::Timestamp::from_second)
+    // Eight digits are more likely a date.
+    let seconds = text.parse().ok().filter(|_| text.len() > 8);
+    seconds
+        .map_or_else(|| text.parse(), jiff::Timestamp::from_second)
         .map(SystemTime::from)
         .map_err(|error| {
             format!("{error}; expected an RFC 3339 timestamp such as 2026-11-28T19:00:00Z")

@@ -31,7 +31,7 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
         replace_earlier_reports(&runs)?;
         if runs
             .iter()
-            .filter(|(_, request)| is_recording(request))
+            .filter(|(_, request)| is_audit_log(request))
             .count()
             > 1
         {
@@ -85,7 +85,7 @@ fn check(request: &RunRequest) -> Result<(), ExitError> {
     }
 }
 
-fn is_recording(request: &RunRequest) -> bool {
+fn is_audit_log(request: &RunRequest) -> bool {
     let kind = request
         .new_plugins()
         .and_then(|plugins| Resolver::new(request, plugins, &mut drop).detect_input());

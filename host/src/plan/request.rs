@@ -18,7 +18,10 @@ use crate::{
         profile::LoadSpec,
     },
     monitoring::server_metrics::{ServerMetrics, prometheus::ClientConfig},
-    output::selection::OutputSelection,
+    output::{
+        run_exporters::ExportTarget,
+        selection::{OutputSelection, protect_inputs},
+    },
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{cleanup::CleanupOptions, job::Mode, target::TargetChoice},
@@ -122,6 +125,13 @@ pub struct LoadOptions {
 }
 
 impl RunRequest {
+    /// Rejects an output that would replace the test's file or its variables.
+    pub fn protect_inputs(&self, outputs: &[ExportTarget]) -> Result<(), ExitError> {
+        let mut files = self.parameters.variable_files.clone();
+        files.extend(self.input.file().map(PathBuf::from));
+        protect_inputs(outputs, &files)
+    }
+
     pub fn new_plugins(&self) -> Result<Plugins, ExitError> {
         let plugins = self
             .plugin_memory_mib

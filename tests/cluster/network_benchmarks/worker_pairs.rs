@@ -103,7 +103,16 @@ fn measures_local_pairs_sequentially_and_exports_results() {
     assert_eq!(max_busy_workers(&kperf.path("state/journal.jsonl")), 2);
     for results in ["results.json", "state/results.json"] {
         let _ = kperf
-            .run(&["net", "report", results, "-o", "stored.json", "-o", "r.csv"])
+            .run(&[
+                "net",
+                "report",
+                results,
+                "-o",
+                "stored.json",
+                "-o",
+                "r.csv",
+                "--output-set=csv.table=metrics",
+            ])
             .assert_exit_code(0);
         assert_eq!(
             kperf.json("stored.json")["answer"],

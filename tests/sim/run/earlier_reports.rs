@@ -80,6 +80,18 @@ fn new_files_state_why_the_run_did_not_start() {
     }
 }
 
+#[test]
+fn output_does_not_replace_the_test_file() {
+    let kperf = kperf!();
+    let path = kperf.write("a.yaml", LOAD);
+    for flag in ["--plain", "--repeat=2"] {
+        let _ = kperf
+            .run(&["run", "a.yaml", "--sim", "-o", "json=a.yaml", flag])
+            .assert_exit_code(2);
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), LOAD);
+    }
+}
+
 const QUERIES: &str = "queries: [{name: up, expr: up, thresholds: ['> 0']}]\n";
 
 /// Writes the input files and an earlier report, and returns the arguments of the command.

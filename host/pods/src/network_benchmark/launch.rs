@@ -149,10 +149,7 @@ pub async fn launch(
     launched.cleanup = tokio::select! {
         biased;
         () = stop.aborted() => CleanupReport {
-            errors: vec![format!(
-                "cleanup aborted; run `kperf-host cleanup {}` to delete the leftover objects",
-                kperf_text::flag("--run", spec.run.as_str())
-            )],
+            errors: vec!["cleanup aborted".to_owned()],
             ..CleanupReport::default()
         },
         report = cleanup::clean_up(cluster, &spec.run, Some(&recorded), spec.timeout + CLEANUP_TIMEOUT, on_progress) => report,

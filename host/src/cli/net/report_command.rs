@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_network::{NetworkRun, ResultsFile, StoredCriteria, TaskState, Tool as _};
+use kperf_network::{NetworkRun, ResultsFile, TaskState, Tool as _};
 use kperf_runtime::Plugin;
 use kperf_text::flag;
 
@@ -30,17 +30,15 @@ use crate::{
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let (run, tool) = load_run(args, &mut plugins)?;
-    let given = StoredCriteria {
-        thresholds: args.limits.thresholds.clone(),
-        tolerances: args.limits.tolerances.clone(),
-    };
-    let criteria = if given.is_empty() {
-        &run.criteria
-    } else {
-        &given
-    };
-    let thresholds = PassCriteria::new(&criteria.thresholds, criteria.tolerances.clone())
-        .or_exit(Exit::Usage)?;
+    let mut criteria = run.criteria.clone();
+    if !args.limits.thresholds.is_empty() {
+        criteria.thresholds.clone_from(&args.limits.thresholds);
+    }
+    if !args.limits.tolerances.is_empty() {
+        criteria.tolerances.clone_from(&args.limits.tolerances);
+    }
+    let thresholds =
+        PassCriteria::new(&criteria.thresholds, criteria.tolerances).or_exit(Exit::Usage)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     output_flags::protect_inputs(&outputs, slice::from_ref(&args.results))?;
     let start = start_time(&run).unwrap_or_else(SystemTime::now);
@@ -112,7 +110,7 @@ Examples:
 pub struct ReportArgs {
     /// Results file to read.
     ///
-    /// The thresholds and tolerances of its run apply, unless you pass others.
+    /// The thresholds and tolerances of its run apply, unless you pass others of that kind.
     #[arg(value_name = "RESULTS_FILE")]
     pub results: PathBuf,
     /// Tool that produced the output, by name or plugin file.

@@ -118,10 +118,12 @@ impl ConfigFile {
                 .any(|key| keys.contains_key(*key))
         });
         let keeps_objects = self.global.other_keys.get("gc") == Some(&Value::Bool(false));
-        [
-  has_indexer.then_some("the file's indexer has no effect; only `--output kube_burner_json=DIR/` or `=URL` writes the documents"),
-  keeps_objects.then_some("`global.gc: false` takes effect only with --keep"),
- ].into_iter().flatten().map(str::to_owned)
+        let indexer = "the file's indexer has no effect; only `--output kube_burner_json=DIR/` or `=URL` writes the documents";
+        let gc = "`global.gc: false` takes effect only with --keep";
+        [has_indexer.then_some(indexer), keeps_objects.then_some(gc)]
+            .into_iter()
+            .flatten()
+            .map(str::to_owned)
     }
 
     /// kube-burner ignores these keys too.

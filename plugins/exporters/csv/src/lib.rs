@@ -16,8 +16,8 @@ use run_result::expected_statuses;
 struct Config {
     /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
     /// second, `times` a row per other latency distribution (such as pod startup), and `metrics` a row per other
-    /// metric. An experiment has only one table, with a row per variant and column. A network benchmark has no
-    /// requests, and writes `metrics` instead.
+    /// metric. An experiment has only one table, with a row per variant and column. A network benchmark has only
+    /// `metrics`.
     table: Table,
 }
 
@@ -66,11 +66,15 @@ impl Exporter for Csv {
 
     fn finish(self, report: Report) -> Result<(), Failure> {
         let experiment = run_result::experiment::Table::from_report(&report);
+        if !matches!(self.table, Table::Metrics)
+            && run_result::network::main_metric(&report).is_some()
+        {
+            kperf_sdk::warn!(
+                "this table is empty for a network benchmark; add --output-set csv.table=metrics"
+            );
+        }
         let (file, rows) = match (&experiment, self.table) {
             (Some(table), _) => ("experiment.csv", experiment::rows(table)),
-            (None, Table::Requests) if run_result::network::main_metric(&report).is_some() => {
-                ("metrics.csv", metric_rows(&report))
-            }
             (None, Table::Requests) => ("requests.csv", phase_rows(&report)),
             (None, Table::Seconds) => ("seconds.csv", interval_rows(&report)),
             (None, Table::Times) => ("times.csv", distribution_rows(&report)),

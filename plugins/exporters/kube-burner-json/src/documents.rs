@@ -129,7 +129,8 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
     restore_metric_names(report, &mut files);
     let has_jobs = !files.is_empty();
     // The report of `audit` has only the results of its queries.
-    if !has_jobs && report.phases.is_empty() && report.distributions.is_empty() {
+    let is_network = run_result::network::main_metric(report).is_some();
+    if !has_jobs && !is_network && report.phases.is_empty() && report.distributions.is_empty() {
         for metric in &report.metrics {
             let mut document = metric_document(report, metric, report.length_ns);
             (document["jobName"], document["labels"]) =

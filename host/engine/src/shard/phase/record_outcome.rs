@@ -57,8 +57,8 @@ impl Totals {
         self.last_response_ns = self.last_response_ns.max(ended_ns);
     }
 
-    fn count_success(&mut self, ended_ns: u64, trigger: Trigger) {
-        self.gaps.on_success(ended_ns);
+    fn count_success(&mut self, scheduled_ns: u64, ended_ns: u64, trigger: Trigger) {
+        self.gaps.on_success(scheduled_ns, ended_ns);
         if trigger != Trigger::ClosedWatch {
             self.last_success_ns = self.last_success_ns.max(ended_ns);
         }
@@ -209,7 +209,8 @@ impl Phase {
             expect,
         );
         if failure.is_empty() {
-            self.totals.count_success(ended_ns, request.trigger());
+            self.totals
+                .count_success(scheduled_ns, ended_ns, request.trigger());
         } else if let Some(body) = completion.body.as_ref().and_then(|body| body.error_body()) {
             let template = &request.template;
             let path = request.fetched.overrides.path.as_ref();

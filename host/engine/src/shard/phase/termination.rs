@@ -42,7 +42,14 @@ impl Phase {
         self.recorder.counters.in_flight_at_end += u64::from(self.clients.busy());
         let progress = self.progress();
         self.lifecycle.closed = Some(progress);
-        self.totals.gaps.on_sending_ended(progress.at_ns);
+        let in_flight = self
+            .clients
+            .iter()
+            .filter(|client| matches!(client.state, ClientState::Sent(_) | ClientState::Queued));
+        let oldest_ns = in_flight
+            .filter_map(|client| Some(client.request.as_ref()?.scheduled_ns))
+            .min();
+        self.totals.gaps.on_sending_ended(progress.at_ns, oldest_ns);
         self.update_drain(DrainPeriod::start);
         self.end_remaining_watches();
         self.signals.pacer.notify_one();

@@ -60,20 +60,25 @@ pub(super) fn conclude(
     prepared: &PreparedMeasurement,
     directory: &Path,
     reporter: RunReporter,
+    cleanup_command: &str,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let run_id = spec.run.as_str();
     print_cleanup_report(&launched.cleanup, &spec.run, live);
     if let Some(reason) = launched.read_error {
         return Err(reason)
-            .with_context(|| recovery_instructions(spec))
+            .with_context(|| recovery_instructions(spec, cleanup_command))
             .or_exit(Exit::Leftovers);
+    }
+    if !launched.cleanup.is_complete() {
+        live.print_message(&format!(
+            "to delete the leftover objects, run {cleanup_command}"
+        ));
     }
     if spec.keep {
         live.print_message(&format!(
-            "keeping namespace {}; delete it with `kperf-host cleanup {}`",
-            spec.namespace,
-            flag("--run", run_id)
+            "keeping namespace {}; delete it with {cleanup_command}",
+            spec.namespace
         ));
     }
     let failure = match launched.outcome {
@@ -108,17 +113,17 @@ pub(super) fn conclude(
 }
 
 /// Returns instructions for fetching results that are still in the cluster.
-fn recovery_instructions(spec: &LaunchSpec) -> String {
+fn recovery_instructions(spec: &LaunchSpec, cleanup_command: &str) -> String {
     let LaunchSpec { namespace, run, .. } = spec;
     let run = run.as_str();
-    let (namespace_flag, run_flag) = (flag("-n", namespace), flag("--run", run));
+    let namespace_flag = flag("-n", namespace);
     let report = "kperf-net.report-0";
     format!(
         "run {run}: cannot read the results, so nothing was deleted. Wait until the key `mail` of ConfigMap {report} in namespace \
          {namespace} shows the state done or failed and the number of parts (PARTS), then fetch the results with:
   for i in '' $(seq -f .%g $((PARTS-1))); do kubectl {namespace_flag} get configmap {report}$i \
          -o 'jsonpath={{.binaryData.gz}}' | base64 -d; done | gunzip >results.json
-Evaluate and export them with `kperf-host net report results.json`; `kperf-host cleanup {run_flag}` deletes all objects"
+Evaluate and export them with `kperf-host net report results.json`; {cleanup_command} deletes all objects"
     )
 }
 
