@@ -109,10 +109,14 @@ impl Merger {
         parsed: anyhow::Result<ValidatedReport>,
     ) -> Result<(), RejectedReport> {
         let added = parsed.and_then(|ValidatedReport { report, decoded }| {
-            let new_profile = || Profile::from_report(runner, &report);
-            let profile = self.profile.get_or_insert_with(new_profile);
-            if !self.options.mixed {
-                profile.check(&report)?;
+            // A run that did not start has only its result.
+            let has_profile =
+                report.is_completed() || !report.plugins.is_empty() || !report.phases.is_empty();
+            if has_profile && !self.options.mixed {
+                let new_profile = || Profile::from_report(runner, &report);
+                self.profile
+                    .get_or_insert_with(new_profile)
+                    .check(&report)?;
             }
             self.record_run_ids(runner, &report)?;
             self.accumulator

@@ -147,6 +147,7 @@ impl<A: Args + Clone> CommandLine<'_, A> {
     /// Runs the experiment that the flags or the file define, or else an ordinary run.
     pub(super) fn run(&self, flags: &ExperimentArgs, live: LiveView) -> Result<Exit, ExitError> {
         let request = (self.to_request)(self.args)?;
+        earlier_reports::set_labels(&request.labels);
         // With several files, each run has other output files.
         let has_one_run =
             !matches!(&request.input, plan::Input::Files { paths, .. } if paths.len() > 1);

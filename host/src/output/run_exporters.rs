@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 
 pub use self::preflight::check_outputs;
 use crate::{
-    output::sink::{Destination, is_replaceable},
+    output::sink::{Destination, is_job_summary, is_replaceable},
     process::{
         atomic_file,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -62,6 +62,11 @@ impl ExportTarget {
     pub fn supports_checkpoints(&self) -> bool {
         self.is_builtin
             && matches!(&self.destination, Destination::File(path) if is_replaceable(path))
+    }
+
+    pub fn writes_job_summary(&self) -> bool {
+        self.is_builtin
+            && matches!(&self.destination, Destination::File(path) if is_job_summary(path))
     }
 
     /// Returns whether the final report can be written again.

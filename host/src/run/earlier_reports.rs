@@ -33,7 +33,13 @@ static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
 /// The outputs after [`replace`], by destination. A file that still has this version has received no report.
 static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
     Mutex::new(BTreeMap::new());
+static LABELS: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
 static RESULT_FILE: Mutex<Option<PathBuf>> = Mutex::new(None);
+
+/// Sets the labels of the empty reports, by which tables group them.
+pub fn set_labels(labels: &[(String, String)]) {
+    *LABELS.lock() = labels.to_vec();
+}
 
 /// Like [`track`], for the seconds in which a command loads its input and its plugins.
 pub fn track_selection(selection: &OutputSelection) {
@@ -45,7 +51,7 @@ pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
     SELECTED.lock().take();
     let outputs = outputs.into_iter();
     *TRACKED.lock() = outputs
-        .filter(|output| output.supports_checkpoints())
+        .filter(|output| output.supports_checkpoints() || output.writes_job_summary())
         .cloned()
         .collect();
 }
@@ -68,7 +74,9 @@ pub fn replace() {
     if let Some(file) = RESULT_FILE.lock().take() {
         std::fs::remove_file(file).ok();
     }
-    let existing = tracked.iter().filter(|output| output.version().is_some());
+    let existing = tracked
+        .iter()
+        .filter(|output| output.supports_checkpoints() && output.version().is_some());
     write_empty_report(existing.cloned().collect(), None);
     for output in tracked.drain(..) {
         let destination = output.destination.to_string();
@@ -115,7 +123,10 @@ fn write_empty_report(outputs: Vec<ExportTarget>, result: Option<Answer>) {
     if outputs.is_empty() {
         return;
     }
-    let metadata = RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()));
+    let metadata = RunMetadata {
+        labels: LABELS.lock().clone(),
+        ..RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()))
+    };
     let results = ExtraResults {
         ended: Some(EndReason::Interrupted),
         ..ExtraResults::default()

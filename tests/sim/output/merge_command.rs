@@ -483,3 +483,53 @@ fn merged_report_of_a_runner_group_has_one_count_of_runners() {
     let counts = kperf_tests::report_assertions::metrics(&merged, "runners");
     assert_eq!(counts.len(), 1, "{counts:?}");
 }
+
+#[test]
+fn run_that_did_not_start_merges_in_any_position() {
+    let kperf = kperf!();
+    kperf.write("profile.yaml", PROFILE);
+    run(&kperf, "good", &[]);
+    let _ = kperf
+        .run(&[
+            "run",
+            "profile.yaml",
+            "--kubeconfig=missing",
+            "--label=job=b",
+            "-o",
+            "bad.json",
+        ])
+        .assert_exit_code(4);
+    assert_eq!(kperf.json("bad.json")["labels"]["job"], "b");
+    for [first, second] in [["good.json", "bad.json"], ["bad.json", "good.json"]] {
+        let _ = kperf
+            .run(&["merge", first, second, "-o", "all.json"])
+            .assert_exit_code(4);
+        assert_eq!(kperf.json("all.json")["overall"]["sent"], 90);
+    }
+}
+
+#[test]
+fn results_that_are_not_pooled_keep_the_worst_run() {
+    let kperf = kperf!();
+    kperf.write(
+        "queries.yaml",
+        "settle: 0s\nqueries: [{name: ratio, expr: a, thresholds: ['< 1']}]",
+    );
+    for (value, code) in [("0", 0), ("NaN", 3)] {
+        let response = json!({"status": "success", "data": {"resultType": "vector", "result": [{"metric": {}, "value": [0, value]}]}});
+        let server =
+            kperf_tests::metrics_endpoint::MetricsEndpoint::start(move |_| response.to_string());
+        let command = format!(
+            "run --plugin=stale_get --sim --total=5 --server-metrics=on --queries=queries.yaml --prometheus=http://127.0.0.1:{} -o {value}.json",
+            server.port()
+        );
+        let _ = kperf
+            .run(&Vec::from_iter(command.split(' ')))
+            .assert_exit_code(code);
+    }
+    let text = kperf
+        .run(&["merge", "0.json", "NaN.json"])
+        .assert_exit_code(3)
+        .text();
+    assert!(!text.contains("from /metrics"), "{text}");
+}

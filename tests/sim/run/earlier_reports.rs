@@ -73,7 +73,12 @@ fn new_files_state_why_the_run_did_not_start() {
         "-o",
         "r.html",
     ];
-    let _ = kperf.run(&command).assert_exit_code(4);
+    let output = kperf
+        .command(&command)
+        .env("GITHUB_STEP_SUMMARY", kperf.write("r.md", ""))
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(4));
     for file in ["r.xml", "r.md", "r.html"] {
         let text = std::fs::read_to_string(kperf.path(file)).unwrap();
         assert!(text.contains("nowhere"), "{text}");

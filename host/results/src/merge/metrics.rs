@@ -59,6 +59,10 @@ fn aggregation(name: &str) -> Aggregation {
     }
 }
 
+pub(super) fn is_per_runner(name: &str) -> bool {
+    aggregation(name) == Aggregation::PerRunner
+}
+
 /// All metrics of a run or a phase.
 #[derive(Debug, Default)]
 pub(super) struct Metrics {

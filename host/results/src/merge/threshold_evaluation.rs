@@ -2,7 +2,7 @@
 
 use kperf_report::{Finding, Report, Threshold};
 
-use super::{Merged, RunnerSummary, runner_summaries};
+use super::{Merged, RunnerSummary, metrics::is_per_runner, runner_summaries};
 use crate::{
     names::code,
     threshold::{self, ThresholdSpec},
@@ -43,6 +43,11 @@ impl Merged {
             match ThresholdSpec::parse(&threshold.expression) {
                 // The merged metrics do not show that one of the runs lacks a value.
                 Ok(spec) if spec.applies_to_components(&report) => stored.push(threshold),
+                Ok(spec)
+                    if count > 1 && !threshold.passed && applies_to_each_run(&spec, &report) =>
+                {
+                    stored.push(threshold)
+                }
                 Ok(spec) if spec.options().is_empty() => specs.push(spec),
                 Ok(_) if count == 1 => stored.push(threshold),
                 _ => {
@@ -64,6 +69,15 @@ impl Merged {
             if known.any(|expression| expression == spec.expression()) {
                 continue;
             }
+            if count > 1 && spec.is_server_threshold() && applies_to_each_run(&spec, &report) {
+                let message = format!(
+                    "threshold `{}` applies to each run, because the metrics of a server are not added up",
+                    spec.expression()
+                );
+                report
+                    .findings
+                    .push(Finding::warning(code::MERGE_THRESHOLD, message));
+            }
             // The load has ended, so an abort makes no difference.
             if spec.options().window.is_none() {
                 specs.push(spec);
@@ -80,6 +94,15 @@ impl Merged {
         evaluated.warn_about_pooled_passes(&not_passed);
         evaluated
     }
+}
+
+/// True for a metric that the merge does not pool, such as a query's result.
+fn applies_to_each_run(spec: &ThresholdSpec, report: &Report) -> bool {
+    !spec.is_load_threshold()
+        && report
+            .metrics
+            .iter()
+            .any(|metric| spec.is_on(&metric.name) && is_per_runner(&metric.name))
 }
 
 impl EvaluatedReport {

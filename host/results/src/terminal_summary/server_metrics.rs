@@ -83,6 +83,14 @@ impl<'a> Metrics<'a> {
         self.find(name, labels).map(|metric| metric.value)
     }
 
+    /// A merged report may have the latencies once per run, and their quantiles cannot be combined.
+    fn is_per_run(&self) -> bool {
+        let mut rows = self
+            .named(metric::SERVER_REQUESTS)
+            .chain(self.named(metric::SERVER_LATENCY));
+        rows.any(|metric| run_result::run_of(metric).is_some())
+    }
+
     fn latency_cells(
         &self,
         name: &'a str,
@@ -125,7 +133,7 @@ pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Opti
     let (Some(only), None) = (types.next(), types.next()) else {
         return None;
     };
-    if !is_own_request_type(report, only) {
+    if !is_own_request_type(report, only) || metrics.is_per_run() {
         return None;
     }
     let cells = metrics.latency_cells(metric::SERVER_LATENCY, &request_labels(only), quantiles);
@@ -135,9 +143,7 @@ pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Opti
 /// Writes the server-side latencies by request type, and those of etcd, in a verbose summary.
 pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
     let metrics = Metrics::new(report);
-    // A merged report may have these metrics once per runner, and their quantiles cannot be combined.
-    let is_per_runner = |metric: &report::Metric| run_result::run_of(metric).is_some();
-    if !out.is_verbose() || metrics.named(metric::SERVER_REQUESTS).any(is_per_runner) {
+    if !out.is_verbose() || metrics.is_per_run() {
         return;
     }
     let rows = metrics.named(metric::SERVER_REQUESTS).map(|requests| {

@@ -25,7 +25,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let is_longer = |length: &Duration| length.saturating_sub(*length / 10) > window;
     let differs = |a: Duration, b: Duration| a.abs_diff(b) > a.min(b) / 2;
     let lack = match median {
-        None => Some("the report has no intervals"),
+        None => Some("the report has no intervals, as after a merge of consecutive runs"),
         Some(_) if has_requests_without_intervals(report, spec) => Some(
             "the report has no intervals for some of the requests, such as those of bulk operations",
         ),
