@@ -23,7 +23,7 @@ mod time_estimate;
 mod validation;
 mod variants;
 
-pub use self::journal::stored_run_facts;
+pub use self::journal::find_stored_run;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -16,7 +16,7 @@ use crate::{
         output_flags::{self, OutputArgs},
         table_flags::TableArgs,
     },
-    experiment::{stored_run_facts, tabulation},
+    experiment::{find_stored_run, tabulation},
     input::report_files::{SavedResults, expand_paths, read_saved_results},
     output::run_exporters::{Exporters, prepare_for_table},
     plugins::Plugins,
@@ -70,12 +70,12 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
     let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
     if run_result::experiment::Table::from_report(&report).is_some() {
         prepare_for_table(&mut outputs)?;
-    } else if let Some(facts) = stored_run_facts(&args.paths[0]) {
+    } else if let Some((run, factors)) = find_stored_run(&args.paths[0]) {
         for output in outputs
             .iter_mut()
             .filter(|output| output.receives_each_run())
         {
-            output.facts.clone_from(&facts);
+            output.facts = run.facts(&factors);
         }
     }
     for path in &args.paths {

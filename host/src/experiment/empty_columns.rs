@@ -9,7 +9,10 @@ use kperf_results::{
 };
 use run_result::experiment::Table;
 
-use crate::{terminal::did_you_mean::closest_match, workload::threshold_validation::distributions};
+use crate::{
+    terminal::did_you_mean::closest_match,
+    workload::threshold_validation::{distributions, host_metric_problem},
+};
 
 /// The names of the metrics and distributions in the reports of completed runs.
 #[derive(Default)]
@@ -41,6 +44,12 @@ impl MetricNames {
         let spec = ThresholdSpec::parse_column(expression).ok();
         let name = spec.as_ref().and_then(ThresholdSpec::metric_name);
         let name = name.unwrap_or("response").replace('-', "_");
+        let on_server = spec
+            .as_ref()
+            .filter(|_| SERVER_METRICS.contains(&name.as_str()));
+        if let Some(problem) = on_server.and_then(|spec| host_metric_problem(spec, &name, false)) {
+            return problem;
+        }
         let mut known: Vec<&str> = distributions().chain(LOAD_METRICS).collect();
         known.extend(SERVER_METRICS);
         known.push("run_duration");

@@ -105,12 +105,12 @@ impl PlannedRun {
     }
 }
 
-/// Returns [`PlannedRun::facts`] if the report is in the results directory of an experiment.
-pub fn stored_run_facts(report: &Path) -> Option<Vec<(String, String)>> {
+/// Returns the run of a report, and the factors, if the report is in the results directory of an experiment.
+pub fn find_stored_run(report: &Path) -> Option<(PlannedRun, Vec<Factor>)> {
     let header = Progress::read(report.parent()?).ok()??.header;
     let name = report.file_name()?.to_str()?.trim_end_matches(".gz");
-    let run = header.runs.iter().find(|run| run.report == name)?;
-    Some(run.facts(&header.factors))
+    let run = header.runs.into_iter().find(|run| run.report == name)?;
+    Some((run, header.factors))
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

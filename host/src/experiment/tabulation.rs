@@ -289,6 +289,12 @@ impl Reader {
             if let Some(extent) = report.environment.get(UNOPTIMISED_KEY) {
                 self.caveats.insert(UNOPTIMISED_KEY.into(), extent.clone());
             }
+            // An installed plugin may have been updated before `--resume`.
+            for plugin in report.plugins.iter().filter(|plugin| {
+                plugin.world != "exporter" && kperf_plugins::find(&plugin.name).is_none()
+            }) {
+                settings.insert(format!("plugin {}", plugin.name), plugin.sha256.clone());
+            }
             let first = self
                 .settings
                 .entry(levels.clone())

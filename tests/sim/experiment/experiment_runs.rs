@@ -548,6 +548,10 @@ fn each_run_is_pushed_to_its_own_group() {
     let mut paths = pushed().split_off(1);
     paths.sort();
     assert_eq!(paths, expected);
+    kperf
+        .run(&["compare", "out", "--", "table.json"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["several variants"]);
     // The failed push loses no run.
     assert_eq!(kperf.json("table.json")["answer"]["outcome"], "measured");
 }

@@ -14,7 +14,13 @@ type Event = (Name, &'static [&'static str], &'static [Name]);
 
 const RESOURCES: &[Name] = &[metric::SERVER_REQUESTS, metric::SERVER_OBJECTS];
 const APF: &[Name] = &[metric::SERVER_SEATS, metric::SERVER_QUEUE_WAIT];
-const EVENTS: [Event; 7] = [
+const ETCD_OPERATIONS: [&str; 5] = ["create", "delete", "get", "list", "update"];
+const EVENTS: [Event; 8] = [
+    (
+        metric::SERVER_ETCD_REQUESTS,
+        &["type"],
+        &[metric::SERVER_ETCD_REQUESTS, metric::SERVER_STORAGE_SIZE],
+    ),
     (
         metric::SERVER_REQUESTS_FAILED,
         &["verb", "resource"],
@@ -57,7 +63,14 @@ impl Selector {
         let mut shared = self.clone();
         shared.labels.retain(|(key, value)| {
             let is_error_status = value.len() == 3 && matches!(value.parse(), Ok(400..600_u16));
-            !(name == metric::SERVER_REQUESTS_FAILED && key == "code" && is_error_status)
+            let is_valid = match (name, key.as_str()) {
+                (metric::SERVER_REQUESTS_FAILED, "code") => is_error_status,
+                (metric::SERVER_ETCD_REQUESTS, "operation") => {
+                    ETCD_OPERATIONS.contains(&value.as_str())
+                }
+                _ => false,
+            };
+            !is_valid
         });
         // No other metric has this label, but its spelling cannot matter if nothing was rejected.
         if name == metric::SERVER_REJECTED && report.metric(name).is_none() {
@@ -66,7 +79,8 @@ impl Selector {
         // A restart loses the events since the last scrape.
         let may_be_lost = name != metric::SERVER_RESTARTED
             && report.metric(metric::SERVER_RESTARTED).is_some()
-            || run_result::named(report, name).any(|row| row.label("resource") == Some(OTHERS))
+            || run_result::named(report, name)
+                .any(|row| row.label("resource").or(row.label("type")) == Some(OTHERS))
             || name == metric::SERVER_REJECTED && omits_rejections(report);
         let mut rows = witnesses
             .iter()

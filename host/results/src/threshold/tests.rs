@@ -551,6 +551,20 @@ fn labelled_server_event_is_zero_only_if_the_scrapes_would_show_it() {
     ];
     assert_eq!(measured(rejected, &apf[..1]), Some(0.0));
     assert_eq!(measured(rejected, &apf), None);
+    let etcd = [metric(
+        "server_etcd_requests",
+        1.0,
+        "requests",
+        &[("operation", "get")],
+    )];
+    assert_eq!(
+        measured(r#"server_etcd_requests{operation="list"}"#, &etcd),
+        Some(0.0)
+    );
+    assert_eq!(
+        measured(r#"server_etcd_requests{operation="lits"}"#, &etcd),
+        None
+    );
     let others = [("resource", "(others)")];
     for hiding in [
         metric("server_restarted", 1.0, "count", &[]),

@@ -1,12 +1,16 @@
 //! Reads the reports to compare.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, bail};
 use kperf_report::Report;
 use kperf_results::compare::trim;
 
 use crate::{
+    experiment::find_stored_run,
     input::report_files::{SavedResults, expand_paths, read_saved_results},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
@@ -17,6 +21,8 @@ pub(super) fn read_sides(
     after: &[PathBuf],
 ) -> Result<(Vec<Report>, Vec<Report>), ExitError> {
     let (before, after) = (expand_paths(before)?, expand_paths(after)?);
+    check_single_variant(&before)?;
+    check_single_variant(&after)?;
     let directory = common_directory(before.iter().chain(&after));
     let mut before = read_reports(&before, &directory, |_| ())?;
     let mut after = read_reports(&after, &directory, |_| ())?;
@@ -31,6 +37,27 @@ pub(super) fn read_sides(
         bail_usage!("{name}: the same run is listed both before and after the change");
     }
     Ok((before, after))
+}
+
+/// The differences between the variants of an experiment would count as noise, and hide any regression.
+fn check_single_variant(files: &[PathBuf]) -> Result<(), ExitError> {
+    let mut first_variants = BTreeMap::new();
+    for file in files {
+        let Some((run, _)) = find_stored_run(file) else {
+            continue;
+        };
+        if *first_variants
+            .entry(file.parent())
+            .or_insert_with(|| run.levels.clone())
+            != run.levels
+        {
+            bail_usage!(
+                "{}: one side has several variants of an experiment, whose differences would hide a regression; pass the reports of one variant, or tabulate all with `kperf-host report DIR… --by NAME…`",
+                file.display()
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Reads the runs of a history. There may be hundreds, so unneeded data is dropped.
@@ -71,6 +98,11 @@ fn read_report(path: &Path) -> anyhow::Result<Report> {
     let SavedResults::Report(report) = read_saved_results(path)? else {
         bail!("the file contains network results, not a report");
     };
+    if run_result::network::main_metric(&report).is_some() {
+        bail!(
+            "`compare` does not support network benchmarks; gate them with --threshold or --tolerance"
+        );
+    }
     // A cancelled run is an invalid run, which must not prevent the comparison of the others.
     let was_cancelled = report.end_state() == Some(kperf_report::EndState::Interrupted);
     if report.phases.is_empty() && report.distributions.is_empty() && !was_cancelled {

@@ -16,7 +16,7 @@ use run_result::expected_statuses;
 struct Config {
     /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
     /// second, `times` a row per other latency distribution (such as pod startup), and `metrics` a row per other
-    /// metric. An experiment has only one table, with a row per variant and column. A network benchmark has only
+    /// metric. An experiment has only one table, with a row per variant and column. Comparisons and network benchmarks have only
     /// `metrics`.
     table: Table,
 }
@@ -66,13 +66,6 @@ impl Exporter for Csv {
 
     fn finish(self, report: Report) -> Result<(), Failure> {
         let experiment = run_result::experiment::Table::from_report(&report);
-        if !matches!(self.table, Table::Metrics)
-            && run_result::network::main_metric(&report).is_some()
-        {
-            kperf_sdk::warn!(
-                "this table is empty for a network benchmark; add --output-set csv.table=metrics"
-            );
-        }
         let (file, rows) = match (&experiment, self.table) {
             (Some(table), _) => ("experiment.csv", experiment::rows(table)),
             (None, Table::Requests) => ("requests.csv", phase_rows(&report)),
@@ -84,8 +77,16 @@ impl Exporter for Csv {
             "directory" => Output::open_in(&self.context.sink, file)?,
             _ => Output::open(&self.context.sink)?,
         };
+        let mut lines = 0;
         for row in rows {
             write!(output, "{row}\r\n")?;
+            lines += 1;
+        }
+        // Comparisons, audits and network benchmarks have only metrics.
+        if lines == 1 && report.is_completed() && !report.metrics.is_empty() {
+            kperf_sdk::warn!(
+                "this table has no rows; for the report's metrics, add --output-set csv.table=metrics"
+            );
         }
         output.finish()
     }
