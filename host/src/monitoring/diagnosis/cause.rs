@@ -58,7 +58,21 @@ impl<'a> Diagnosis<'a> {
         let mut added_stages = measured.stages.clone();
         let mut added = measured.times.clone();
         if let Some(baseline) = baseline.filter(|_| measured.client.requests > 0.0) {
-            added.add_scaled(&baseline.times, -1.0);
+            // A component that could not be measured has not become faster.
+            let is_unattributed = measured.times.iter().all(|(component, _)| {
+                matches!(component, Component::Client | Component::Unattributed)
+            });
+            for (component, seconds) in baseline.times.iter() {
+                let is_unknown = is_unattributed && component != Component::Client;
+                added.add(
+                    if is_unknown {
+                        Component::Unattributed
+                    } else {
+                        component
+                    },
+                    -seconds,
+                );
+            }
             if added_stages != StageTimes::default() {
                 added_stages.add_scaled(&baseline.stages, -1.0);
             }

@@ -369,3 +369,12 @@ fn names_a_webhook_only_if_its_rejections_explain_the_failures() {
         );
     }
 }
+
+#[test]
+fn unmeasured_component_has_saved_no_time() {
+    let outcome = diagnose(&[Server::default()], &[&phase("GET", |_| 5.0, 0.0)]);
+    assert!(
+        outcome.added_ms.iter().all(|(_, ms)| ms.abs() < 0.1),
+        "{outcome:?}"
+    );
+}

@@ -61,7 +61,7 @@ pub enum Aggregate {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OnEmpty {
-    /// The thresholds fail.
+    /// The thresholds are not evaluated, so the run does not pass.
     #[default]
     Fail,
     /// The thresholds are not evaluated.
