@@ -105,6 +105,9 @@ impl OutputSelection {
         let mut outputs = Vec::with_capacity(self.outputs.len());
         for text in &self.outputs {
             let mut output = load_exporter(text, &mut settings, plugins)?;
+            if output.name.ends_with(".wasm") {
+                protect_inputs([&output], &[PathBuf::from(&output.name)])?;
+            }
             output.facts.extend(
                 self.input_name
                     .clone()
@@ -175,7 +178,13 @@ fn load_exporter(
     }
     let mut overrides = Overrides::default();
     // Settings for a plugin that is loaded from a file may also use the plugin's own name.
-    let names = [name, plugin.manifest().name.as_str()];
+    let own_name = &plugin.manifest().name;
+    let names = [
+        name,
+        own_name,
+        &own_name.replace('_', "-"),
+        &own_name.replace('-', "_"),
+    ];
     for setting in settings {
         let key = names
             .iter()

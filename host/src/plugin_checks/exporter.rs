@@ -1,7 +1,7 @@
 //! Tests an exporter: it writes the report of a real run to every kind of destination, and then to a full disk.
 
 use std::sync::{
-    Arc,
+    Arc, OnceLock,
     atomic::{AtomicUsize, Ordering},
 };
 
@@ -37,6 +37,7 @@ pub(super) fn check(
     checks.add("output", || {
         let mut lines = Vec::new();
         let mut rejections = Vec::new();
+        let mut unsupported = Vec::new();
         for kind in DESTINATION_KINDS {
             let sinks = Arc::new(CountingSinks::default());
             let exported = export(plugin, config, &report, kind, Arc::clone(&sinks));
@@ -45,6 +46,14 @@ pub(super) fn check(
                 Err(ExportError::Begin(error)) => rejections.push(format!("{kind}: {error}")),
                 Err(ExportError::Write(error)) => {
                     return Err(format!("cannot export to a {kind} destination: {error}"));
+                }
+                Ok(())
+                    if sinks
+                        .usable_kinds
+                        .get()
+                        .is_some_and(|kinds| !kinds.contains(&kind)) =>
+                {
+                    unsupported.push(kind)
                 }
                 Ok(()) => {
                     // Some exporters write nothing for a plain load test.
@@ -62,7 +71,14 @@ pub(super) fn check(
                 rejections.join("; ")
             ));
         }
-        Ok(format!("wrote to {}", lines.join(", ")))
+        let mut result = format!("wrote to {}", lines.join(", "));
+        if !unsupported.is_empty() {
+            result += &format!(
+                "; reject {} in `begin`, or the export fails only after the run",
+                unsupported.join(" and ")
+            );
+        }
+        Ok(result)
     });
     let Some(kind) = writable_kind else {
         checks.skip(
@@ -138,12 +154,18 @@ fn check_name(name: &str) -> Result<(), Failure> {
 /// Counts the bytes written. If `is_full` is set, every write fails.
 #[derive(Default)]
 struct CountingSinks {
+    /// The kinds of destination that would have accepted the exporter's first call.
+    usable_kinds: OnceLock<&'static [&'static str]>,
     bytes: Arc<AtomicUsize>,
     is_full: bool,
 }
 
 impl Sinks for CountingSinks {
-    fn open(&self, name: &str, _file: &str) -> Result<Box<dyn OpenFile>, Failure> {
+    fn open(&self, name: &str, file: &str) -> Result<Box<dyn OpenFile>, Failure> {
+        self.usable_kinds.get_or_init(|| match file {
+            "" => &["file", "stdout"],
+            _ => &["directory"],
+        });
         check_name(name)?;
         Ok(Box::new(CountingFile {
             bytes: Arc::clone(&self.bytes),
@@ -156,6 +178,7 @@ impl Sinks for CountingSinks {
         name: &'a str,
         delivery: Delivery,
     ) -> BoxFuture<'a, Result<Receipt, Failure>> {
+        self.usable_kinds.get_or_init(|| &["http"]);
         Box::pin(async move {
             check_name(name)?;
             if self.is_full {

@@ -124,7 +124,7 @@ impl Lock {
         let path = self.path.display();
         let Some(locked) = plugins.get(name) else {
             bail!(
-                "{path} has no entry for plugin {name}; run `kperf-host plugin lock FILE` to add every plugin that FILE uses"
+                "{path} has no entry for plugin {name}; run `kperf-host plugin lock FILE` to add every plugin that FILE uses, or add this one with `plugin lock --plugin`"
             );
         };
         if locked.matches(plugin.sha256()) {

@@ -49,6 +49,9 @@ impl Exporter for Plugin {
     type Config = Config;
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
+        if !matches!(context.sink_kind.as_str(), "file" | "stdout") {
+            return Err(Failure::new("wrong-kind", "expected a file or stdout"));
+        }
         Ok(Self {
             sink: context.sink,
             separator: config.separator,
