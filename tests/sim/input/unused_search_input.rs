@@ -61,7 +61,7 @@ fn search_creates_its_copies_in_an_existing_namespace() {
     let before = pods();
     for input in ["pod.yaml", "--grow=pod.yaml"] {
         let text = run(&format!(
-            "search {input} -n ns-0 --from=100 --to=100 --step=1s -o r.json"
+            "search {input} --namespace=ns-0 --from=100 --to=100 --step=1s -o r.json"
         ));
         assert!(
             kperf.json("r.json")["overall"]["succeeded"].as_u64() > Some(0),

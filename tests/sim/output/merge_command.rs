@@ -520,7 +520,7 @@ fn results_that_are_not_pooled_keep_the_worst_run() {
         let server =
             kperf_tests::metrics_endpoint::MetricsEndpoint::start(move |_| response.to_string());
         let command = format!(
-            "run --plugin=stale_get --sim --total=5 --server-metrics=on --queries=queries.yaml --prometheus=http://127.0.0.1:{} -o {value}.json",
+            "run --plugin=stale_get --sim --total=5 --queries=queries.yaml --prometheus=http://127.0.0.1:{} -o {value}.json",
             server.port()
         );
         let _ = kperf
