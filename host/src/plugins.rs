@@ -200,6 +200,13 @@ impl Plugins {
     pub fn is_builtin(&self, plugin: &Plugin) -> bool {
         self.builtin_digests.contains(plugin.sha256())
     }
+
+    pub fn has_third_party_generator(&self) -> bool {
+        let mut loaded = self.loaded.values();
+        loaded.any(|plugin| {
+            plugin.world() != kperf_runtime::World::Exporter && !self.is_builtin(plugin)
+        })
+    }
 }
 
 /// Separates the name of a plugin from its expected digest.

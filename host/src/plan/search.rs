@@ -1,5 +1,6 @@
 //! The plan of a capacity search. The built-in `search` benchmark performs the search; this module only configures it.
 
+mod grants;
 mod ignored_input;
 
 use std::{
@@ -162,6 +163,7 @@ impl Resolver<'_> {
             StepWorkload::Requests(profile) => config["profile"] = profile,
             StepWorkload::Pods(pod) => {
                 self.check_copied_manifest(file.unwrap_or(Path::new("")), &pod, &job);
+                job.access.policy.grants.extend(self.grant_for_copies(&pod));
                 config["pod"] = pod;
             }
             StepWorkload::Operator(file) => {
@@ -174,6 +176,16 @@ impl Resolver<'_> {
             config["grow"] = options.grow_config(grow)?;
             if let Some(manifest) = config["grow"]["objects"].get("manifest") {
                 self.check_copied_manifest(grow, manifest, &job);
+                job.access
+                    .policy
+                    .grants
+                    .extend(self.grant_for_copies(manifest));
+            }
+            if let Some((watch, namespace)) = config["grow"]
+                .get_mut("watchers")
+                .zip(request.namespace.as_deref())
+            {
+                watch["namespace"] = namespace.into();
             }
             max_step_duration = MAX_GROWTH_STEP_DURATION;
         }

@@ -43,6 +43,30 @@ fn search_reports_ignored_parts_of_a_manifest() {
 }
 
 #[test]
+fn forbidden_requests_are_no_capacity_and_cause_no_flood() {
+    let kperf = kperf!();
+    kperf.write("pod.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: pause}]}}");
+    for (input, verb, expected) in [
+        ("pod.yaml --from=20", "create", "creates were forbidden"),
+        ("--grow=watchers --from=1", "watch", "watches failed"),
+    ] {
+        let command = format!(
+            "search {input} --step=1s --sim --sim-faults=respond=403:{verb}:pods -o r.json"
+        );
+        let _ = kperf
+            .run(&Vec::from_iter(command.split(' ')))
+            .assert_exit_code(3);
+        let report = kperf.json("r.json");
+        assert!(
+            report["findings"].to_string().contains(expected),
+            "{}",
+            report["findings"]
+        );
+        assert!(report["overall"]["sent"].as_u64() < Some(100));
+    }
+}
+
+#[test]
 fn search_creates_its_copies_in_an_existing_namespace() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--audit-log=audit.log"]);

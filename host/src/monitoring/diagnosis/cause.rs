@@ -115,7 +115,12 @@ impl<'a> Diagnosis<'a> {
             ClientWait::Clients => self.baseline.is_some(),
             ClientWait::SlowResponses | ClientWait::Failures => false,
         };
-        is_own_wait && client > 0.0 && client >= self.added.positive_total() * MIN_GENERATOR_SHARE
+        // A negligible wait does not explain failures.
+        let is_relevant = self.has_grown() || !self.has_more_errors(|_| true);
+        is_own_wait
+            && is_relevant
+            && client > 0.0
+            && client >= self.added.positive_total() * MIN_GENERATOR_SHARE
     }
 
     pub(super) fn has_grown(&self) -> bool {

@@ -90,3 +90,15 @@ impl CreationRate {
         })
     }
 }
+
+/// Ends the search if a quota, a policy or RBAC denied creates. Such a limit says nothing about a rate.
+pub(crate) fn ensure_permitted(created: &BulkOutcome) -> Result<(), Failure> {
+    if created.errors.iter().all(|error| error.key != "http/403") {
+        return Ok(());
+    }
+    let first_error = created.messages.first().map_or("", String::as_str);
+    let message = format!(
+        "creates were forbidden, which is no limit on their rate; if the cause is a quota, raise it or shorten --step: {first_error}"
+    );
+    Err(Failure::new("not-measured", message))
+}

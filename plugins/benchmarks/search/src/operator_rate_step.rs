@@ -9,7 +9,7 @@ use thresholds::{Period, can_abort, evaluate, is_on};
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
-    creation_rate::{CreationRate, MIN_OBJECTS},
+    creation_rate::{CreationRate, MIN_OBJECTS, ensure_permitted},
     names::{code, metric},
 };
 
@@ -84,6 +84,7 @@ impl OperatorSteps {
             .measure(self.object_count(rate), rate, Some(name))?;
         period.stop();
         checkpoint()?;
+        ensure_permitted(&measurement.create.requests)?;
         // The thresholds apply to all writes of the step, but its rate is that of the creates.
         let creates = evaluate(name, &[], &["response p50"])?;
         let evaluation = period.evaluate(&[])?;

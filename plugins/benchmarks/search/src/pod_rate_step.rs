@@ -6,7 +6,7 @@ use thresholds::{Period, is_on};
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
-    creation_rate::{CreationRate, MIN_OBJECTS},
+    creation_rate::{CreationRate, MIN_OBJECTS, ensure_permitted},
     names::metric,
     pod_capacity::free_pod_capacity,
     scale_step::LABEL,
@@ -115,6 +115,7 @@ impl PodWorkload {
         )?;
         tracker.monitor_latency(metric::POD_STARTUP, Some(name), "create", "ready", pods)?;
         let created = self.create(rate, name, pods)?;
+        ensure_permitted(&created)?;
         let pending = created.succeeded.saturating_sub(ready_count(&tracker));
         let (has_timed_out, is_aborted) =
             match tracker.wait("ready", created.succeeded, WAIT_TIMEOUT_MS) {

@@ -378,7 +378,13 @@ impl<'c> GrowthWorkload<'c> {
                 |object: &String| Operation::delete(kind.clone(), &self.namespace, object.as_str());
             let name = "delete objects";
             workload::bulk_operations::exclude_from_totals(name);
-            run_bulk(name, &surplus, delete)?;
+            let deleted = run_bulk(name, &surplus, delete)?;
+            if deleted.errors.iter().any(|error| error.key == "http/403") {
+                return Err(Failure::new(
+                    "forbidden",
+                    deleted.messages.into_iter().next().unwrap_or_default(),
+                ));
+            }
             tracker.wait("present", remaining as u64, WAIT_TIMEOUT_MS)?;
         }
         Ok(remaining)

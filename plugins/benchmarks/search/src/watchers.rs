@@ -29,7 +29,11 @@ pub(crate) fn start_watches(
 
 fn watch_profile(config: &Value, size: u64, seconds: u64) -> String {
     let mut config = config.clone();
-    config["holdSeconds"] = json!(seconds);
+    // These watches last as long as the load, and back off after a failure.
+    config["watchers"] = json!(size);
+    if let Some(config) = config.as_object_mut() {
+        config.remove("holdSeconds");
+    }
     let profile = json!({"version": 1, "specs": [{
         "duration": seconds, "client": size, "conns": size.div_ceil(WATCHES_PER_CONNECTION),
         "requests": [{"shares": 1, "plugin": "watch", "config": config}],
