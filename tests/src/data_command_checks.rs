@@ -13,6 +13,27 @@ pub fn assert_add_list_delete_for_all_kinds(cli: &ClusterCli<'_>) {
         cli.run("data configmap list").assert_exit_code(0).stdout,
         "NAME   SIZE   GROUP_SIZE   TOTAL\nx      100    10           10\n"
     );
+    let client =
+        kperf_control_plane::Client::from_kubeconfig(std::path::Path::new(cli.kubeconfig)).unwrap();
+    let (path, name) = (
+        "/api/v1/namespaces/default/configmaps",
+        "runkperf-cm-clash-1",
+    );
+    client
+        .post(
+            path,
+            &json!({"metadata": {"name": name, "labels": {"app": "web"}}}),
+        )
+        .unwrap();
+    cli.run("data cm add clash")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[name]);
+    let _ = cli.run("data cm delete clash");
+    client
+        .delete(&format!("{path}/{name}"))
+        .unwrap()
+        .error_for_status()
+        .unwrap();
     // `add` is idempotent, and a smaller total does not delete existing objects.
     cli.run("data cm add x").assert_exit_code(0);
     cli.run("data cm add x --total 3")

@@ -113,7 +113,7 @@ pub struct KindArgs<A: Args> {
 pub enum SetCommand<A: Args> {
     /// Create a set.
     ///
-    /// Existing objects are updated to the same content. Pods cannot be updated: delete their set first.
+    /// Existing objects of the set are updated to the same content. Pods cannot be updated: delete their set first.
     Add(Box<AddArgs<A>>),
     /// Delete a set but not its namespace.
     ///

@@ -24,7 +24,7 @@ const IMMUTABLE_POD_MESSAGE: &str = "pod updates may not change fields";
 
 #[derive(Debug, thiserror::Error)]
 pub enum DataError {
-    /// The arguments are invalid; no request was sent.
+    /// The arguments are invalid; nothing was changed.
     #[error("{0}")]
     Invalid(String),
     #[error("{context}: {source}")]
@@ -57,6 +57,9 @@ pub async fn add(
     let action = format!("creating {}", spec.kind.plural());
     if is_new_namespace && spec.kind == DataKind::Pod {
         wait_for_service_account(&session, spec).await;
+    }
+    if !is_new_namespace {
+        check_name_collisions(&session, spec).await?;
     }
     let security = pod_security(&session, spec)
         .await
@@ -160,6 +163,48 @@ pub async fn delete(
     outcome.error.map(to_error).map_or(Ok(done), Err)
 }
 
+/// Rejects a set that would take over the object of another application.
+async fn check_name_collisions(session: &Session, spec: &DataSpec) -> Result<(), DataError> {
+    let (kind, mut foreign) = (spec.kind, None);
+    let visit = |metadata: &serde_json::Value| {
+        let name = metadata["name"].as_str().unwrap_or_default();
+        let is_planned = kind
+            .parse_member_name(name)
+            .is_some_and(|(set, index)| set == spec.name && index < spec.total);
+        if is_planned && !is_member(kind, &spec.name, metadata) {
+            foreign = Some(name.to_owned());
+        }
+    };
+    let listed = async {
+        let resource = session.resource(kind.api_version(), kind.kind()).await?;
+        session
+            .for_each_metadata(&resource, &Scope::namespace(&spec.namespace), visit)
+            .await
+    };
+    match (listed.await, foreign) {
+        (_, Some(name)) => Err(DataError::Invalid(format!(
+            "{} {name} exists and does not belong to this data set; choose another name for the set",
+            kind.kind()
+        ))),
+        (Err(failure), None) if failure.code != Code::Forbidden => Err(DataError::api(format!(
+            "listing {}",
+            kind.plural()
+        ))(failure)),
+        _ => Ok(()),
+    }
+}
+
+/// An update of a load may have removed the labels of a member.
+fn is_member(kind: DataKind, set: &str, metadata: &serde_json::Value) -> bool {
+    let label = |key: &str| metadata["labels"][key].as_str();
+    match label(kind.set_label()) {
+        Some(label) => label == set,
+        None => {
+            kind.is_identified_by_name() && label("app").is_none_or(|app| app == kind.app_label())
+        }
+    }
+}
+
 /// Calls `visit` with the set name, index and `metadata` of each object that belongs to a set.
 pub(super) async fn for_each_member(
     session: &Session,
@@ -175,12 +220,7 @@ pub(super) async fn for_each_member(
             let Some((set, index)) = kind.parse_member_name(name) else {
                 return;
             };
-            let label = metadata["labels"][kind.set_label()].as_str();
-            let is_member = match label {
-                Some(label) => label == set,
-                None => kind.is_identified_by_name(),
-            };
-            if is_member {
+            if is_member(kind, set, metadata) {
                 visit(set, index, metadata);
             }
         })
