@@ -106,8 +106,22 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         let seconds = result.credential_waits.max.as_secs_f64();
         metrics.push(Metric::new(metric::CREDENTIAL_WAIT_MAX, seconds, "seconds"));
     }
+    // A held watch has only one response, so the time after it is no outage.
+    let held: u64 = result
+        .shards
+        .iter()
+        .map(|shard| u64::from(shard.held_watches.opened))
+        .sum();
+    let reopened: u64 = result
+        .series
+        .iter()
+        .filter_map(|series| series.counters.get(counter::FOLLOW_UP_STEPS))
+        .sum();
+    let has_only_watches = held > 0 && sent <= held + reopened;
     // A gap of the whole load is a gap of every shard.
-    if let Some(gap) = result.shards.iter().map(|shard| shard.max_gap).min() {
+    if let Some(gap) = result.shards.iter().map(|shard| shard.max_gap).min()
+        && !has_only_watches
+    {
         metrics.push(Metric::new(
             metric::LONGEST_GAP,
             gap.as_secs_f64(),

@@ -69,7 +69,7 @@ impl Diagnosis<'_> {
         self.has_more_errors(|key| key == REJECTED)
     }
 
-    /// Returns the webhook whose number of rejections matches the load's failures. The server counts those of all clients.
+    /// Returns the only webhook whose rejections can explain the load's failures. The server counts those of all clients.
     pub(super) fn rejecting_webhook(&self) -> Option<&str> {
         let load = self.measured.load;
         let has_writes = load
@@ -81,10 +81,12 @@ impl Diagnosis<'_> {
             return None;
         }
         let similar = failed as f64 / MAX_COUNT_RATIO..=failed as f64 * MAX_COUNT_RATIO;
-        let mut rejections = self.measured.counters.webhook_rejections.iter();
-        rejections
-            .find(|(_, count)| similar.contains(*count))
-            .map(|(key, _)| key.webhook.as_str())
+        let rejections = self.measured.counters.webhook_rejections.iter();
+        match Vec::from_iter(rejections.filter(|(_, count)| **count >= *similar.start())).as_slice()
+        {
+            [(key, count)] if similar.contains(*count) => Some(&key.webhook),
+            _ => None,
+        }
     }
 
     fn rejections(&self) -> Option<Finding> {

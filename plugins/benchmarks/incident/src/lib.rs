@@ -26,6 +26,7 @@ mod load_result;
 mod load_variables;
 mod names;
 mod objects_config;
+mod period_boundary;
 mod preflight;
 mod provision_objects;
 mod recovery;

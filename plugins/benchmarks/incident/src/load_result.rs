@@ -8,7 +8,11 @@ use kperf_text::{line, seconds};
 use thresholds::{evaluate, report_latency_thresholds};
 
 use crate::{
-    config::MeasuredLoad, names::metric, recovery::recovery_seconds, timeline::phase_names,
+    config::MeasuredLoad,
+    names::metric,
+    period_boundary::{spanning_gap, unobserved_seconds},
+    recovery::recovery_seconds,
+    timeline::phase_names,
 };
 
 /// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
@@ -33,6 +37,8 @@ pub(crate) struct LoadResult {
     pub(crate) has_stalled_baseline: bool,
     pub(crate) diagnosis: Diagnosis,
     recovery_seconds: Option<f64>,
+    /// The time after the incident in which the load only waited for timeouts.
+    unobserved_seconds: Option<usize>,
     /// The expression, a message and whether it failed, for each threshold that did not pass during the incident.
     pub(crate) unmet_thresholds: Vec<(String, String, bool)>,
     /// The expression and the measured value of each threshold that passed.
@@ -44,14 +50,35 @@ impl LoadResult {
     pub(crate) fn evaluate(load: &MeasuredLoad, end_ns: u64) -> Result<Self, Failure> {
         let name = &load.name;
         let [before, during, after] = phase_names(load);
-        let (impact_during, impact_after) = (
+        let (mut impact_during, impact_after) = (
             run::impact(&during, &before)?,
             run::impact(&after, &before)?,
         );
+        let [seconds_during, seconds_after] = [&during, &after].map(|phase| run::seconds(phase));
+        let gap = &mut impact_during.measured.longest_gap_seconds;
+        if let Some((gap, gap_after)) = gap.as_mut().zip(impact_after.measured.longest_gap_seconds)
+        {
+            let spanning = spanning_gap((&seconds_during, *gap), (&seconds_after, gap_after));
+            *gap = gap.max(spanning.unwrap_or_default());
+        }
+        let unobserved_seconds = unobserved_seconds(&seconds_during);
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
-            report_stats(name, phase, &run::impact(phase, phase)?.measured);
+            let mut stats = run::impact(phase, phase)?.measured;
+            if *phase == during {
+                stats.longest_gap_seconds = *gap;
+            }
+            report_stats(
+                name,
+                phase,
+                &stats,
+                unobserved_seconds.filter(|_| *phase == during),
+            );
         }
+        let has_stalled_replica = has_stalled(
+            impact_after.baseline.p99_seconds,
+            impact_after.measured.p99_seconds,
+        );
         report_latency_thresholds(&load.thresholds, Some(name));
         let labels = [Label::from(("load", name.as_str()))];
         run::report_metric(
@@ -64,12 +91,20 @@ impl LoadResult {
         // The seconds describe only requests, so they do not show when a slow workflow recovered.
         let recovery_seconds = recovery_seconds(
             &run::seconds(&before),
-            &run::seconds(&after),
+            &seconds_after,
             end_ns,
             is_degraded_after,
         )
         .filter(|_| !has_worsened(&impact_after, "workflow"));
         if let Some(seconds) = recovery_seconds {
+            let may_be_earlier =
+                unobserved_seconds.is_some_and(|pause| seconds <= pause as f64 + 1.0);
+            let labels = Vec::from_iter(
+                labels
+                    .iter()
+                    .cloned()
+                    .chain(may_be_earlier.then(upper_bound)),
+            );
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
         let evaluation = evaluate(&during, &load.thresholds, &[])?;
@@ -98,7 +133,11 @@ impl LoadResult {
             (during, impact_during)
         };
         let is_degraded = !impact.worsened.is_empty();
-        let has_stalled_baseline = has_stalled(&impact.baseline, &impact.measured);
+        let has_stalled_baseline = has_stalled_replica
+            || has_stalled(
+                impact.baseline.longest_gap_seconds,
+                impact.measured.longest_gap_seconds,
+            );
         // The load generator may have caused an impact, and a disturbed period may hide one.
         let bound = match is_degraded {
             true => (!impact.is_valid).then_some("at-most"),
@@ -127,6 +166,7 @@ impl LoadResult {
             impact,
             diagnosis,
             recovery_seconds,
+            unobserved_seconds,
             unmet_thresholds,
             passed_thresholds: evaluation.passed_thresholds,
         })
@@ -204,7 +244,8 @@ impl LoadResult {
             None => "not recovered by the end of the run".to_owned(),
         };
         let period = if self.is_delayed { "after" } else { "during" };
-        format!("{name}: degraded {period} the incident: {figures}; {recovery}")
+        let caveat = self.unobserved_seconds.map_or_else(String::new, |pause| format!(" (these times may be up to {pause} s shorter, because the load paused for timeouts; lower --deadline)"));
+        format!("{name}: degraded {period} the incident: {figures}; {recovery}{caveat}")
     }
 }
 
@@ -218,15 +259,18 @@ fn slowdown(impact: &LoadImpact) -> f64 {
     p50(&impact.measured) / p50(&impact.baseline)
 }
 
-/// Returns true if the baseline has a long gap that the measured period does not have.
-fn has_stalled(baseline: &RequestStats, measured: &RequestStats) -> bool {
-    let gaps = baseline
-        .longest_gap_seconds
-        .zip(measured.longest_gap_seconds);
-    gaps.is_some_and(|(before, now)| before >= (now * 2.0).max(now + MIN_STALL_SECONDS))
+/// Returns true if a gap or a p99 of the baseline is far above that of a later period.
+fn has_stalled(baseline_seconds: Option<f64>, later_seconds: Option<f64>) -> bool {
+    baseline_seconds
+        .zip(later_seconds)
+        .is_some_and(|(before, now)| before >= (now * 2.0).max(now + MIN_STALL_SECONDS))
 }
 
-fn report_stats(load: &str, phase: &str, stats: &RequestStats) {
+fn upper_bound() -> Label {
+    Label::from(("bound", "at-most"))
+}
+
+fn report_stats(load: &str, phase: &str, stats: &RequestStats, unobserved_seconds: Option<usize>) {
     let labels = [("load", load), ("phase", phase)].map(Label::from);
     for (quantile, latency) in [("0.5", stats.p50_seconds), ("0.99", stats.p99_seconds)] {
         if let Some(latency) = latency {
@@ -243,6 +287,8 @@ fn report_stats(load: &str, phase: &str, stats: &RequestStats) {
         &labels,
     );
     if let Some(gap) = stats.longest_gap_seconds {
+        let includes_pause = unobserved_seconds.is_some_and(|pause| gap + 1.0 >= pause as f64);
+        let labels = Vec::from_iter(labels.into_iter().chain(includes_pause.then(upper_bound)));
         run::report_metric(metric::IMPACT_LONGEST_GAP, gap, "seconds", &labels);
     }
 }

@@ -75,6 +75,13 @@ pub(crate) fn recovery_seconds(
         .iter()
         .filter(|second| !(is_sparse && is_silent(second)))
         .collect();
+    let final_outage = after
+        .iter()
+        .rev()
+        .take_while(|second| second.succeeded == 0);
+    if is_degraded && final_outage.map(|second| second.failed).sum::<u64>() > failed_limit {
+        return None;
+    }
     let is_far_from_baseline = |second: &&Second| {
         second.failed > max_failed
             || second.response_p50_ns == 0
@@ -144,6 +151,16 @@ mod tests {
             let recovery = recovery_seconds(&before, &after, 16_000_000_000, is_degraded);
             assert_eq!(recovery, expected);
         }
+    }
+
+    #[test]
+    fn load_that_is_down_at_the_end_has_not_recovered() {
+        let (before, mut after) = (seconds(0, &[(6, 9); 8]), seconds(16, &[(6, 9); 8]));
+        (after[7].succeeded, after[7].failed) = (0, 20);
+        assert_eq!(
+            recovery_seconds(&before, &after, 16_000_000_000, true),
+            None
+        );
     }
 
     #[test]

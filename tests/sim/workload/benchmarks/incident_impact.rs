@@ -200,3 +200,16 @@ fn load_impersonates_configured_user() {
         .filter(|line| line.contains("\"impersonatedUser\"") && line.contains("tenant-a"));
     assert_eq!(lists.count(), 5, "{log}");
 }
+
+#[test]
+fn held_watch_is_no_gap() {
+    let kperf = kperf!();
+    let command = "run --plugin=watch --set=version=v1 --set=resource=pods --set=watchers=1 --duration=1s --sim=pods=0 -o r.json";
+    let _ = kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(0);
+    assert_eq!(
+        metric(&kperf.json("r.json")["phases"][0], "longest_gap", &[]),
+        None
+    );
+}

@@ -36,6 +36,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
             findings: Vec::new(),
         },
         recovery_seconds,
+        unobserved_seconds: None,
         unmet_thresholds: Vec::new(),
     };
     result.describe()
