@@ -32,6 +32,18 @@ pub use self::{
     threshold_row::{ThresholdRow, finding_subjects},
 };
 
+/// Returns the message of the result, followed by a benchmark's own conclusion if something else decided the result.
+pub fn conclusion(report: &Report) -> String {
+    let message = &report.answer.message;
+    let mut findings = report.findings.iter();
+    match findings.find(|finding| finding.code == code::BENCHMARK_PASSED) {
+        Some(own) if !message.is_empty() && own.message != *message => {
+            format!("{message}. {}", own.message)
+        }
+        _ => message.clone(),
+    }
+}
+
 /// The `reason` of a threshold whose value describes the load generator rather than the server.
 pub const GENERATOR_SATURATED: &str = "the load generator was saturated or late";
 

@@ -19,7 +19,7 @@ const MAX_WARNINGS: usize = 1_000;
 pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
     let (word, status) = status::run_verdict(report);
     // A benchmark's message starts with the name of its plugin, which the title already has.
-    let message = &report.answer.message;
+    let message = &run_result::conclusion(report);
     let mut plugins = report.plugins.iter();
     let message = plugins
         .find_map(|plugin| message.strip_prefix(&plugin.name)?.strip_prefix(": "))

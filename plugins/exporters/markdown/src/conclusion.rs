@@ -41,7 +41,10 @@ pub(crate) fn write_result(
         inline::message(report.environment.get("target").map_or("", String::as_str))
     };
     let lines: Vec<String> = [
-        ("Conclusion", inline::message(&report.answer.message)),
+        (
+            "Conclusion",
+            inline::message(&run_result::conclusion(report)),
+        ),
         ("Target", target),
         ("Requests", requests(report)),
         ("Load generator", load_generator(report).to_owned()),
