@@ -1,9 +1,9 @@
 //! `run --live` on a real terminal.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use kperf_host::terminal::full_screen::FullScreen;
-use kperf_tests::{Kperf, kperf, repo_root, require_programs};
+use kperf_tests::{Kperf, eventually, kperf, repo_root, require_programs};
 
 /// `script` from util-linux runs a program in a pseudo-terminal and records its output.
 const SCRIPT_PROGRAM: &str = "script";
@@ -122,4 +122,39 @@ fn panic_restores_terminal() {
         .split_once(LEAVE_ALTERNATE_SCREEN)
         .expect("the alternate screen is left");
     assert!(after.contains("deliberate test panic"), "{after}");
+}
+
+#[test]
+#[ignore = "needs script"]
+fn closed_terminal_loses_no_results() {
+    require_programs(&[SCRIPT_PROGRAM]);
+    let kperf = kperf!();
+    let command = kperf.command(&[]);
+    let line = format!(
+        "stty rows 24 cols 80; exec {} run --plugin stale_get --sim --rate 50 --duration 5m --live -o r.json",
+        command.get_program().display()
+    );
+    let mut terminal = Command::new(SCRIPT_PROGRAM)
+        .args(["--flush", "--command", &line, "transcript"])
+        .current_dir(kperf.dir())
+        .envs(
+            command
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        )
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    let wait_for = |file: &str, expected: &str| {
+        eventually(file, || {
+            let text = std::fs::read_to_string(kperf.path(file)).unwrap_or_default();
+            text.contains(expected).then_some(()).ok_or(text)
+        })
+    };
+    wait_for("transcript", "GET");
+    terminal.kill().unwrap();
+    terminal.wait().unwrap();
+    wait_for("r.json", "overall");
+    assert!(kperf.json("r.json")["overall"]["sent"].as_u64() > Some(0));
 }

@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, Stderr, Write as _},
+    mem::ManuallyDrop,
     panic,
     sync::Once,
     time::Duration,
@@ -31,7 +32,10 @@ struct SavedState {
 
 /// Keeps the terminal in full-screen mode until it is dropped.
 #[derive(Debug)]
-pub struct FullScreen(Terminal<CrosstermBackend<Stderr>>);
+pub struct FullScreen(
+    /// Its destructor panics if the terminal was closed, which would lose the results. [`leave`] restores the cursor.
+    ManuallyDrop<Terminal<CrosstermBackend<Stderr>>>,
+);
 
 impl FullScreen {
     /// Fails if there is no terminal, or if this process is not in its foreground.
@@ -58,7 +62,7 @@ impl FullScreen {
                 previous_hook(panic);
             }));
         });
-        let screen = Self(screen);
+        let screen = Self(ManuallyDrop::new(screen));
         execute!(io::stderr(), terminal::EnterAlternateScreen, cursor::Hide)?;
         Ok(screen)
     }
