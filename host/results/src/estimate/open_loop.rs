@@ -20,13 +20,27 @@ pub(crate) fn served_rate(report: &Report, load: Option<&str>) -> Option<f64> {
         .findings
         .iter()
         .any(|finding| finding.code == code::TARGET_BACKLOG);
-    let is_served = !has_backlog && !phases.is_empty() && phases.iter().copied().all(has_kept_up);
+    let is_served =
+        !has_backlog && !phases.is_empty() && phases.iter().all(|phase| has_kept_up(phase, report));
     is_served.then(|| rate(&phases, |phase| phase.overall.succeeded, schedule_ns))
 }
 
-fn has_kept_up(phase: &Phase) -> bool {
+fn has_kept_up(phase: &Phase, report: &Report) -> bool {
     let drain_ns = completion_ns(phase).saturating_sub(schedule_ns(phase));
-    let longest_ns = phase.overall.service_time.max_ns;
+    // Even the fastest iteration needs its think times and all its steps.
+    let workflows = report
+        .distributions
+        .iter()
+        .filter(|latency| has_workflows(phase) && latency.name == crate::names::metric::WORKFLOW);
+    let iteration_ns = workflows
+        .map(|latency| latency.times.min_ns)
+        .max()
+        .unwrap_or(0);
+    let longest_ns = phase
+        .overall
+        .service_time
+        .max_ns
+        .saturating_add(iteration_ns);
     phase.setting("rate").is_some_and(|rate| rate != "0")
         && drain_ns <= longest_ns.saturating_mul(MAX_DRAIN_SERVICE_TIMES)
 }

@@ -64,6 +64,7 @@ const MIN_GROWTH: f64 = 2.0;
 const MIN_RISE_SECONDS: f64 = 0.05;
 /// With Poisson arrivals, a backlog must grow by this many standard deviations of the number of requests in flight.
 const MIN_POISSON_SIGMAS: f64 = 2.0;
+const MAX_POISSON_VARIATION: f64 = 0.05;
 /// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
 /// responses.
 const MAX_UNSENT_RATIO: f64 = 0.002;
@@ -226,12 +227,23 @@ impl RequestWorkload {
                 needed as f64 * MIN_STEPS
             ));
         }
+        let variation = MIN_POISSON_SIGMAS / (rate * seconds as f64).sqrt();
+        if rate > 0.0 && self.is_poisson() && variation > MAX_POISSON_VARIATION {
+            return Some(format!(
+                "with Poisson arrivals, the load of a step at {rate}/s varies by {:.0}%, and so may the capacity; raise --step",
+                variation * 100.0
+            ));
+        }
         self.uncertain_rates.borrow().contains(&rate).then(|| {
             format!(
                 "the backlog grew slightly at {rate}/s, and a step of {seconds} s cannot distinguish that from noise, \
                  so the capacity may be lower; raise --step"
             )
         })
+    }
+
+    fn is_poisson(&self) -> bool {
+        self.profile.pointer("/specs/0/arrivals") == Some(&json!("poisson"))
     }
 
     /// Sends requests at `rate`, and evaluates the thresholds.
@@ -317,8 +329,7 @@ impl RequestWorkload {
         let &[.., Some(arrival), Some(completion), _, Some(p50), Some(p90)] = values else {
             return true;
         };
-        let is_poisson = self.profile.pointer("/specs/0/arrivals") == Some(&json!("poisson"));
-        if is_poisson && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
+        if self.is_poisson() && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
             return false;
         }
         // The wait for the last response also shows a queue of a rare request type.

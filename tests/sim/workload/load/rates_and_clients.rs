@@ -141,3 +141,17 @@ fn client_auto_needs_a_schedule() {
         kperf.run(&words(command)).assert_exit_code(code);
     }
 }
+
+#[test]
+fn think_time_does_not_fail_a_throughput_threshold() {
+    let kperf = kperf!();
+    let steps = "[{name: a, path: /version}, {think: 2s}, {name: b, path: /version}]";
+    kperf.write("a.yaml", &format!("version: 1\nspecs: [{{rate: 20, duration: 2s, client: 50, requests: [{{name: flow, steps: {steps}}}]}}]"));
+    let output = kperf.run(&[
+        "run",
+        "a.yaml",
+        "--sim=pods=0",
+        "--threshold=request_throughput > 25",
+    ]);
+    assert!(output.text().contains("NOT EVALUATED"), "{}", output.text());
+}
