@@ -110,7 +110,7 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
     let held: u64 = result
         .shards
         .iter()
-        .map(|shard| u64::from(shard.held_watches.opened))
+        .map(|shard| shard.held_watches.opened)
         .sum();
     let reopened: u64 = result
         .series

@@ -228,7 +228,11 @@ impl RequestWorkload {
             ));
         }
         let variation = MIN_POISSON_SIGMAS / (rate * seconds as f64).sqrt();
-        if rate > 0.0 && self.is_poisson() && variation > MAX_POISSON_VARIATION {
+        if !self.is_first_step.get()
+            && rate > 0.0
+            && self.is_poisson()
+            && variation > MAX_POISSON_VARIATION
+        {
             return Some(format!(
                 "with Poisson arrivals, the load of a step at {rate}/s varies by {:.0}%, and so may the capacity; raise --step",
                 variation * 100.0

@@ -72,6 +72,12 @@ fn detects_a_stall_in_the_baseline() {
         longest_gap_seconds: Some(5.0),
         ..healthy
     };
-    assert!(has_stalled(&stalled, &healthy));
-    assert!(!has_stalled(&healthy, &stalled) && !has_stalled(&healthy, &healthy));
+    assert!(has_stalled(
+        stalled.longest_gap_seconds,
+        healthy.longest_gap_seconds
+    ));
+    assert!(
+        !has_stalled(healthy.longest_gap_seconds, stalled.longest_gap_seconds)
+            && !has_stalled(healthy.longest_gap_seconds, healthy.longest_gap_seconds)
+    );
 }
