@@ -486,6 +486,34 @@ fn steady_slowdown_is_a_regression() {
 }
 
 #[test]
+fn worse_runs_do_not_erase_a_regression() {
+    let tolerances = ["10%".parse().unwrap()];
+    for (recent_ms, passes) in [
+        (&[30, 30, 30, 45][..], false),
+        (&[30, 30, 30, 30, 30, 100], false),
+        (&[22, 24, 26, 28, 30], false),
+        (&[40, 40, 40, 40, 23, 25, 23], false),
+        (&[30, 30, 30, 20, 20, 20], true),
+        (&[20, 21, 20, 45], true),
+    ] {
+        let seconds = [20; 10]
+            .iter()
+            .chain(recent_ms)
+            .map(|ms| f64::from(*ms) / 1e3);
+        let result = history(
+            &nightly_runs(&Vec::from_iter(seconds), &mut NormalRng(13)),
+            &tolerances,
+        );
+        assert_eq!(
+            result.outcome() == Outcome::Passed,
+            passes,
+            "{recent_ms:?}: {}",
+            result.summary()
+        );
+    }
+}
+
+#[test]
 fn history_reports_regression_and_recovery() {
     let mut rng = NormalRng(8);
     let levels = [(0.020, 20), (0.030, 6), (0.020, 20)];

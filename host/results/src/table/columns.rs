@@ -74,7 +74,13 @@ impl Reading {
 fn planned_rate(report: &Report, load: Option<&str>) -> f64 {
     measured::phases(&report.phases)
         .filter(|phase| load.is_none_or(|name| phase.name == name))
-        .filter_map(|phase| phase.setting("rate")?.parse::<f64>().ok())
+        .filter_map(|phase| match phase.setting("rate")? {
+            "replay" => Some(run_result::rates::per_second(
+                phase.overall.sent,
+                run_result::rates::arrival_ns(phase),
+            )),
+            rate => rate.parse::<f64>().ok(),
+        })
         .map(|rate| if rate > 0.0 { rate } else { f64::INFINITY })
         .sum()
 }

@@ -1,6 +1,6 @@
 //! Finds the change points in the series of one metric.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use kperf_report::Report;
 
@@ -20,6 +20,8 @@ use crate::statistics::line_fit::{Level, LineFit};
 
 /// Machines drift too, so a smaller relative change over the whole history counts as noise.
 const MIN_DRIFT: f64 = 0.1;
+/// Two bad runs that differ widely may both be outliers.
+const LEVELLED_RUNS: RangeInclusive<usize> = 3..=2 * RECENT_RUNS;
 
 /// The indices of the runs that count only in the error ratios. Failures that are the rule, or that continue until the
 /// newest run, are the state of the system. The newest runs always count, because a change point needs them all.
@@ -177,10 +179,54 @@ impl MetricSeries {
             trend.last.verdict,
             Verdict::Inconclusive(_) | Verdict::Widened(_)
         );
-        match tested.drift_as_step(alpha).filter(|_| is_noisy) {
-            Some(stepped) => detect(&stepped),
-            None => Some((trend, is_masked)),
+        let (trend, is_masked) = match tested.drift_as_step(alpha).filter(|_| is_noisy) {
+            Some(stepped) => detect(&stepped)?,
+            None => (trend, is_masked),
+        };
+        let lengths = LEVELLED_RUNS.filter(|_| !trend.is_regression());
+        let mut levelled = lengths.filter_map(|runs| detect(&tested.with_levelled_end(runs)?));
+        let regression = levelled.find(|(trend, _)| trend.is_regression());
+        regression.or(Some((trend, is_masked)))
+    }
+
+    /// How much worse one scaled value is than another.
+    fn worsening(&self, before: f64, after: f64) -> f64 {
+        if self.metric.measure.is_higher_better() {
+            before - after
+        } else {
+            after - before
         }
+    }
+
+    /// True if a primary metric has worsened by more than the tolerance, and by more than a machine drifts.
+    fn is_materially_worse(&self, before: f64, after: f64, tolerance: Option<f64>) -> bool {
+        let measure = self.metric.measure;
+        let margin = measure.scaled_margin(tolerance.unwrap_or(0.0).max(MIN_DRIFT));
+        self.metric.is_primary
+            && measure != Measure::ErrorRatio
+            && self.worsening(before, after) > margin
+    }
+
+    /// Runs that keep getting worse look like variance, which would hide their regression. If the last runs are all worse
+    /// than those before them, gives them all the best of their values.
+    fn with_levelled_end(&self, runs: usize) -> Option<Self> {
+        let start = self.values.len().checked_sub(runs)?;
+        let earlier = &self.values[start.checked_sub(RECENT_RUNS)?..start];
+        let mean = earlier.iter().map(|sample| sample.value).sum::<f64>() / RECENT_RUNS as f64;
+        let worsening = |sample: &Sample| self.worsening(mean, sample.value);
+        let best = self.values[start..]
+            .iter()
+            .min_by(|a, b| worsening(a).total_cmp(&worsening(b)))?;
+        self.is_materially_worse(mean, best.value, None).then(|| {
+            let mut levelled = self.clone();
+            for sample in &mut levelled.values[start..] {
+                *sample = Sample {
+                    run: sample.run,
+                    ..*best
+                };
+            }
+            levelled
+        })
     }
 
     /// The index of the first value that counts as recent.
@@ -261,10 +307,17 @@ impl MetricSeries {
         let unrecovered = (0..changes.len()).rev().find_map(|index| {
             let change = changes.get(index).filter(|change| is_worse(&change.row))?;
             let before = self.segment(*bounds.get(index)?, *bounds.get(index + 1)?);
-            let (run, row) = (
+            let (run, mut row) = (
                 change.run,
                 row(before, self.segment(last_segment_start, count)),
             );
+            // After a regression, the runs have to show the recovery.
+            let [before, after] = [row.before, row.after].map(|value| row.measure.scaled(value));
+            if matches!(row.verdict, Verdict::Inconclusive(_))
+                && self.is_materially_worse(before, after, tolerance)
+            {
+                row.verdict = Verdict::Unconfirmed(None);
+            }
             is_worse(&row).then_some((index, Change { run, row }))
         });
         if let Some((index, change)) = unrecovered {

@@ -5,7 +5,7 @@
 //! therefore counts.
 
 use kperf_report::{Metric, Report};
-use run_result::names::metric::INCIDENT_RECOVERY;
+use run_result::names::metric::{INCIDENT_RECOVERY, TIMER};
 
 use super::{Collector, HALF_A_SECOND, Role, is_search, percentiles};
 use crate::{
@@ -53,6 +53,7 @@ impl Collector {
         let (measure, min_change) = match result.unit.as_str() {
             "objects-per-second" => (Measure::Throughput, 0.0),
             "seconds" if is_recovery => (Measure::Value, MIN_RECOVERY_CHANGE),
+            "seconds" if result.name == TIMER => (Measure::Value, MIN_LATENCY_CHANGE),
             "seconds" => {
                 let quantile: f64 = result.label("quantile")?.parse().ok()?;
                 let (measure, _) = percentiles(&[]).into_iter().find(|(_, q)| *q == quantile)?;
@@ -60,7 +61,7 @@ impl Collector {
             }
             _ => return None,
         };
-        let name = match is_recovery {
+        let name = match measure == Measure::Value {
             true => format!("{}{}", result.name, format_labels(&result.labels)),
             false => format!("highest {}", result.name),
         };
