@@ -297,7 +297,17 @@ fn record_error(
         Ok(()) => return Ok(false),
         Err(StepError::Failed(message)) => (message, false),
         Err(StepError::Fatal(message)) => (message, true),
-        Err(StepError::Abort(failure)) => return Err(failure),
+        Err(StepError::Abort(failure)) => {
+            // The test case of an unfinished step must not pass.
+            if failure.code == "interrupted" {
+                problems.add_with_subject(
+                    location,
+                    code::STEP_FAILED,
+                    format!("{location}: the run ended before this step finished"),
+                );
+            }
+            return Err(failure);
+        }
     };
     problems.add_with_subject(
         location,

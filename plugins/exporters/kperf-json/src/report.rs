@@ -185,7 +185,9 @@ fn phase_report(phase: &report::Phase, server: &str, style: ErrorStatsFormat) ->
     KperfReport {
         total: total(phase),
         duration: go_duration::format(
-            max_runner_duration_ns(&phase.metrics).unwrap_or(phase.length_ns),
+            max_runner_duration_ns(&phase.metrics)
+                .unwrap_or(phase.length_ns)
+                .saturating_add(drain_ns(phase)),
         ),
         errors: errors(phase, server),
         error_stats: error_stats(&phase.overall.errors, style),
@@ -206,7 +208,8 @@ fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> Kp
         total: phases.iter().map(total).fold(0, u64::saturating_add),
         duration: go_duration::format(
             max_runner_duration_ns(&run.metrics)
-                .unwrap_or_else(|| run_result::rates::total_length_ns(phases)),
+                .unwrap_or_else(|| run_result::rates::total_length_ns(phases))
+                .saturating_add(total_drain_ns(phases)),
         ),
         errors: phases
             .iter()
@@ -216,6 +219,20 @@ fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> Kp
         total_received_bytes: received_bytes(&run.overall),
         response_times: latency_stats(LatencyKind::Response),
         service_times: latency_stats(LatencyKind::Service),
+    }
+}
+
+/// kperf's duration includes the wait for the last responses.
+fn drain_ns(phase: &report::Phase) -> u64 {
+    run_result::rates::receiving_ns(phase) - phase.length_ns
+}
+
+fn total_drain_ns(phases: &[report::Phase]) -> u64 {
+    let drains = phases.iter().map(drain_ns);
+    if phases.iter().any(run_result::rates::is_concurrent) {
+        drains.max().unwrap_or(0)
+    } else {
+        drains.fold(0, u64::saturating_add)
     }
 }
 
