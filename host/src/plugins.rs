@@ -201,7 +201,7 @@ impl Plugins {
         self.builtin_digests.contains(plugin.sha256())
     }
 
-    pub fn has_third_party_generator(&self) -> bool {
+    pub fn has_third_party_workload(&self) -> bool {
         let mut loaded = self.loaded.values();
         loaded.any(|plugin| {
             plugin.world() != kperf_runtime::World::Exporter && !self.is_builtin(plugin)

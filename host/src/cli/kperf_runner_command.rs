@@ -59,6 +59,7 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         is_builtin: true,
         facts: Vec::new(),
     }];
+    request.protect_inputs(&plan.job.outputs)?;
     Ok(plan.run(live)?.exit)
 }
 

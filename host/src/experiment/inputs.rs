@@ -33,12 +33,8 @@ impl Inputs {
     /// Call this after validation, which opens the files that the runs use.
     pub(super) fn new(experiment: &Experiment<'_>) -> Self {
         let base = experiment.base;
-        let mut watched = BTreeSet::from_iter(base.input.file().map(Path::to_owned));
-        watched.extend(base.parameters.variable_files.clone());
-        watched.extend(base.queries_file.clone());
+        let mut watched = BTreeSet::from_iter(base.input_files());
         watched.extend(experiment.options.file.clone());
-        watched.extend(base.observe.iter().map(PathBuf::from));
-        watched.extend(base.search.iter().filter_map(|search| search.grow.clone()));
         watched.retain(|path| file::can_reread(path));
         let directory = std::env::current_dir().unwrap_or_default();
         let mut files = watched.clone();

@@ -242,8 +242,9 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
 }
 
 fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
-    let has_no_path = |output: &&ExportTarget| matches!(output.destination, Destination::Stdout);
-    let on_stdout = outputs.iter().filter(has_no_path).count();
+    let defaults_to_stdout =
+        |output: &&ExportTarget| matches!(output.destination, Destination::Stdout);
+    let on_stdout = outputs.iter().filter(defaults_to_stdout).count();
     if on_stdout > 1 {
         bail!(
             "{on_stdout} outputs write to stdout, but only one may; give the others a destination (--output NAME=FILE)"

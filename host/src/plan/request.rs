@@ -125,10 +125,24 @@ pub struct LoadOptions {
 }
 
 impl RunRequest {
-    /// Rejects an output that would replace the test's file or its variables.
-    pub fn protect_inputs(&self, outputs: &[ExportTarget]) -> Result<(), ExitError> {
+    /// Returns the files that the command line names as inputs of the test.
+    pub fn input_files(&self) -> Vec<PathBuf> {
         let mut files = self.parameters.variable_files.clone();
         files.extend(self.input.file().map(PathBuf::from));
+        files.extend(self.queries_file.clone());
+        files.extend(self.observe.iter().map(PathBuf::from));
+        files.extend(self.search.iter().filter_map(|search| search.grow.clone()));
+        files
+    }
+
+    /// Rejects an output that would replace an input or the kubeconfig.
+    pub fn protect_inputs(&self, outputs: &[ExportTarget]) -> Result<(), ExitError> {
+        let mut files = self.input_files();
+        if let Ok(TargetChoice::Cluster(cluster)) = &self.target.choice
+            && let kperf_cluster::TargetSource::Kubeconfig { path, .. } = &cluster.source
+        {
+            files.extend(path.clone());
+        }
         protect_inputs(outputs, &files)
     }
 

@@ -18,7 +18,7 @@ use super::{conclusion::to_provisional, run_id};
 use crate::{
     output::{
         run_exporters::{ExportTarget, Exporters, FileVersion},
-        selection::OutputSelection,
+        selection::{OutputSelection, protect_inputs},
         sink::is_replaceable,
     },
     plugins::Plugins,
@@ -27,8 +27,8 @@ use crate::{
 
 const MAX_ERROR_BYTES: usize = 1000;
 
-/// The outputs as written, until [`track`] is called.
-static SELECTED: Mutex<Option<OutputSelection>> = Mutex::new(None);
+/// The outputs as written and the input files, until [`track`] is called.
+static SELECTED: Mutex<Option<(OutputSelection, Vec<PathBuf>)>> = Mutex::new(None);
 static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
 /// The outputs after [`replace`], by destination. A file that still has this version has received no report.
 static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
@@ -42,8 +42,8 @@ pub fn set_labels(labels: &[(String, String)]) {
 }
 
 /// Like [`track`], for the seconds in which a command loads its input and its plugins.
-pub fn track_selection(selection: &OutputSelection) {
-    *SELECTED.lock() = Some(selection.clone());
+pub fn track_selection(selection: &OutputSelection, inputs: Vec<PathBuf>) {
+    *SELECTED.lock() = Some((selection.clone(), inputs));
 }
 
 /// Sets the outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
@@ -104,8 +104,10 @@ pub fn record_error(error: &ExitError) {
 
 fn record(result: Answer) {
     let selection = SELECTED.lock().take();
-    if let Some(outputs) =
-        selection.and_then(|selection| selection.prepare(&mut Plugins::new().ok()?).ok())
+    if let Some((selection, inputs)) = selection
+        && let Ok(mut plugins) = Plugins::new()
+        && let Ok(outputs) = selection.prepare(&mut plugins)
+        && protect_inputs(&outputs, &inputs).is_ok()
     {
         track(&outputs);
     }

@@ -10,7 +10,7 @@ impl Resolver<'_> {
     /// Returns the grant for the copies of a manifest in the namespace of `--namespace`. A third-party generator would share
     /// the grant, so the user has to give it in that case.
     pub(super) fn grant_for_copies(&self, manifest: &Value) -> Option<Grant> {
-        if self.plugins.has_third_party_generator() {
+        if self.plugins.has_third_party_workload() {
             return None;
         }
         let namespace = self.request.namespace.as_ref()?;

@@ -56,11 +56,13 @@ impl LoadResult {
         );
         let [seconds_during, seconds_after] = [&during, &after].map(|phase| run::seconds(phase));
         let gap = &mut impact_during.measured.longest_gap_seconds;
+        let gap_within_period = *gap;
         if let Some((gap, gap_after)) = gap.as_mut().zip(impact_after.measured.longest_gap_seconds)
         {
             let spanning = spanning_gap((&seconds_during, *gap), (&seconds_after, gap_after));
             *gap = gap.max(spanning.unwrap_or_default());
         }
+        let has_spanning_gap = *gap > gap_within_period;
         let unobserved_seconds = unobserved_seconds(&seconds_during);
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
@@ -75,7 +77,7 @@ impl LoadResult {
                 unobserved_seconds.filter(|_| *phase == during),
             );
         }
-        let has_stalled_replica = has_stalled(
+        let has_slow_baseline_p99 = has_stalled(
             impact_after.baseline.p99_seconds,
             impact_after.measured.p99_seconds,
         );
@@ -107,13 +109,13 @@ impl LoadResult {
             );
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
-        let evaluation = evaluate(&during, &load.thresholds, &[])?;
+        let mut evaluation = evaluate(&during, &load.thresholds, &[])?;
         let lenient = evaluate(&format!("{LENIENT_PREFIX}{during}"), &load.thresholds, &[])?;
         let failures = evaluation
             .failed_thresholds
             .into_iter()
             .zip(evaluation.failures);
-        let unmet_thresholds = failures
+        let mut unmet_thresholds: Vec<_> = failures
             .map(|(expression, mut message)| {
                 let has_failed = lenient.failed_thresholds.contains(&expression);
                 if !has_failed {
@@ -123,6 +125,16 @@ impl LoadResult {
                 (expression, message, has_failed)
             })
             .collect();
+        let is_undecided = |(expression, _): &mut (String, String)| {
+            has_spanning_gap && expression.replace('-', "_").contains("longest_gap")
+        };
+        for (expression, _) in evaluation.passed_thresholds.extract_if(.., is_undecided) {
+            let message = format!(
+                "{}: threshold `{expression}` was not evaluated, because the outage outlasted the period; limit `impact_longest_gap` instead",
+                line(&during)
+            );
+            unmet_thresholds.push((expression, message, false));
+        }
 
         let is_delayed = impact_during.worsened.is_empty()
             && !impact_after.worsened.is_empty()
@@ -133,7 +145,7 @@ impl LoadResult {
             (during, impact_during)
         };
         let is_degraded = !impact.worsened.is_empty();
-        let has_stalled_baseline = has_stalled_replica
+        let has_stalled_baseline = has_slow_baseline_p99
             || has_stalled(
                 impact.baseline.longest_gap_seconds,
                 impact.measured.longest_gap_seconds,

@@ -98,7 +98,7 @@ pub(crate) fn ensure_permitted(created: &BulkOutcome) -> Result<(), Failure> {
     }
     let first_error = created.messages.first().map_or("", String::as_str);
     let message = format!(
-        "creates were forbidden, which is no limit on their rate; if the cause is a quota, raise it or shorten --step: {first_error}"
+        "creates were forbidden, so the step does not measure a rate; if the cause is a quota, raise it or shorten --step: {first_error}"
     );
     Err(Failure::new("not-measured", message))
 }

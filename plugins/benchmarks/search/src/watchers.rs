@@ -4,6 +4,8 @@ use kperf_sdk::benchmark::prelude::*;
 
 /// A step fails if more than this fraction of its watches fails.
 const MAX_WATCH_ERROR_RATIO: f64 = 0.001;
+/// The slowest 1% of the watches must open within the step too.
+const MAX_OPENING_RATIO: f64 = 0.9;
 /// The maximum duration of the watches that run concurrently with a step, in seconds.
 pub(crate) const MAX_WATCH_SECONDS: u64 = 600;
 const WATCHES_PER_CONNECTION: u64 = 100;
@@ -45,9 +47,9 @@ fn watch_profile(config: &Value, size: u64, seconds: u64) -> String {
 pub(crate) fn watch_failures(watches: &load::Outcome, seconds: u64) -> Vec<String> {
     // A watch that opened after the end of the step was not open concurrently with the others.
     let open_p99 = watches.response_p99_ns as f64 / 1e9;
-    if open_p99 > seconds as f64 {
+    if open_p99 > seconds as f64 * MAX_OPENING_RATIO {
         return vec![format!(
-            "the watches took {open_p99:.1} s to open (p99), longer than the step of {seconds} s, so they were not all open concurrently"
+            "the watches took {open_p99:.1} s to open (p99), nearly all of the step of {seconds} s or more, so they were not all open concurrently"
         )];
     }
     let has_failed = watches.failed as f64 > watches.sent as f64 * MAX_WATCH_ERROR_RATIO;

@@ -225,6 +225,7 @@ fn threshold_without_samples_or_with_saturated_generator_is_not_evaluated() {
 #[test]
 fn headline_is_first_sentence_without_plugin_name() {
     let mut report = released_report("2026-12-26", "search");
+    report.findings.clear();
     report.answer.message = "search: `a` < b. Bottleneck: etcd".to_owned();
     let parts = [
         r#""headline"><code>a</code> &lt; b</p>"#,

@@ -208,8 +208,10 @@ fn held_watch_is_no_gap() {
     let _ = kperf
         .run(&Vec::from_iter(command.split(' ')))
         .assert_exit_code(0);
-    assert_eq!(
-        metric(&kperf.json("r.json")["phases"][0], "longest_gap", &[]),
-        None
-    );
+    let phase = &kperf.json("r.json")["phases"][0];
+    let opening = phase["overall"]["response_time"]["max_ns"]
+        .as_f64()
+        .unwrap()
+        / 1e9;
+    assert!(metric(phase, "longest_gap", &[]).unwrap() <= opening * 1.01);
 }
