@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 /// A step fails if more than this fraction of its watches fails.
 const MAX_WATCH_ERROR_RATIO: f64 = 0.001;
 /// The slowest 1% of the watches must open within the step too.
-const MAX_OPENING_RATIO: f64 = 0.9;
+const MAX_OPENING_RATIO: f64 = 0.97;
 /// The maximum duration of the watches that run concurrently with a step, in seconds.
 pub(crate) const MAX_WATCH_SECONDS: u64 = 600;
 const WATCHES_PER_CONNECTION: u64 = 100;

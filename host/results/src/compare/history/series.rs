@@ -191,11 +191,7 @@ impl MetricSeries {
 
     /// How much worse one scaled value is than another.
     fn worsening(&self, before: f64, after: f64) -> f64 {
-        if self.metric.measure.is_higher_better() {
-            before - after
-        } else {
-            after - before
-        }
+        (after - before) * self.metric.measure.sign()
     }
 
     /// True if a primary metric has worsened by more than the tolerance, and by more than a machine drifts.
