@@ -39,7 +39,7 @@ impl Exit {
         ),
         (
             Exit::Target,
-            "the target could not be resolved, reached or authenticated, or was unreachable for longer than `--max-outage`",
+            "the target could not be resolved, reached or authenticated, forbade the set-up, or was unreachable for longer than `--max-outage`",
         ),
         (
             Exit::Plugin,

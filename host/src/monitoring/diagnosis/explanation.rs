@@ -82,7 +82,7 @@ impl Diagnosis<'_> {
         let calls =
             |times: &ComponentTimes| times.get(Component::Etcd) + times.get(Component::Webhook);
         let call_wait = calls(&self.added) - calls(&self.candidates());
-        if call_wait >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE {
+        if self.has_grown() && call_wait >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE {
             text.push_str(". The time in etcd or webhooks includes the server's wait for a CPU");
         }
         text
@@ -104,6 +104,9 @@ impl Diagnosis<'_> {
         let contributors: Vec<_> = contributors.map(|(component, _)| component).collect();
         match contributors.as_slice() {
             [] if self.has_more_rejections() => "requests were rejected with HTTP 429".to_owned(),
+            [] if self.has_more_errors(|key| key == "http/403") && self.rejecting_webhook().is_none() => {
+                "a quota, a policy or RBAC denied requests with HTTP 403; see the server's messages".to_owned()
+            }
             [] if self.has_more_errors(|_| true) => {
                 self.rejecting_webhook().map_or_else(
                     || "unknown, because the added latency is too small to explain the failures; see the errors".to_owned(),

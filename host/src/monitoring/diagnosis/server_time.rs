@@ -108,6 +108,9 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
                 .chain(others)
                 .map(|(key, _)| key.clone())
                 .collect();
+            let weight = |key: &RequestKey, time: &ServerTime| {
+                weight(key, time) * operation_share(counters, key, operation)
+            };
             share_by_weight(&mut by_type, seconds, |key| users.contains(key), weight);
         }
     }
@@ -133,6 +136,16 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
         share_stage(&mut by_type, stage, calls);
     }
     by_type
+}
+
+/// Returns the share of a request type that may have caused an admission operation. The status of an apply shows whether it
+/// was a create or an update.
+fn operation_share(counters: &Counters, key: &RequestKey, operation: &str) -> f64 {
+    let other_status = if operation == "CREATE" { "200" } else { "201" };
+    let applies = counters.requests.get(key).filter(|_| key.verb == "APPLY");
+    let others =
+        applies.and_then(|stats| Some(stats.by_code.get(other_status)? / stats.count().max(1.0)));
+    1.0 - others.unwrap_or(0.0)
 }
 
 /// Divides the time of a stage equally among the requests that pass it. The share of a request type that is too fast for

@@ -378,3 +378,27 @@ fn unmeasured_component_has_saved_no_time() {
         "{outcome:?}"
     );
 }
+
+#[test]
+fn apply_to_an_existing_object_takes_no_share_of_the_creates() {
+    let planted = Planted {
+        webhook: 200.0,
+        etcd: 0.0,
+        ..HEALTHY
+    };
+    let mut server = Server::default()
+        .serves("POST", REQUESTS, planted)
+        .serves("APPLY", REQUESTS, planted);
+    server.0.admission = ["CREATE", "UPDATE"]
+        .map(|operation| (operation.into(), times(REQUESTS, 200.0)))
+        .into();
+    server
+        .0
+        .requests
+        .get_mut(&key("APPLY"))
+        .unwrap()
+        .by_code
+        .insert("200".into(), REQUESTS.into());
+    diagnose(&[server], &[&phase("POST", |_| 203.0, 0.0)])
+        .assert(Some(Webhook), &[(Webhook, 200.0)]);
+}
