@@ -152,7 +152,7 @@ fn closed_terminal_loses_no_results() {
             text.contains(expected).then_some(()).ok_or(text)
         })
     };
-    wait_for("transcript", "GET");
+    wait_for("transcript", "sent,");
     terminal.kill().unwrap();
     terminal.wait().unwrap();
     wait_for("r.json", "overall");

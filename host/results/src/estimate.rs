@@ -13,7 +13,10 @@ mod uncertainty;
 use kperf_report::{Metric, Report};
 use run_result::{experiment::Bound, names::metric::INCIDENT_DEGRADED};
 
-pub(crate) use self::{generator::MIN_LAG, open_loop::served_rate};
+pub(crate) use self::{
+    generator::MIN_LAG,
+    open_loop::{served_rate, steady_rate},
+};
 pub use self::{
     generator::{GeneratorEffect, Latencies, LatencyStatistic},
     histogram_bucket::{Bucket, bucket_boundaries},

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     compare::metric_extraction::incomplete_share_of_cost,
-    estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, served_rate},
+    estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, steady_rate},
     histogram::quantile_seconds,
     lower_bound::{AT_MOST, BOUND_LABEL, lacks_time_before_restart},
     names::{code, metric},
@@ -163,7 +163,7 @@ impl ThresholdSpec {
     /// Without a backlog, the throughput of an open loop may be as high as its scheduled rate.
     fn bound_by_last_response(&self, estimate: Estimate, report: &Report) -> Estimate {
         if self.is_min_throughput()
-            && let Some(rate) = served_rate(report, self.load())
+            && let Some(rate) = steady_rate(report, self.load())
         {
             let value = estimate.value;
             return estimate.widen(value, rate, Uncertainty::LastResponse);
