@@ -20,7 +20,7 @@ use super::{
     component::Component,
     experiment::{self, Interruption},
     pause_detector::PauseDetector,
-    scenario::{Ending, Fault, MAX_LATENCY, Scenario, Trigger},
+    scenario::{Ending, Fault, MAX_LATENCY, Scenario},
 };
 
 pub(super) struct Observed {
@@ -144,7 +144,7 @@ fn disturb(
         if process.has_exited() {
             return Ok(());
         }
-        if log.has_reached(Trigger::Gadget(1)) {
+        if log.has_reached(scenario.first_measured_request()) {
             component.start_load();
         }
         if stall.take_if(|trigger| log.has_reached(*trigger)).is_some() {

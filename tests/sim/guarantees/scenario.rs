@@ -204,6 +204,14 @@ impl Scenario {
         }
     }
 
+    /// The metrics of components exclude the first warm-up of a search, which takes one second.
+    pub(super) fn first_measured_request(&self) -> Trigger {
+        match self.kind {
+            Kind::Search => Trigger::Gadget(SEARCH_RATES[0] + 1),
+            _ => Trigger::Gadget(1),
+        }
+    }
+
     /// A failed threshold on the component would hide a false pass after another fault. In a search, it fails one step.
     pub(super) fn limits_component(&self) -> bool {
         self.has_healthy_server() && self.kind != Kind::Search
