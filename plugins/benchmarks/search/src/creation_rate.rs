@@ -91,7 +91,7 @@ impl CreationRate {
     }
 }
 
-/// Ends the search if a quota, a policy or RBAC denied creates. Such a limit says nothing about a rate.
+/// Ends the search if a quota, a policy or RBAC denied creates. Such a limit does not depend on the rate.
 pub(crate) fn ensure_permitted(created: &BulkOutcome) -> Result<(), Failure> {
     if created.errors.iter().all(|error| error.key != "http/403") {
         return Ok(());
