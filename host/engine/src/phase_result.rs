@@ -260,7 +260,7 @@ pub struct ShardReport {
 pub struct HeldWatchUsage {
     /// Number of watches that the server accepted at least once before the end of the phase.
     pub opened: u64,
-    /// The total time for which these watches were waiting to be reopened.
+    /// The total time for which watches were waiting to be reopened, also after a failed first attempt.
     pub downtime: Duration,
 }
 

@@ -215,3 +215,14 @@ fn held_watch_is_no_gap() {
         / 1e9;
     assert!(metric(phase, "longest_gap", &[]).unwrap() <= opening * 1.01);
 }
+
+#[test]
+fn failed_first_attempt_of_a_held_watch_is_a_gap() {
+    let kperf = kperf!();
+    let command = "run --plugin=watch --set=version=v1 --set=resource=pods --set=watchers=1 --duration=4s --sim=pods=0 \
+                   --sim-faults=respond=500:watch:pods:1 -o r.json";
+    let output = kperf.run(&Vec::from_iter(command.split(' ')));
+    let gap = metric(&kperf.json("r.json")["phases"][0], "longest_gap", &[]);
+    // The second attempt follows a backoff of at least 800 ms.
+    assert!(gap >= Some(0.8), "{gap:?}: {output:?}");
+}

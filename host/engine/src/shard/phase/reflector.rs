@@ -39,7 +39,7 @@ pub(super) struct Reflector {
     /// Attempts since the last healthy watch.
     attempts: u32,
     has_opened: bool,
-    /// Set from the end of an accepted watch until the server accepts the next one.
+    /// Set from the end of an accepted watch, or the start of a failed attempt, until the server accepts the next one.
     closed_at: Option<Instant>,
 }
 
@@ -154,9 +154,10 @@ impl Phase {
             self.close_watch(&request, completion.is_cancelled());
             return self.send_next(client_id);
         };
-        if was_held {
-            reflector.closed_at = Some(now);
-        }
+        let failed_since = request.first_sent_at.filter(|_| !was_held);
+        reflector
+            .closed_at
+            .get_or_insert(failed_since.unwrap_or(now));
         // A watch's completion has the time of its response headers.
         let age = was_held.then(|| now.saturating_duration_since(completion.ended_at));
         let delay = reflector.next_delay(age, mix64(self.clock.to_ns(now)));
