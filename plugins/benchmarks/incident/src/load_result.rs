@@ -10,7 +10,7 @@ use thresholds::{evaluate, report_latency_thresholds};
 use crate::{
     config::MeasuredLoad,
     names::metric,
-    period_boundary::{spanning_gap, unobserved_seconds},
+    period_boundary::{exceeds_limit, min_gap, spanning_gap, unobserved_seconds},
     recovery::recovery_seconds,
     timeline::phase_names,
 };
@@ -62,7 +62,7 @@ impl LoadResult {
             let spanning = spanning_gap((&seconds_during, *gap), (&seconds_after, gap_after));
             *gap = gap.max(spanning.unwrap_or_default());
         }
-        let has_spanning_gap = *gap > gap_within_period;
+        let extended_gap = gap.filter(|gap| Some(*gap) > gap_within_period);
         let unobserved_seconds = unobserved_seconds(&seconds_during);
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
@@ -125,15 +125,27 @@ impl LoadResult {
                 (expression, message, has_failed)
             })
             .collect();
-        let is_undecided = |(expression, _): &mut (String, String)| {
-            has_spanning_gap && expression.replace('-', "_").contains("longest_gap")
-        };
-        for (expression, _) in evaluation.passed_thresholds.extract_if(.., is_undecided) {
-            let message = format!(
-                "{}: threshold `{expression}` was not evaluated, because the outage outlasted the period; limit `impact_longest_gap` instead",
-                line(&during)
-            );
-            unmet_thresholds.push((expression, message, false));
+        // The host evaluated only the part of the gap that lies within the period.
+        if let Some(gap) = extended_gap {
+            let passed = &mut evaluation.passed_thresholds;
+            for (expression, _) in
+                passed.extract_if(.., |(expression, _)| exceeds_limit(gap, expression))
+            {
+                let min_gap = min_gap(gap, unobserved_seconds);
+                let has_failed = exceeds_limit(min_gap, &expression);
+                let message = format!(
+                    "{}: threshold `{expression}` {}: the outage outlasted the period, and took {} to {}",
+                    line(&during),
+                    if has_failed {
+                        "failed"
+                    } else {
+                        "is inconclusive"
+                    },
+                    seconds(min_gap),
+                    seconds(gap)
+                );
+                unmet_thresholds.push((expression, message, has_failed));
+            }
         }
 
         let is_delayed = impact_during.worsened.is_empty()

@@ -1,9 +1,12 @@
 //! Accounts for an outage that continues past the end of the incident's period.
 
 use kperf_sdk::benchmark::run::Second;
+use thresholds::{is_on, is_upper_bound, parse_bound};
 
 /// A shorter wait for the last responses is within the resolution of the measurement.
 const MIN_PAUSE_SECONDS: usize = 2;
+/// Each end of a gap that spans two periods is known to within a second.
+const GAP_PRECISION_SECONDS: f64 = 2.0;
 
 /// Returns the length of an outage that spans two periods. Each period has its seconds and its maximum gap.
 pub(crate) fn spanning_gap(during: (&[Second], f64), after: (&[Second], f64)) -> Option<f64> {
@@ -12,6 +15,16 @@ pub(crate) fn spanning_gap(during: (&[Second], f64), after: (&[Second], f64)) ->
     // The outage also covers a part of the adjacent second.
     let length = |seconds: usize, max_gap: f64| max_gap.min(seconds as f64 + 1.0);
     (tail + head > 0).then(|| length(tail, during.1) + length(head, after.1))
+}
+
+/// Returns the lower bound of a [`spanning_gap`].
+pub(crate) fn min_gap(gap: f64, unobserved_seconds: Option<usize>) -> f64 {
+    (gap - GAP_PRECISION_SECONDS - unobserved_seconds.unwrap_or(0) as f64).max(0.0)
+}
+
+/// Returns true if the threshold is an upper limit on gaps that does not allow this one.
+pub(crate) fn exceeds_limit(gap: f64, threshold: &str) -> bool {
+    is_on(threshold, "longest_gap") && is_upper_bound(threshold) && gap > parse_bound(threshold)
 }
 
 /// Counts the first seconds without a success. Returns `None` unless requests failed in them or just after them.
@@ -64,6 +77,24 @@ mod tests {
             assert_eq!(
                 spanning_gap((&seconds(during), 2.5), (&seconds(after), 2.5)),
                 expected
+            );
+        }
+    }
+
+    #[test]
+    fn only_a_limit_within_the_bounds_of_a_gap_is_undecided() {
+        for (threshold, expected) in [
+            ("longest_gap < 1m", [false, false]),
+            ("longest-gap<=6000ms", [false, true]),
+            ("longest_gap < 4s", [true, true]),
+            ("longest_gap > 1s", [false, false]),
+            ("response p99 < 1s", [false, false]),
+        ] {
+            let bounds = [min_gap(10.0, Some(3)), 10.0];
+            assert_eq!(
+                bounds.map(|gap| exceeds_limit(gap, threshold)),
+                expected,
+                "{threshold}"
             );
         }
     }

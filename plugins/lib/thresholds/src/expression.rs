@@ -113,7 +113,7 @@ pub fn can_abort(threshold: &str) -> bool {
 }
 
 /// Returns true if the operator is `<` or `<=`.
-pub(crate) fn is_upper_bound(threshold: &str) -> bool {
+pub fn is_upper_bound(threshold: &str) -> bool {
     let after_names = comparison(threshold).rsplit('"').next();
     after_names.is_some_and(|text| text.contains('<'))
 }

@@ -8,9 +8,9 @@ use kperf_text::Amount;
 
 pub use crate::expression::{
     can_abort, comparison, has_options, is_on, is_on_components, is_on_ratio, is_on_servers,
-    is_on_workflows, latency_bound, parse_bound, quantile,
+    is_on_workflows, is_upper_bound, latency_bound, parse_bound, quantile,
 };
-use crate::{expression::is_upper_bound, names::metric};
+use crate::names::metric;
 
 /// The metrics that each observed period reports. `component_instances` also lists the components without data.
 const SUMMARY_PREFIXES: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
