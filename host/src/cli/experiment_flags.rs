@@ -152,7 +152,7 @@ impl<A: Args + Clone> CommandLine<'_, A> {
         let has_one_run =
             !matches!(&request.input, plan::Input::Files { paths, .. } if paths.len() > 1);
         if request.mode == plan::Mode::Execute && has_one_run {
-            earlier_reports::track_selection(&request.outputs, request.input_files());
+            earlier_reports::track_selection(&request.outputs, request.protected_files());
         }
         match Experiment::detect(self, &request, flags.to_request())? {
             Some(experiment) => experiment.run(&live),

@@ -135,15 +135,22 @@ impl RunRequest {
         files
     }
 
-    /// Rejects an output that would replace an input or the kubeconfig.
-    pub fn protect_inputs(&self, outputs: &[ExportTarget]) -> Result<(), ExitError> {
+    /// Returns the files that no output may replace: the inputs and the kubeconfigs.
+    pub fn protected_files(&self) -> Vec<PathBuf> {
         let mut files = self.input_files();
+        let environment = kperf_cluster::Environment::from_process();
+        files.extend(environment.kubeconfig_files());
+        files.extend(environment.home_kubeconfig());
         if let Ok(TargetChoice::Cluster(cluster)) = &self.target.choice
             && let kperf_cluster::TargetSource::Kubeconfig { path, .. } = &cluster.source
         {
             files.extend(path.clone());
         }
-        protect_inputs(outputs, &files)
+        files
+    }
+
+    pub fn protect_inputs(&self, outputs: &[ExportTarget]) -> Result<(), ExitError> {
+        protect_inputs(outputs, &self.protected_files())
     }
 
     pub fn new_plugins(&self) -> Result<Plugins, ExitError> {

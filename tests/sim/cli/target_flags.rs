@@ -216,3 +216,20 @@ fn token_env_var_applies_only_to_server_flag() {
     );
     assert!(!output.stderr.contains(warning), "{}", output.stderr);
 }
+
+#[test]
+fn output_does_not_replace_the_kubeconfig_of_the_environment() {
+    let kperf = kperf!();
+    let path = kperf.write("config", "kind: Config");
+    let mut command = kperf.command(&[
+        "run",
+        "--plugin=request",
+        "--sim",
+        "--total=1",
+        "--output=json=config",
+    ]);
+    command.env("KUBECONFIG", &path);
+    let output = ChildProcess::start(command).wait().assert_exit_code(2);
+    output.assert_stderr_contains(&["would overwrite the input file"]);
+    assert_eq!(std::fs::read_to_string(path).unwrap(), "kind: Config");
+}
