@@ -103,12 +103,21 @@ pub fn is_concurrent(phase: &Phase) -> bool {
 
 /// The total length of phases. The time of a profile's concurrent loads counts once.
 pub fn total_length_ns<'a>(phases: impl IntoIterator<Item = &'a Phase>) -> u64 {
+    total_ns(phases, |phase| phase.length_ns)
+}
+
+/// The time that the waits for the last responses add to [`total_length_ns`].
+pub fn total_drain_ns(phases: &[Phase]) -> u64 {
+    total_ns(phases, receiving_ns).saturating_sub(total_length_ns(phases))
+}
+
+fn total_ns<'a>(phases: impl IntoIterator<Item = &'a Phase>, period_ns: fn(&Phase) -> u64) -> u64 {
     let (concurrent, sequential): (Vec<&Phase>, Vec<&Phase>) =
         phases.into_iter().partition(|phase| is_concurrent(phase));
-    let concurrent_ns = covered_ns(&concurrent, |phase| phase.length_ns);
+    let concurrent_ns = covered_ns(&concurrent, period_ns);
     sequential
-        .iter()
-        .map(|phase| phase.length_ns)
+        .into_iter()
+        .map(period_ns)
         .fold(concurrent_ns, u64::saturating_add)
 }
 
@@ -215,6 +224,19 @@ mod tests {
         let started = Metric::new(metric::WORKFLOW_STARTED, 299.0, "count");
         phase.metrics.push(started);
         assert_eq!(Rates::from_phases(&[&phase]).offered, None);
+    }
+
+    #[test]
+    fn drain_during_a_concurrent_load_adds_no_time() {
+        let mut phases = [overloaded(0), overloaded(0)];
+        phases[1].length_ns = 8_000_000_000;
+        assert_eq!(total_drain_ns(&phases), 3_000_000_000);
+        for phase in &mut phases {
+            phase
+                .settings
+                .insert(CONCURRENT.to_owned(), "true".to_owned());
+        }
+        assert_eq!(total_drain_ns(&phases), 0);
     }
 
     #[test]

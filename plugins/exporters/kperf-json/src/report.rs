@@ -209,7 +209,7 @@ fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> Kp
         duration: go_duration::format(
             max_runner_duration_ns(&run.metrics)
                 .unwrap_or_else(|| run_result::rates::total_length_ns(phases))
-                .saturating_add(total_drain_ns(phases)),
+                .saturating_add(run_result::rates::total_drain_ns(phases)),
         ),
         errors: phases
             .iter()
@@ -225,15 +225,6 @@ fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> Kp
 /// kperf's duration includes the wait for the last responses.
 fn drain_ns(phase: &report::Phase) -> u64 {
     run_result::rates::receiving_ns(phase) - phase.length_ns
-}
-
-fn total_drain_ns(phases: &[report::Phase]) -> u64 {
-    let drains = phases.iter().map(drain_ns);
-    if phases.iter().any(run_result::rates::is_concurrent) {
-        drains.max().unwrap_or(0)
-    } else {
-        drains.fold(0, u64::saturating_add)
-    }
 }
 
 /// kperf counts bodies after decompression.
