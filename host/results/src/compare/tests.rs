@@ -514,6 +514,14 @@ fn worse_runs_do_not_erase_a_regression() {
 }
 
 #[test]
+fn regression_that_keeps_growing_is_a_lower_bound() {
+    let seconds = [&[0.02; 10][..], &[0.024, 0.04, 0.08, 0.16]].concat();
+    let runs = nightly_runs(&seconds, &mut NormalRng(13));
+    let summary = history(&runs, &["10%".parse().unwrap()]).summary();
+    assert!(summary.contains("(lower bound)"), "{summary}");
+}
+
+#[test]
 fn history_reports_regression_and_recovery() {
     let mut rng = NormalRng(8);
     let levels = [(0.020, 20), (0.030, 6), (0.020, 20)];

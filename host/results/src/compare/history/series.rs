@@ -3,6 +3,7 @@
 use std::ops::{Range, RangeInclusive};
 
 use kperf_report::Report;
+use run_result::experiment::Bound;
 
 use super::{Change, RECENT_RUNS, Trend};
 use crate::compare::{
@@ -185,8 +186,20 @@ impl MetricSeries {
         };
         let lengths = LEVELLED_RUNS.filter(|_| !trend.is_regression());
         let mut levelled = lengths.filter_map(|runs| detect(&tested.with_levelled_end(runs)?));
-        let regression = levelled.find(|(trend, _)| trend.is_regression());
-        regression.or(Some((trend, is_masked)))
+        let Some((mut regression, is_masked)) = levelled.find(|(trend, _)| trend.is_regression())
+        else {
+            return Some((trend, is_masked));
+        };
+        let bound = if self.metric.measure.sign() > 0.0 {
+            Bound::AtLeast
+        } else {
+            Bound::AtMost
+        };
+        regression.last.bound = Bound::combine(regression.last.bound, Some(bound));
+        if let Some(change) = regression.changes.last_mut() {
+            change.row.bound = regression.last.bound;
+        }
+        Some((regression, is_masked))
     }
 
     /// How much worse one scaled value is than another.
