@@ -104,7 +104,7 @@ impl Diagnosis<'_> {
         let contributors: Vec<_> = contributors.map(|(component, _)| component).collect();
         match contributors.as_slice() {
             [] if self.has_more_rejections() => "requests were rejected with HTTP 429".to_owned(),
-            [] if self.has_more_errors(|key| key == "http/403") && self.rejecting_webhook().is_none() => {
+            [] if self.is_mostly_forbidden() && self.rejecting_webhook().is_none() => {
                 "a quota, a policy or RBAC denied requests with HTTP 403; see the server's messages".to_owned()
             }
             [] if self.has_more_errors(|_| true) => {
@@ -123,6 +123,12 @@ impl Diagnosis<'_> {
                 format!("no single cause. Contributors: {}", parts.join("; "))
             }
         }
+    }
+
+    fn is_mostly_forbidden(&self) -> bool {
+        let is_forbidden = |key: &str| key == "http/403";
+        let load = self.measured.load;
+        self.has_more_errors(is_forbidden) && load.errors(is_forbidden) * 2 > load.errors(|_| true)
     }
 
     fn describe_component(&self, component: Component) -> String {
