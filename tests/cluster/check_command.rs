@@ -113,15 +113,14 @@ fn writes_nothing_if_a_policy_denies_deletions() {
     let kubeconfig = plane
         .kubeconfig_for_user("admin", &["system:masters"])
         .unwrap();
-    let arguments = [
-        "check",
-        "--duration=4s",
-        "--namespace",
-        NAME,
-        "--kubeconfig",
-        kubeconfig.to_str().unwrap(),
-    ];
-    let text = kperf.run(&arguments).text();
-    assert!(text.contains("skipped create, patch, delete"), "{text}");
+    let text = std::fs::read_to_string(&kubeconfig).unwrap();
+    let mut config: serde_json::Value = serde_json::from_str(&text).unwrap();
+    config["contexts"][0]["context"]["namespace"] = json!(NAME);
+    kperf.write("kubeconfig", &config.to_string());
+    for flags in [&["--namespace", NAME][..], &[]] {
+        let arguments = ["check", "--duration=4s", "--kubeconfig=kubeconfig"];
+        let text = kperf.run(&[&arguments, flags].concat()).text();
+        assert!(text.contains("skipped create, patch, delete"), "{text}");
+    }
     assert_eq!(config_maps(), before);
 }

@@ -46,17 +46,20 @@ impl Permissions {
         } = &ClusterConnection::open(target, runtime)?;
         let query = async {
             let required = [NAMESPACES, CONFIG_MAPS];
-            if namespace.is_none()
+            let is_selected = namespace.is_some();
+            let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
+            // A new namespace cannot be tested in advance, so the policies of the context's namespace stand in for its own.
+            if !is_selected
                 && creation_denial(cluster, "Namespace", "", &required)
                     .await?
                     .is_none()
+                && deletion_denial(cluster, namespace).await.is_none()
             {
                 return Ok::<_, ApiFailure>(Self {
                     namespace: None,
                     write_denial: None,
                 });
             }
-            let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
             let mut write_denial =
                 creation_denial(cluster, "ConfigMap", namespace, &[CONFIG_MAPS]).await?;
             if write_denial.is_none() {
