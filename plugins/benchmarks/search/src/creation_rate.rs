@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::request_rate_step::Backlog;
+use crate::backlog::Backlog;
 
 /// With fewer objects, percentiles are mostly noise.
 pub(crate) const MIN_OBJECTS: f64 = 20.0;

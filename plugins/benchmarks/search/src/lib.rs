@@ -21,6 +21,7 @@
 //! | `added_latency`, `baseline_latency`, `latency_cause` | | the breakdown of the lowest failing step; see `run.report-diagnosis` |
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
+mod backlog;
 mod bottleneck;
 mod conclusion;
 mod condition_wait;

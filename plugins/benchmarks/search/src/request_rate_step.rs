@@ -10,6 +10,7 @@ use thresholds::{
 
 use crate::{
     Config, StepResult,
+    backlog::{Backlog, STEP_EXPRESSIONS, is_latency_rising},
     bottleneck::{Evidence, Symptom, checkpoint},
     replicas::ConnectionCheck,
     workflow_timing::WorkflowTiming,
@@ -41,33 +42,9 @@ const DEFAULT_THRESHOLDS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%
 /// A workflow can fail although all its requests have an expected status.
 const DEFAULT_WORKFLOW_THRESHOLD: &str = "workflow_error_ratio < 0.1%";
 
-/// The metric expressions that [`Backlog::new`] and [`is_latency_rising`] need. The last is a latency, which shows whether
-/// the step has samples.
-const STEP_EXPRESSIONS: [&str; 8] = [
-    "unanswered",
-    "dropped",
-    "unanswered_halfway",
-    "arrival_period",
-    "completion_period",
-    "response p10",
-    "response p50",
-    "response p90",
-];
-/// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
-/// longer step.
-const MAX_BACKLOG_RATIO: f64 = 0.004;
-/// A backlog of up to this many requests fails a step only if the latency rises too.
-const MIN_BACKLOG: f64 = 5.0;
-/// The number of requests in flight varies by one even at a constant latency.
-const MIN_GROWTH: f64 = 2.0;
-/// A smaller rise of the latency is the jitter of a busy machine.
-const MIN_RISE_SECONDS: f64 = 0.05;
 /// With Poisson arrivals, a backlog must grow by this many standard deviations of the number of requests in flight.
 const MIN_POISSON_SIGMAS: f64 = 2.0;
 const MAX_POISSON_VARIATION: f64 = 0.05;
-/// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
-/// responses.
-const MAX_UNSENT_RATIO: f64 = 0.002;
 
 /// Sends the requests of a profile at the rate of each step.
 pub(crate) struct RequestWorkload {
@@ -419,89 +396,6 @@ fn min_requests(thresholds: &[String]) -> f64 {
 pub(crate) fn max_latency_seconds(thresholds: &[String]) -> f64 {
     let latencies = thresholds.iter().filter_map(|text| latency_bound(text));
     latencies.fold(0.0, f64::max)
-}
-
-/// How far the server was behind at the end of a step.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Backlog {
-    /// The number of requests without a response at the scheduled time of the last request.
-    pub(crate) pending: f64,
-    /// The number of pending requests that were never sent because all clients were waiting.
-    pub(crate) unsent: f64,
-    /// The expected number of pending requests if the server keeps up.
-    pub(crate) baseline: f64,
-    pub(crate) rate: f64,
-    pub(crate) step_seconds: f64,
-}
-
-impl Backlog {
-    /// `values` holds the values of [`STEP_EXPRESSIONS`].
-    fn new(values: &[Option<f64>], rate: f64, step_seconds: f64) -> Self {
-        let value = |index: usize| values.get(index).copied().flatten().unwrap_or(0.0);
-        Self {
-            pending: value(0) + value(1),
-            unsent: value(1),
-            baseline: value(2),
-            rate,
-            step_seconds,
-        }
-    }
-
-    fn growth(&self) -> f64 {
-        (self.pending - self.baseline).max(0.0)
-    }
-
-    /// Returns the growth of the backlog as seconds of load.
-    pub(crate) fn added_delay(&self) -> f64 {
-        self.growth() / self.rate
-    }
-
-    /// Returns true if requests were not sent because all clients were waiting for responses.
-    fn all_clients_busy(&self) -> bool {
-        self.unsent > self.tolerance(MAX_UNSENT_RATIO)
-    }
-
-    /// Returns true if the backlog is growing. A server that keeps up has no more requests in flight at the end than
-    /// before.
-    pub(crate) fn is_growing(&self) -> bool {
-        self.all_clients_busy() || self.growth() > self.tolerance(MAX_BACKLOG_RATIO)
-    }
-
-    /// Returns true if the same growth would fail a step with more requests.
-    fn may_be_growing(&self) -> bool {
-        (MIN_GROWTH..=MIN_BACKLOG).contains(&self.growth())
-            && self.growth() > MAX_BACKLOG_RATIO * self.rate * self.step_seconds
-    }
-
-    /// Returns the number of requests above which a backlog is significant.
-    fn tolerance(&self, ratio: f64) -> f64 {
-        (ratio * self.rate * self.step_seconds).max(MIN_BACKLOG)
-    }
-}
-
-/// Detects an overload in a step with too few requests for [`Backlog::is_growing`]. An overload raises the latency
-/// steadily, so the percentiles are evenly spaced and the last request is among the slowest. A stall, or a latency that
-/// is high but constant, has another shape.
-fn is_latency_rising(values: &[Option<f64>], backlog: Backlog) -> bool {
-    let &[
-        ..,
-        Some(arrival),
-        Some(completion),
-        Some(p10),
-        Some(p50),
-        Some(p90),
-    ] = values
-    else {
-        return false;
-    };
-    let (rise, interval) = (p90 - p10, 1.0 / backlog.rate);
-    let last_latency = completion - arrival + interval;
-    // About half of the rise occurs in the second half of the step. A wide but stable distribution adds no requests.
-    let min_added_delay = (rise / 3.0).max(MAX_BACKLOG_RATIO * backlog.step_seconds);
-    backlog.added_delay() > min_added_delay
-        && rise > MIN_RISE_SECONDS.max(MIN_GROWTH * interval)
-        && (p50 - p10).min(p90 - p50) > rise / 3.0
-        && last_latency >= p90
 }
 
 #[cfg(test)]
