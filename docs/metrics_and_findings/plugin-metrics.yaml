@@ -14,7 +14,7 @@
     - {name: lowest_rate_missed, unit: requests-per-second, meaning: "Lowest rate that failed."}
     - {name: highest_count, unit: count, meaning: "With `--grow`: highest count that passed."}
     - {name: lowest_count_missed, unit: count, meaning: "With `--grow`: lowest count that failed."}
-    - {name: search_step, labels: [step, result, reason], meaning: "Rate or count of a step, in the unit of `highest_rate` or `highest_count`. `result` is `pass` or `fail`."}
+    - {name: search_step, labels: [step, result, reason, inconclusive], meaning: "Rate or count of a step, in the unit of `highest_rate` or `highest_count`. `result` is `pass` or `fail`. An inconclusive step has `fail`, and `inconclusive` is `true`."}
 
 - title: Incidents
   reported_in: incidents
@@ -29,6 +29,7 @@
     - {name: impact_error_ratio, unit: ratio, labels: [load, phase], meaning: "Ratio of the requests of a period that failed or were never sent."}
     - {name: impact_never_sent, unit: requests, labels: [load, phase], meaning: "Requests of a period that were never sent, because all clients were busy."}
     - {name: impact_longest_gap, unit: seconds, labels: [load, phase], meaning: "Longest time of a period without a successful response."}
+    - {name: impact_pause, unit: seconds, labels: [load, phase], meaning: "Time for which a load only waited for timeouts at the end of the incident. Its gap and recovery time may be that much too high. Absent without such a pause."}
     - {name: incident_recovery, unit: seconds, labels: [load], meaning: "Recovery time of a measured load. Absent if it is unknown."}
 
 - title: Operator benchmarks

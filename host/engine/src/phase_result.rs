@@ -238,6 +238,10 @@ pub struct ShardReport {
     pub max_client_wait: Duration,
     /// The longest time without a successful response.
     pub max_gap: Duration,
+    /// The time of the first successful response.
+    pub first_success: Option<Duration>,
+    /// The time without a successful response at the end of the phase.
+    pub final_gap: Duration,
     /// The time of the last send, if workflow steps or queued requests were sent after the last arrival.
     pub overrun_until: Option<Duration>,
     /// The time of the last successful response.

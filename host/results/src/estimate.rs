@@ -11,7 +11,10 @@ mod open_loop;
 mod uncertainty;
 
 use kperf_report::{Metric, Report};
-use run_result::{experiment::Bound, names::metric::INCIDENT_DEGRADED};
+use run_result::{
+    experiment::Bound,
+    names::metric::{INCIDENT_DEGRADED, INCIDENT_RECOVERY},
+};
 
 pub(crate) use self::{
     generator::MIN_LAG,
@@ -25,7 +28,7 @@ pub use self::{
 };
 use crate::{
     lower_bound::{bound_of, has_restarted},
-    names::metric::RECONCILE_THROUGHPUT,
+    names::metric::{IMPACT_LONGEST_GAP, IMPACT_PAUSE, RECONCILE_THROUGHPUT},
 };
 
 /// A measured value, and the bounds of the true value. Most values are exact.
@@ -86,6 +89,15 @@ impl Estimate {
             }
             Some(Bound::AtMost) if metric.name == RECONCILE_THROUGHPUT => {
                 estimate.widen(0.0, value, Uncertainty::UnfinishedObjects)
+            }
+            Some(Bound::AtMost)
+                if metric.name == IMPACT_LONGEST_GAP || metric.name == INCIDENT_RECOVERY =>
+            {
+                let pause = report.metrics.iter().find(|pause| {
+                    pause.name == IMPACT_PAUSE && pause.label("load") == metric.label("load")
+                });
+                let lower = pause.map_or(0.0, |pause| (value - pause.value).max(0.0));
+                estimate.widen(lower, value, Uncertainty::PausedLoad)
             }
             Some(Bound::AtMost) => estimate.widen(0.0, value, Uncertainty::ScrapeGap),
             Some(Bound::Partial) => estimate.widen(

@@ -4,6 +4,7 @@ mod backlog;
 mod failure_findings;
 mod measured_phase;
 mod phase_metrics;
+mod response_gaps;
 mod totals;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -14,7 +15,9 @@ use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
 pub(crate) use run_result::rates::per_second;
 use run_result::rates::total_length_ns;
 
-pub use self::{failure_findings::is_derived_finding, measured_phase::MeasuredPhase};
+pub use self::{
+    failure_findings::is_derived_finding, measured_phase::MeasuredPhase, response_gaps::OpenGap,
+};
 pub(crate) use self::{
     failure_findings::{HIGH_ERROR_RATIO, derived_findings, error_ratio_finding},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},

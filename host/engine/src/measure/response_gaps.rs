@@ -2,6 +2,7 @@
 
 #[derive(Debug, Default)]
 pub(crate) struct ResponseGaps {
+    first_success_ns: Option<u64>,
     last_success_ns: u64,
     /// The latest scheduled time of a successful request.
     newest_request_ns: u64,
@@ -13,6 +14,7 @@ pub(crate) struct ResponseGaps {
 impl ResponseGaps {
     pub(crate) fn on_success(&mut self, scheduled_ns: u64, ended_ns: u64) {
         self.max_ns = self.max_ns(ended_ns);
+        self.first_success_ns.get_or_insert(ended_ns);
         self.last_success_ns = self.last_success_ns.max(ended_ns);
         self.newest_request_ns = self.newest_request_ns.max(scheduled_ns);
     }
@@ -26,10 +28,18 @@ impl ResponseGaps {
         self.end_ns = (is_overtaken && is_responding).then_some(now_ns);
     }
 
-    pub(crate) fn max_ns(&self, now_ns: u64) -> u64 {
+    pub(crate) fn first_success_ns(&self) -> Option<u64> {
+        self.first_success_ns
+    }
+
+    /// Returns the length of the gap that is still open.
+    pub(crate) fn open_ns(&self, now_ns: u64) -> u64 {
         let until_ns = now_ns.min(self.end_ns.unwrap_or(now_ns));
-        self.max_ns
-            .max(until_ns.saturating_sub(self.last_success_ns))
+        until_ns.saturating_sub(self.last_success_ns)
+    }
+
+    pub(crate) fn max_ns(&self, now_ns: u64) -> u64 {
+        self.max_ns.max(self.open_ns(now_ns))
     }
 }
 

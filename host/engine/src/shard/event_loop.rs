@@ -256,6 +256,12 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         sending_cpu_wait: (sending.thread - thread_start).cpu_wait,
         max_client_wait: Duration::from_nanos(phase.totals.max_client_wait_ns),
         max_gap: Duration::from_nanos(phase.totals.gaps.max_ns(end.at_ns)),
+        first_success: phase
+            .totals
+            .gaps
+            .first_success_ns()
+            .map(Duration::from_nanos),
+        final_gap: Duration::from_nanos(phase.totals.gaps.open_ns(end.at_ns)),
         overrun_until: Some(Duration::from_nanos(phase.totals.last_send_ns))
             .filter(|last_send| *last_send > Duration::from_nanos(sending.at_ns) + END_GRACE),
         last_success: Duration::from_nanos(phase.totals.last_success_ns),

@@ -45,6 +45,8 @@ pub enum Uncertainty {
     LastResponse,
     /// A measured load of an incident has no recovery time.
     RecoveryNotObserved,
+    /// A load sent nothing while it waited for the timeouts of a period, so it may have missed the recovery.
+    PausedLoad,
     /// The load generator or a stall has disturbed a period of an incident.
     UncertainImpact,
     /// A period of an incident has too few responses for a statistic.
@@ -123,6 +125,7 @@ impl Uncertainty {
             Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
             Self::LastResponse => "run the load for much longer than its latency",
             Self::RecoveryNotObserved => "set a longer `periods.after`",
+            Self::PausedLoad => "lower --deadline, or let the outage end within `periods.during`",
             Self::UncertainImpact => {
                 "repeat the run on a machine with idle CPU cores, or limit `incident_slowdown`"
             }
@@ -194,6 +197,9 @@ impl fmt::Display for Uncertainty {
             }
             Self::RecoveryNotObserved => {
                 f.write_str("the run ended before a recovery was observed")
+            }
+            Self::PausedLoad => {
+                f.write_str("the load paused for timeouts at the end of the incident")
             }
             Self::UncertainImpact => f.write_str(
                 "the load generator or a stall in the baseline disturbed the measurement",

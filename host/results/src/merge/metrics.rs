@@ -43,6 +43,7 @@ fn aggregation(name: &str) -> Aggregation {
         | metric::STREAM_WAIT_MAX
         | metric::STREAM_WAIT_MEAN
         | metric::CREDENTIAL_WAIT_MAX
+        | metric::CONTINUED_GAP
         | metric::LONGEST_GAP => Aggregation::Max,
         metric::ACHIEVED_RATE | metric::RECEIVED_RATE | metric::REQUEST_THROUGHPUT => {
             Aggregation::Derived

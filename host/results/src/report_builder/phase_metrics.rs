@@ -9,6 +9,7 @@ use kperf_engine::{
 use kperf_report::{self as report, Metric};
 use run_result::rates::Rates;
 
+use super::response_gaps::max_gap;
 use crate::{names::metric, workflow_results};
 
 /// The rates of a run, or of a window.
@@ -52,30 +53,6 @@ pub(crate) fn cpu_per_request(cpu_seconds: f64, sent: u64) -> Metric {
         cpu_seconds / sent as f64
     };
     Metric::new(metric::CPU_PER_REQUEST, seconds, "seconds")
-}
-
-/// Returns the maximum time without a successful response.
-fn max_gap(result: &PhaseResult, sent: u64) -> Option<Duration> {
-    // A gap of the whole load is a gap of every shard.
-    let gap = result.shards.iter().map(|shard| shard.max_gap).min()?;
-    let watches = result.shards.iter().map(|shard| shard.held_watches);
-    let held: u64 = watches.clone().map(|usage| usage.opened).sum();
-    let follow_ups: u64 = result
-        .series
-        .iter()
-        .filter_map(|series| series.counters.get(counter::FOLLOW_UP_STEPS))
-        .sum();
-    if held == 0 || sent > held + follow_ups {
-        return Some(gap);
-    }
-    // A held watch has only one response, so only the time in which it was not open counts.
-    let opening_ns = result
-        .series
-        .iter()
-        .map(|series| series.response_time.max())
-        .max()?;
-    let downtime: Duration = watches.map(|usage| usage.downtime).sum();
-    Some(gap.min(Duration::from_nanos(opening_ns) + downtime.div_f64(held as f64)))
 }
 
 pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
@@ -130,7 +107,7 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         let seconds = result.credential_waits.max.as_secs_f64();
         metrics.push(Metric::new(metric::CREDENTIAL_WAIT_MAX, seconds, "seconds"));
     }
-    if let Some(gap) = max_gap(result, sent) {
+    if let Some(gap) = max_gap(result) {
         metrics.push(Metric::new(
             metric::LONGEST_GAP,
             gap.as_secs_f64(),

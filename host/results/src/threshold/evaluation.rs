@@ -281,6 +281,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::IdleTime
         | Uncertainty::LastResponse
         | Uncertainty::RecoveryNotObserved
+        | Uncertainty::PausedLoad
         | Uncertainty::UncertainImpact
         | Uncertainty::TooFewResponses
         | Uncertainty::LateFirstEvent

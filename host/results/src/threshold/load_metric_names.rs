@@ -14,7 +14,7 @@ pub const LOAD_DISTRIBUTIONS: [&str; 4] = [
 ];
 
 /// Names of all metrics and counters of a load, except for the server's own metrics and the counters by status.
-pub const LOAD_METRICS: [&str; 55] = [
+pub const LOAD_METRICS: [&str; 56] = [
     metric::ACHIEVED_RATE.as_str(),
     metric::RECEIVED_RATE.as_str(),
     metric::ROUND_TRIP.as_str(),
@@ -35,6 +35,7 @@ pub const LOAD_METRICS: [&str; 55] = [
     metric::STREAM_WAIT_MAX.as_str(),
     metric::STREAM_WAIT_MEAN.as_str(),
     metric::LONGEST_GAP.as_str(),
+    metric::CONTINUED_GAP.as_str(),
     metric::ADDED_LATENCY.as_str(),
     metric::ADDED_LATENCY_DETAIL.as_str(),
     metric::USER_SENT.as_str(),

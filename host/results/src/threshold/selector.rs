@@ -77,9 +77,20 @@ impl Selector {
         if !run_metrics.is_empty() {
             return run_metrics;
         }
-        measured::phases(&report.phases)
-            .flat_map(|phase| matching(&phase.metrics))
-            .collect()
+        let mut measurements = Vec::new();
+        for (index, phase) in measured::phases(&report.phases).enumerate() {
+            let mut values = matching(&phase.metrics);
+            // The phase before the first is outside the threshold's scope.
+            if index > 0
+                && self.matches_name(metric::LONGEST_GAP.as_str())
+                && let ([gap], Some(continued)) =
+                    (&mut *values, phase.metric(metric::CONTINUED_GAP))
+            {
+                *gap = Measurement::new(gap.value().max(continued), "seconds");
+            }
+            measurements.extend(values);
+        }
+        measurements
     }
 
     /// A counter of the whole run or, if the selector has labels, the sum over the matching series.

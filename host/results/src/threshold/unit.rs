@@ -67,6 +67,7 @@ impl ThresholdSpec {
             | metric::COMPLETION_PERIOD
             | metric::CPU
             | metric::CPU_PER_REQUEST
+            | metric::CONTINUED_GAP
             | metric::LONGEST_GAP
             | metric::ROUND_TRIP
             | metric::SERVER_BUCKET_BOUNDARY

@@ -16,7 +16,7 @@ use kperf_engine::{
     measure::{busy_clients::ClientShortageDetector, self_check},
     phase_result::{Interval, PhaseResult},
 };
-use kperf_results::report_builder::MeasuredPhase;
+use kperf_results::report_builder::{MeasuredPhase, OpenGap};
 
 use crate::{
     input::profile::{Connections, ContentType, arrivals_name, auto_conns},
@@ -159,6 +159,7 @@ pub struct PhaseRunner {
     start_at: Option<SystemTime>,
     /// Number of phases started so far.
     phase_count: u32,
+    open_gap: OpenGap,
     has_warned_about_clients: bool,
 }
 
@@ -240,6 +241,7 @@ impl PhaseRunner {
             classes: None,
             start_at: None,
             phase_count: 0,
+            open_gap: OpenGap::default(),
             has_warned_about_clients: false,
         })
     }
@@ -290,6 +292,8 @@ impl PhaseRunner {
         stop: &StopSignal,
         listener: &mut dyn PhaseListener,
     ) -> Vec<MeasuredPhase> {
+        // A gap in the warm-up is not measured.
+        self.open_gap = OpenGap::default();
         let mut results = Vec::with_capacity(phases.len());
         for phase in phases {
             let result = self.run_phase(phase, stop, listener);
@@ -351,6 +355,10 @@ impl PhaseRunner {
         }
         let mut measured = MeasuredPhase::new(&result, &settings, &health);
         measured.findings.extend(watches.finding(&result));
+        measured
+            .report
+            .metrics
+            .extend(self.open_gap.advance(&result));
         listener.on_end(&measured);
         measured
     }

@@ -32,7 +32,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 }, "$defs" = nested_schemas()))]
 #[schemars(extend("x-results" = [
     "incident_begin", "incident_end", "incident_slowdown", "incident_degraded", "impact_latency", "impact_error_ratio",
-    "impact_never_sent", "impact_longest_gap", "incident_recovery", "latency_threshold",
+    "impact_never_sent", "impact_longest_gap", "impact_pause", "incident_recovery", "latency_threshold",
 ]))]
 pub(crate) struct Config {
     /// A short description of the incident.

@@ -5,12 +5,12 @@ use kperf_sdk::benchmark::{
     run::{Diagnosis, LoadImpact, RequestStats},
 };
 use kperf_text::{line, seconds};
-use thresholds::{evaluate, report_latency_thresholds};
+use thresholds::{evaluate, is_on, report_latency_thresholds};
 
 use crate::{
     config::MeasuredLoad,
     names::metric,
-    period_boundary::{exceeds_limit, min_gap, spanning_gap, unobserved_seconds},
+    period_boundary::{ends_in_outage, exceeds_limit, max_pause, min_gap, unobserved_seconds},
     recovery::recovery_seconds,
     timeline::phase_names,
 };
@@ -56,13 +56,13 @@ impl LoadResult {
         );
         let [seconds_during, seconds_after] = [&during, &after].map(|phase| run::seconds(phase));
         let gap = &mut impact_during.measured.longest_gap_seconds;
-        let gap_within_period = *gap;
-        if let Some((gap, gap_after)) = gap.as_mut().zip(impact_after.measured.longest_gap_seconds)
-        {
-            let spanning = spanning_gap((&seconds_during, *gap), (&seconds_after, gap_after));
-            *gap = gap.max(spanning.unwrap_or_default());
-        }
-        let extended_gap = gap.filter(|gap| Some(*gap) > gap_within_period);
+        let continued_gap = evaluate(&after, &[], &[metric::CONTINUED_GAP])?
+            .values
+            .pop()
+            .flatten();
+        let extended_gap =
+            continued_gap.filter(|_| continued_gap > *gap && ends_in_outage(&seconds_during));
+        *gap = extended_gap.or(*gap);
         let unobserved_seconds = unobserved_seconds(&seconds_during);
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
@@ -100,7 +100,7 @@ impl LoadResult {
         .filter(|_| !has_worsened(&impact_after, "workflow"));
         if let Some(seconds) = recovery_seconds {
             let may_be_earlier =
-                unobserved_seconds.is_some_and(|pause| seconds <= pause as f64 + 1.0);
+                unobserved_seconds.is_some_and(|pause| seconds <= max_pause(pause));
             let labels = Vec::from_iter(
                 labels
                     .iter()
@@ -133,18 +133,24 @@ impl LoadResult {
             {
                 let min_gap = min_gap(gap, unobserved_seconds);
                 let has_failed = exceeds_limit(min_gap, &expression);
+                let result = match has_failed {
+                    true => "failed",
+                    false => "is inconclusive",
+                };
+                let length = match min_gap < gap {
+                    true => format!("{} to {}", seconds(min_gap), seconds(gap)),
+                    false => seconds(gap),
+                };
                 let message = format!(
-                    "{}: threshold `{expression}` {}: the outage outlasted the period, and took {} to {}",
+                    "{}: threshold `{expression}` {result}: the outage outlasted the period, and took {length}",
                     line(&during),
-                    if has_failed {
-                        "failed"
-                    } else {
-                        "is inconclusive"
-                    },
-                    seconds(min_gap),
-                    seconds(gap)
                 );
                 unmet_thresholds.push((expression, message, has_failed));
+            }
+            for (expression, value) in passed {
+                if is_on(expression, "longest_gap") {
+                    *value = seconds(gap);
+                }
             }
         }
 
@@ -310,6 +316,9 @@ fn report_stats(load: &str, phase: &str, stats: &RequestStats, unobserved_second
         "requests",
         &labels,
     );
+    if let Some(pause) = unobserved_seconds {
+        run::report_metric(metric::IMPACT_PAUSE, max_pause(pause), "seconds", &labels);
+    }
     if let Some(gap) = stats.longest_gap_seconds {
         let includes_pause = unobserved_seconds.is_some_and(|pause| gap + 1.0 >= pause as f64);
         let labels = Vec::from_iter(labels.into_iter().chain(includes_pause.then(upper_bound)));

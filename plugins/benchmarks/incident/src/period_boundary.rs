@@ -5,38 +5,27 @@ use thresholds::{is_on, is_upper_bound, parse_bound};
 
 /// A shorter wait for the last responses is within the resolution of the measurement.
 const MIN_PAUSE_SECONDS: usize = 2;
-/// Each end of a gap that spans two periods is known to within a second.
-const GAP_PRECISION_SECONDS: f64 = 2.0;
 
-/// Returns the length of an outage that spans two periods. Each period has its seconds and its maximum gap.
-pub(crate) fn spanning_gap(during: (&[Second], f64), after: (&[Second], f64)) -> Option<f64> {
-    let tail = outage_seconds(during.0.iter().rev())?;
-    let head = outage_seconds(after.0.iter())?;
-    // The outage also covers a part of the adjacent second.
-    let length = |seconds: usize, max_gap: f64| max_gap.min(seconds as f64 + 1.0);
-    (tail + head > 0).then(|| length(tail, during.1) + length(head, after.1))
+/// Returns true if requests failed, or none succeeded, in the last second of a period.
+pub(crate) fn ends_in_outage(seconds: &[Second]) -> bool {
+    seconds
+        .last()
+        .is_some_and(|second| second.failed > 0 || second.succeeded == 0)
 }
 
-/// Returns the lower bound of a [`spanning_gap`].
+/// Returns the upper bound of a pause, which also covers a part of the second before it.
+pub(crate) fn max_pause(unobserved_seconds: usize) -> f64 {
+    unobserved_seconds as f64 + 1.0
+}
+
+/// Returns the lower bound of a gap that spans two periods.
 pub(crate) fn min_gap(gap: f64, unobserved_seconds: Option<usize>) -> f64 {
-    (gap - GAP_PRECISION_SECONDS - unobserved_seconds.unwrap_or(0) as f64).max(0.0)
+    (gap - unobserved_seconds.map_or(0.0, max_pause)).max(0.0)
 }
 
 /// Returns true if the threshold is an upper limit on gaps that does not allow this one.
 pub(crate) fn exceeds_limit(gap: f64, threshold: &str) -> bool {
     is_on(threshold, "longest_gap") && is_upper_bound(threshold) && gap > parse_bound(threshold)
-}
-
-/// Counts the first seconds without a success. Returns `None` unless requests failed in them or just after them.
-fn outage_seconds<'a>(seconds: impl Iterator<Item = &'a Second> + Clone) -> Option<usize> {
-    let count = seconds
-        .clone()
-        .take_while(|second| second.succeeded == 0)
-        .count();
-    seconds
-        .take(count + 1)
-        .any(|second| second.failed > 0)
-        .then_some(count)
 }
 
 /// Returns for how many seconds a load sent nothing, because it waited for requests that then failed. The server may
@@ -68,17 +57,9 @@ mod tests {
     }
 
     #[test]
-    fn joins_only_an_outage_that_touches_both_sides() {
-        for (during, after, expected) in [
-            ("..xx", "xx..", Some(5.0)),
-            (".xx.", "xx..", None),
-            ("..xx", ".xx.", None),
-        ] {
-            assert_eq!(
-                spanning_gap((&seconds(during), 2.5), (&seconds(after), 2.5)),
-                expected
-            );
-        }
+    fn only_an_outage_in_the_last_second_continues() {
+        assert!(ends_in_outage(&seconds("..xx")));
+        assert!(!ends_in_outage(&seconds(".xx.")));
     }
 
     #[test]

@@ -226,3 +226,37 @@ fn failed_first_attempt_of_a_held_watch_is_a_gap() {
     // The second attempt follows a backoff of at least 800 ms.
     assert!(gap >= Some(0.8), "{gap:?}: {output:?}");
 }
+
+#[test]
+fn outage_across_specs_is_one_gap() {
+    let kperf = kperf!();
+    let spec = |node: &str| json!({"rate": 10, "total": 11, "requests": [{"request": {"path": format!("/api/v1/nodes/{node}")}}]});
+    for (middle, joins) in [("missing", true), ("node-0", false)] {
+        let profile = json!({"version": 1, "specs": [spec("missing"), spec(middle), spec("missing")], "thresholds": ["longest_gap < 1m"]});
+        kperf.write("load.yaml", &profile.to_string());
+        let output = kperf.run(&["run", "load.yaml", "--sim=pods=0", "-o", "r.json"]);
+        let report = kperf.json("r.json");
+        let seconds = |phase: usize| metric(&report["phases"][phase], "longest_gap", &[]).unwrap();
+        let gap = report["thresholds"][0]["measured"].as_f64().unwrap();
+        let sum = seconds(0) + seconds(1) + seconds(2);
+        assert_eq!(gap > sum - 0.5, joins, "{gap} of {sum} s: {output:?}");
+    }
+}
+
+#[test]
+fn outage_that_outlasts_an_incident_has_bounds() {
+    let kperf = kperf!();
+    let incident = json!({
+        "incident": "hang", "loads": measured_load(&["longest_gap < 1m"]), "disruptions": [{"name": "nothing", "command": ["true"]}],
+        "periods": {"before": "8s", "during": "8s", "after": "8s"}, "thresholds": ["impact_longest_gap < 2s"],
+    });
+    kperf.write("incident.yaml", &incident.to_string());
+    let command = "run incident.yaml --sim=pods=0 --sim-faults=stall=12s@11s --deadline=4s --allow=true -o r.json";
+    let output = kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(3);
+    let report = kperf.json("r.json");
+    let gap = metric(&report, "impact_longest_gap", &[("phase", "reads during")]).unwrap();
+    assert!(gap > 9.0, "{output:?}");
+    assert_eq!(report["answer"]["outcome"], "missed", "{output:?}");
+}

@@ -38,6 +38,8 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             sending_cpu_wait: Duration::ZERO,
             max_client_wait: Duration::ZERO,
             max_gap: Duration::ZERO,
+            first_success: None,
+            final_gap: Duration::ZERO,
             overrun_until: None,
             last_success: Duration::ZERO,
             last_watch_end: Duration::ZERO,
