@@ -240,12 +240,13 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
             exit: Exit::Interrupted,
             ..
         }) => earlier_reports::record_interruption(),
+        Ok(Exit::Success) => {}
         // Invalid input and a plugin that cannot be loaded leave the files of an earlier run unchanged.
         Ok(_)
         | Err(ExitError {
             exit: Exit::Usage | Exit::Plugin,
             ..
-        }) => {}
+        }) => earlier_reports::record_missing_runs(),
         Err(error) => earlier_reports::record_error(error),
     }
     result

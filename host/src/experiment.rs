@@ -210,7 +210,11 @@ impl<'a> Experiment<'a> {
         prepare_for_table(&mut outputs)?;
         let output_warnings = [check_outputs(&outputs)?, check_outputs(&run_outputs)?].concat();
         if self.base.mode == Mode::Execute {
-            earlier_reports::track(&outputs);
+            earlier_reports::track(
+                outputs
+                    .iter()
+                    .chain(&self.outputs_of_new_runs(&run_outputs)),
+            );
         }
         // A part of a split number, such as `000`, may be the invalid value.
         let mut validated = self
@@ -234,6 +238,26 @@ impl<'a> Experiment<'a> {
         }
         let exit = self.export_table(directory, stopped, outputs)?;
         Ok(exit.with_outputs(execution.has_exported_all_runs()))
+    }
+
+    /// Returns a copy of the outputs for each run. A resumed experiment has written them before.
+    fn outputs_of_new_runs(&self, outputs: &[ExportTarget]) -> Vec<ExportTarget> {
+        if self.options.resumes {
+            return Vec::new();
+        }
+        let order = Vec::from_iter(0..self.variants.len()).repeat(self.repeat);
+        results_directory::plan_runs(&self.variants, &order)
+            .iter()
+            .flat_map(|run| self.outputs_of(run, outputs))
+            .collect()
+    }
+
+    fn outputs_of(&self, run: &journal::PlannedRun, outputs: &[ExportTarget]) -> Vec<ExportTarget> {
+        let mut outputs = outputs.to_vec();
+        for output in &mut outputs {
+            output.facts = run.facts(&self.factors);
+        }
+        outputs
     }
 
     fn export_table(

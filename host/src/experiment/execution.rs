@@ -378,11 +378,7 @@ impl<'a> Execution<'a> {
     }
 
     fn outputs_of(&self, run: &PlannedRun) -> Vec<ExportTarget> {
-        let mut outputs = self.run_outputs.clone();
-        for output in &mut outputs {
-            output.facts = run.facts(&self.experiment.factors);
-        }
-        outputs
+        self.experiment.outputs_of(run, &self.run_outputs)
     }
 
     fn retry_export(&self, index: usize) -> Result<(), ExitError> {

@@ -168,7 +168,7 @@ fn default_path(input: &Input, resumes: bool) -> PathBuf {
     Path::new(DEFAULT_PARENT).join(format!("{prefix}{number}"))
 }
 
-fn plan_runs(variants: &[Variant], order: &[usize]) -> Vec<PlannedRun> {
+pub(super) fn plan_runs(variants: &[Variant], order: &[usize]) -> Vec<PlannedRun> {
     let width = order.len().to_string().len().max(3);
     let plan = |(position, index): (usize, usize)| {
         let name = format!("{:0width$} {}", position + 1, variants[index].name);

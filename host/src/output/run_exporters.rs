@@ -4,6 +4,7 @@
 //! exporters, the run or the terminal summary.
 
 mod exporter_thread;
+mod missing_reports;
 mod preflight;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -15,7 +16,7 @@ use kperf_results::{names::code, report_builder};
 use kperf_runtime::{Exporter, Plugin, Role};
 use tokio::sync::mpsc;
 
-pub use self::preflight::check_outputs;
+pub use self::{missing_reports::write_if_missing, preflight::check_outputs};
 use crate::{
     output::sink::{Destination, is_job_summary, is_replaceable},
     process::{
@@ -62,6 +63,14 @@ impl ExportTarget {
     pub fn supports_checkpoints(&self) -> bool {
         self.is_builtin
             && matches!(&self.destination, Destination::File(path) if is_replaceable(path))
+    }
+
+    pub fn is_builtin_url_or_directory(&self) -> bool {
+        self.is_builtin
+            && matches!(
+                self.destination,
+                Destination::Http(_) | Destination::Directory(_)
+            )
     }
 
     pub fn writes_job_summary(&self) -> bool {

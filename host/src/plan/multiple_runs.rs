@@ -22,9 +22,7 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
     if has_siblings {
-        for (number, (name, request)) in (1..).zip(&mut runs) {
-            request.outputs = request.outputs.for_run(number, name);
-        }
+        number_outputs(&mut runs);
         let checked = check_all(&runs[1..]);
         earlier_reports::keep();
         checked?;
@@ -85,19 +83,32 @@ fn check(request: &RunRequest) -> Result<(), ExitError> {
     }
 }
 
+fn number_outputs(runs: &mut [(String, RunRequest)]) {
+    for (number, (name, request)) in (1..).zip(runs) {
+        request.outputs = request.outputs.for_run(number, name);
+    }
+}
+
+fn detect_input(request: &RunRequest) -> Result<Option<FileKind>, ExitError> {
+    Resolver::new(request, request.new_plugins()?, &mut drop).detect_input()
+}
+
 fn is_audit_log(request: &RunRequest) -> bool {
-    let kind = request
-        .new_plugins()
-        .and_then(|plugins| Resolver::new(request, plugins, &mut drop).detect_input());
-    matches!(kind, Ok(Some(FileKind::Workload(file_type))) if file_type.plugin == shorthands::TOP)
+    matches!(detect_input(request), Ok(Some(FileKind::Workload(file_type))) if file_type.plugin == shorthands::TOP)
 }
 
 /// A run that is skipped must not keep the report of an earlier command.
 fn replace_earlier_reports(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
-    for (_, request) in runs {
-        if request.mode == Mode::Execute {
-            earlier_reports::track(&request.outputs.prepare(&mut request.new_plugins()?)?);
-            earlier_reports::replace();
+    for (_, request) in runs.iter().filter(|(_, run)| run.mode == Mode::Execute) {
+        match detect_input(request).and_then(|kind| split(request, kind.as_ref())) {
+            Ok(Some(mut suite)) if suite.len() > 1 => {
+                number_outputs(&mut suite);
+                replace_earlier_reports(&suite)?;
+            }
+            _ => {
+                earlier_reports::track(&request.outputs.prepare(&mut request.new_plugins()?)?);
+                earlier_reports::replace();
+            }
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Writes the output files of a command that ends without a report, so that they do not show an earlier run.
+//! Writes the outputs of a command that ends without a report, so that they do not show an earlier run.
 //!
 //! A command tracks its outputs before it contacts the target, and replaces the reports once its input is known to be
 //! valid. The list belongs to the process, because a signal may end the command in between.
@@ -10,14 +10,14 @@ use std::{
 };
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
-use kperf_report::{Answer, Outcome};
+use kperf_report::{Answer, Outcome, Report};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
 use parking_lot::Mutex;
 
 use super::{conclusion::to_provisional, run_id};
 use crate::{
     output::{
-        run_exporters::{ExportTarget, Exporters, FileVersion},
+        run_exporters::{ExportTarget, Exporters, FileVersion, write_if_missing},
         selection::{OutputSelection, protect_inputs},
         sink::is_replaceable,
     },
@@ -30,9 +30,11 @@ const MAX_ERROR_BYTES: usize = 1000;
 /// The outputs as written and the input files, until [`track`] is called.
 static SELECTED: Mutex<Option<(OutputSelection, Vec<PathBuf>)>> = Mutex::new(None);
 static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
-/// The outputs after [`replace`], by destination. A file that still has this version has received no report.
+/// The files after [`replace`], by destination. A file that still has this version has received no report.
 static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
     Mutex::new(BTreeMap::new());
+/// The URLs and directories after [`replace`].
+static AWAITING_REPORT: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
 static LABELS: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
 static RESULT_FILE: Mutex<Option<PathBuf>> = Mutex::new(None);
 
@@ -51,7 +53,11 @@ pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
     SELECTED.lock().take();
     let outputs = outputs.into_iter();
     *TRACKED.lock() = outputs
-        .filter(|output| output.supports_checkpoints() || output.writes_job_summary())
+        .filter(|output| {
+            output.supports_checkpoints()
+                || output.writes_job_summary()
+                || output.is_builtin_url_or_directory()
+        })
         .cloned()
         .collect();
 }
@@ -74,6 +80,9 @@ pub fn replace() {
     if let Some(file) = RESULT_FILE.lock().take() {
         std::fs::remove_file(file).ok();
     }
+    AWAITING_REPORT
+        .lock()
+        .extend(tracked.extract_if(.., |output| output.is_builtin_url_or_directory()));
     let existing = tracked
         .iter()
         .filter(|output| output.supports_checkpoints() && output.version().is_some());
@@ -86,13 +95,13 @@ pub fn replace() {
     }
 }
 
-/// Writes the result of an interrupted command to the files that have received no report.
+/// Writes the result of an interrupted command to the outputs that have received no report.
 pub fn record_interruption() {
     let message = "the run was interrupted before it had any results".to_owned();
     record(Answer::new(Outcome::Interrupted, message));
 }
 
-/// Writes the error of a command to the files that have received no report.
+/// Writes the error of a command to the outputs that have received no report.
 pub fn record_error(error: &ExitError) {
     let outcome = match error.exit {
         Exit::Target => Outcome::Unreachable,
@@ -102,6 +111,20 @@ pub fn record_error(error: &ExitError) {
     record(Answer::new(outcome, message));
 }
 
+/// Writes a result to the URLs and directories of the runs that a command skipped, or that ended without a report.
+pub fn record_missing_runs() {
+    let message = "the run was skipped, or failed before it had any results".to_owned();
+    record_in_urls_and_directories(Answer::new(Outcome::Incomplete, message));
+}
+
+fn record_in_urls_and_directories(result: Answer) {
+    // The lock keeps a signal from ending the process before the outputs are written.
+    let mut outputs = AWAITING_REPORT.lock();
+    if !outputs.is_empty() {
+        write_if_missing(std::mem::take(&mut outputs), empty_report(Some(result)));
+    }
+}
+
 fn record(result: Answer) {
     let selection = SELECTED.lock().take();
     if let Some((selection, inputs)) = selection
@@ -109,7 +132,8 @@ fn record(result: Answer) {
         && let Ok(outputs) = selection.prepare(&mut plugins)
         && protect_inputs(&outputs, &inputs).is_ok()
     {
-        track(&outputs);
+        // The input may be an experiment or a suite, whose runs have their own groups in a Pushgateway.
+        track(outputs.iter().filter(|output| !output.receives_each_run()));
     }
     replace();
     let mut replaced = REPLACED.lock();
@@ -117,14 +141,24 @@ fn record(result: Answer) {
         .into_values()
         .filter_map(|(version, output)| (version == output.version()).then_some(output))
         .collect();
-    write_empty_report(outputs, Some(result));
+    write_empty_report(outputs, Some(result.clone()));
+    drop(replaced);
+    record_in_urls_and_directories(result);
 }
 
-/// The report is provisional unless it has a `result`.
 fn write_empty_report(outputs: Vec<ExportTarget>, result: Option<Answer>) {
     if outputs.is_empty() {
         return;
     }
+    let report = empty_report(result);
+    // The run reports the same errors when it opens and writes its outputs.
+    if let Ok(exporters) = Exporters::start(outputs, &report.run_id) {
+        drop(exporters.finish(report));
+    }
+}
+
+/// The report is provisional unless it has a `result`.
+fn empty_report(result: Option<Answer>) -> Report {
     let metadata = RunMetadata {
         labels: LABELS.lock().clone(),
         ..RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()))
@@ -136,8 +170,5 @@ fn write_empty_report(outputs: Vec<ExportTarget>, result: Option<Answer>) {
     let report = report_builder::build(&metadata, &[], results);
     let mut report = to_provisional(report, &[], "the measurement");
     report.answer = result.unwrap_or(report.answer);
-    // The run reports the same errors when it opens and writes its outputs.
-    if let Ok(exporters) = Exporters::start(outputs, &metadata.run_id) {
-        drop(exporters.finish(report));
-    }
+    report
 }

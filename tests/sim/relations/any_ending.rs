@@ -1,7 +1,10 @@
 //! Any ending: after the same events, every kind of run has the same exit code, report and leftovers.
 
 use kperf_host::process::exit_code::Exit;
-use kperf_tests::report_assertions::{finding, metric};
+use kperf_tests::{
+    metrics_endpoint::{MetricsEndpoint, Response},
+    report_assertions::{finding, metric},
+};
 
 use super::{
     Violations,
@@ -92,8 +95,16 @@ pub(super) fn rows() -> Vec<Row> {
 fn every_kind_ends_in_the_same_way() {
     check_rows(&rows(), SAMPLE, |&(kind, events), violations| {
         let mut execution = Execution::prepare(Scenario::new(kind, events));
+        let gateway = MetricsEndpoint::start(|_| Response::new(200, ""));
+        let url = format!("http://127.0.0.1:{}", gateway.port());
+        execution
+            .arguments
+            .push(format!("--output=pushgateway={url}"));
         let outcome = execution.run(violations);
         let scenario = &execution.scenario;
+        if !scenario.has_any(&[InvalidInput, KillInCleanup]) {
+            violations.require_eq("pushed results", gateway.requests().len(), 1);
+        }
         check_result(scenario, &outcome, violations);
         check_order(scenario, &outcome, violations);
         if !scenario.reaches_measurement() {

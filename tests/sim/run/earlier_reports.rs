@@ -1,8 +1,12 @@
-//! A command that ends without a report must not leave the report of an earlier command in its output files.
+//! A command that ends without a report must not leave the report of an earlier command in its outputs.
 
 use std::net::TcpListener;
 
-use kperf_tests::{Kperf, kperf, send_signal};
+use kperf_tests::{
+    Kperf, kperf,
+    metrics_endpoint::{MetricsEndpoint, Response},
+    send_signal,
+};
 
 const LOAD: &str =
     "version: 1\nspecs: [{total: 1, requests: [{request: {path: /api/v1/nodes}}]}]\n";
@@ -125,6 +129,39 @@ fn every_command_replaces_the_report_if_its_target_is_missing() {
         let command = format!("{command} --kubeconfig=missing");
         let _ = kperf.run(&prepare(&kperf, &command)).assert_exit_code(4);
         let _ = kperf.run(&["report", "r.json"]).assert_exit_code(4);
+    }
+}
+
+#[test]
+fn run_that_does_not_start_replaces_its_pushgateway_groups_and_its_directory() {
+    for (command, groups) in [
+        ("run a.yaml", &[""][..]),
+        ("run a.yaml a.yaml", &["/input_name/1-a", "/input_name/2-a"]),
+        (
+            "run a.yaml --repeat=2",
+            &["/experiment_repetition/1", "/experiment_repetition/2"],
+        ),
+        (
+            "net launch --benchmark=iperf3-tcp --worker-image=example.test/worker",
+            &["/benchmark/iperf3-tcp"],
+        ),
+    ] {
+        let kperf = kperf!();
+        let gateway = MetricsEndpoint::start(|_| Response::new(200, ""));
+        let port = gateway.port();
+        let command = format!(
+            "{command} --kubeconfig=missing -o junit=junit/ -o pushgateway=http://127.0.0.1:{port}"
+        );
+        let _ = kperf.run(&prepare(&kperf, &command)).assert_exit_code(4);
+        let requests = gateway.requests();
+        let pushed = requests
+            .iter()
+            .map(|request| request.path.trim_start_matches("/metrics/job/kperf"));
+        assert_eq!(Vec::from_iter(pushed), groups, "{command}");
+        assert!(
+            kperf.path("junit").read_dir().unwrap().count() > 0,
+            "{command}"
+        );
     }
 }
 

@@ -52,7 +52,8 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let paths = launch_spec::resolve_paths(&mut measurement, args.deployment.host_network)
         .or_exit(Exit::Usage)?;
     let prepared = measurement.prepare(&mut plugins)?;
-    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    super::result_output::name_benchmark(&mut outputs, &prepared.benchmark);
     let start = SystemTime::now();
     let id = run_id::new(start, run_id::random_seed());
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;

@@ -40,7 +40,8 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let prepared = measurement.prepare(&mut plugins)?;
     local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
-    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    super::result_output::name_benchmark(&mut outputs, &prepared.benchmark);
     earlier_reports::track(&outputs);
     earlier_reports::track_result_file(args.results.as_deref());
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;

@@ -73,7 +73,8 @@ fn measure(
         measurement.benchmark.clone_from(benchmark);
     }
     let prepared = measurement.prepare(&mut plugins)?;
-    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    result_output::name_benchmark(&mut outputs, &prepared.benchmark);
     earlier_reports::track(&outputs);
     earlier_reports::track_result_file(args.results.as_deref());
     result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;

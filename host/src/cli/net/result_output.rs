@@ -82,6 +82,15 @@ impl RunReporter {
     }
 }
 
+/// Passes the benchmark's name to the exporters, because a report without results does not have it.
+pub fn name_benchmark(outputs: &mut [ExportTarget], benchmark: &str) {
+    for output in outputs {
+        output
+            .facts
+            .push(("network/benchmark".to_owned(), benchmark.to_owned()));
+    }
+}
+
 /// Checks before the run that the results file is writable.
 pub fn check_results_writable(file: Option<&Path>) -> anyhow::Result<()> {
     let Some(file) = file else { return Ok(()) };

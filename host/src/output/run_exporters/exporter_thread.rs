@@ -9,7 +9,10 @@ use kperf_results::{interval_buffer::Intervals, names::code};
 use kperf_runtime::{BeginContext, Exporter, Reports};
 use tokio::sync::mpsc;
 
-use super::{ExportResult, ExportTarget, Message, add_failed_output, save_fallback_report};
+use super::{
+    ExportResult, ExportTarget, Message, add_failed_output, missing_reports::mark_reported,
+    save_fallback_report,
+};
 use crate::{
     output::sink::{Destination, ExporterSink, is_job_summary},
     process::{blocking_runtime::BlockingRuntime, shutdown},
@@ -36,7 +39,9 @@ pub(super) fn run(
         let exporters = runtime.block_on(async {
             let mut exporters = Vec::with_capacity(outputs.len());
             for output in outputs {
-                exporters.push(OpenExporter::open(output, run_id, labels).await?);
+                let exporter = OpenExporter::open(output, run_id, labels).await?;
+                exporter.warn_if_unreachable().await;
+                exporters.push(exporter);
             }
             anyhow::Ok(exporters)
         })?;
@@ -89,12 +94,6 @@ impl OpenExporter {
         if !output.is_builtin {
             sinks = sinks.untrusted(run_id);
         }
-        if let Err(failure) = sinks.probe().await {
-            terminal::warn(format_args!(
-                "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
-                output.name, failure.message
-            ));
-        }
         let sinks = Arc::new(sinks);
         let exporter = output
             .plugin
@@ -109,6 +108,15 @@ impl OpenExporter {
             sinks,
             failure: None,
         })
+    }
+
+    async fn warn_if_unreachable(&self) {
+        if let Err(failure) = self.sinks.probe().await {
+            terminal::warn(format_args!(
+                "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
+                self.target.name, failure.message
+            ));
+        }
     }
 
     async fn send_intervals(&mut self, batch: &[report::Interval]) {
@@ -209,13 +217,21 @@ async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> a
     result
 }
 
-/// Uses a new instance of the exporter, because an instance finishes only once.
 async fn rewrite(
     output: &ExportTarget,
     run_id: &str,
     reports: &Arc<Reports>,
 ) -> anyhow::Result<()> {
     anyhow::ensure!(output.is_rewritable(), "it cannot be written twice");
+    write_once(output, run_id, reports).await
+}
+
+/// Uses a new instance of the exporter, because an instance finishes only once.
+pub(super) async fn write_once(
+    output: &ExportTarget,
+    run_id: &str,
+    reports: &Arc<Reports>,
+) -> anyhow::Result<()> {
     let exporter = OpenExporter::open(output.clone(), run_id, &[]).await?;
     exporter.finish(reports).await.map_err(anyhow::Error::msg)
 }
@@ -259,6 +275,9 @@ fn write_order(output: &OpenExporter) -> u8 {
 }
 
 async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
+    for output in &exporters {
+        mark_reported(&output.target);
+    }
     let run_id = reports.first().map(|report| report.run_id.clone());
     let has_third_party = exporters.iter().any(|output| !output.target.is_builtin);
     let [mut reports, mut redacted] = match serialise(reports, has_third_party) {

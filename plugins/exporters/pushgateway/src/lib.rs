@@ -53,8 +53,16 @@ impl Exporter for Pushgateway {
                 config.grouping.insert(label, fact.value.clone());
             }
         }
+        let benchmark = context
+            .labels
+            .iter()
+            .find(|fact| fact.key == "network/benchmark");
+        let grouping = match benchmark {
+            Some(fact) => &grouping_key::with_default(&config.grouping, "benchmark", &fact.value),
+            None => &config.grouping,
+        };
         Ok(Self {
-            path: grouping_key::path(&config.job, &config.grouping),
+            path: grouping_key::path(&config.job, grouping),
             is_url,
             sink: context.sink,
             run_id: context.run_id,
