@@ -63,6 +63,59 @@ fn path_to_string(path: &Path) -> String {
 
 #[test]
 #[ignore = "needs prometheus"]
+fn kube_burner_query_selects_several_metric_names() {
+    require_programs(&["prometheus"]);
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let mut prometheus = Prometheus::start(kperf.dir(), &sim.url, "unused", None);
+    let url = prometheus.url.clone();
+    let run = |line: &str| {
+        kperf.run(&Vec::from_iter(
+            line.split(' ').chain(["--prometheus", &url]),
+        ))
+    };
+    // These two metrics have the same labels, even if the scrape fails.
+    let query = "{__name__=~'up|scrape_duration_seconds'}";
+    write_queries_file(
+        "up.yaml",
+        &kperf,
+        "  - {name: up, expr: up offset 3s, thresholds: ['>= 0']}",
+    );
+    prometheus.program.wait_until("the first scrapes", || {
+        let output = run("audit --queries up.yaml --last 5s");
+        (output.code == Some(0)).then_some(()).ok_or(output.stdout)
+    });
+    let queries = json!([
+        {"query": query, "metricName": "mean"},
+        {"query": query, "metricName": "last", "instant": true},
+        {"query": "up # a comment", "metricName": "single"},
+    ]);
+    kperf.write("metrics.yaml", &queries.to_string());
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+    );
+    let file = "metricsEndpoints: [metrics: [metrics.yaml]]
+jobs: [{name: a, namespace: a, jobIterations: 1, objects: [{objectTemplate: map.yaml, replicas: 1}]}]";
+    kperf.write("test.yaml", file);
+    run("run test.yaml --sim -o r.json -o kube_burner_json=out/").assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let labels = &kperf.json("out/single.json")[0]["labels"];
+    assert_eq!(labels.as_object().unwrap().len(), 2, "{labels}");
+    for (name, expected) in [("mean", 2), ("last", 2), ("single", 0)] {
+        let metrics = report["metrics"].as_array().unwrap().iter();
+        let named = metrics
+            .filter(|metric| metric["name"] == name && metric["labels"]["__name__"].is_string());
+        assert_eq!(named.count(), expected, "{}", report["findings"]);
+        assert_eq!(
+            &kperf.json(&format!("out/{name}.json"))[0]["labels"],
+            labels
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs prometheus"]
 fn query_thresholds_set_exit_code_on_simulator() {
     require_programs(&["prometheus"]);
     let kperf = kperf!();

@@ -224,12 +224,9 @@ impl Query {
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
         let ago_ns = now_ns.saturating_sub(window.end_ns);
-        let function = match (&*self.expr, self.instant) {
-            ("", true) => return self.instant_expression(window, ago_ns, environment),
-            ("", false) => "avg_over_time",
-            // Other functions drop the metric name, and fail for series that differ only by name.
-            _ => "last_over_time",
-        };
+        if self.expr.is_empty() && self.instant {
+            return self.instant_expression(window, ago_ns, environment);
+        }
         let expression = self.render_expression(window, environment)?;
         let (length, ago) = (window.length_s(), seconds(ago_ns));
         let step = if self.step_s > 0 {
@@ -239,9 +236,11 @@ impl Query {
         };
         // A step longer than the job might have no evaluation point within the job.
         let step = step.min(length);
-        Ok(format!(
-            "{function}(({expression})[{length}s:{step}s] offset {ago}s)"
-        ))
+        let range = format!("[{length}s:{step}s] offset {ago}s");
+        Ok(match &*self.expr {
+            "" => mean_with_names(&expression, &range),
+            _ => format!("last_over_time(({expression}){range})"),
+        })
     }
 
     /// Returns the expression evaluated at an instant `ago_ns` in the past.
@@ -339,6 +338,14 @@ impl Query {
         }
         Ok(json!({"severity": severity.as_str(), "description": description}))
     }
+}
+
+/// `avg_over_time` drops the metric name, and fails for series that differ only by name. A temporary label keeps the name.
+fn mean_with_names(expression: &str, range: &str) -> String {
+    let saved = format!(r#"label_replace({expression},"kperf_name","$1","__name__","(.+)")"#);
+    let mean = format!("avg_over_time({saved}{range})");
+    let restored = format!(r#"label_replace({mean},"__name__","$1","kperf_name","(.+)")"#);
+    format!(r#"label_replace({restored},"kperf_name","","kperf_name",".+")"#)
 }
 
 fn render(text: &str, dot: &Value) -> Result<String, Failure> {

@@ -133,8 +133,10 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
     if !has_jobs && !is_network && report.phases.is_empty() && report.distributions.is_empty() {
         for metric in &report.metrics {
             let mut document = metric_document(report, metric, report.length_ns);
-            (document["jobName"], document["labels"]) =
-                (json!("kube-burner-indexing"), json!(metric.labels));
+            (document["jobName"], document["labels"]) = (
+                json!("kube-burner-indexing"),
+                json!(BTreeMap::from_iter(series_labels(metric))),
+            );
             files.entry(metric.name.clone()).or_default().push(document);
         }
     }
@@ -327,8 +329,13 @@ fn add_run_failure(report: &report::Report, summaries: &mut [Value]) {
     }
 }
 
+/// kube-burner omits the name of a series.
+fn series_labels(metric: &report::Metric) -> impl Iterator<Item = (&String, &String)> {
+    metric.labels.iter().filter(|(key, _)| *key != "__name__")
+}
+
 fn metric_document(report: &report::Report, metric: &report::Metric, end_ns: u64) -> Value {
-    let labels = metric.labels.iter().filter(|(key, _)| *key != "job");
+    let labels = series_labels(metric).filter(|(key, _)| *key != "job");
     // In the report, `job` is the kube-burner job, so the Prometheus `job` label is stored as `series_job`.
     let labels = labels.map(|(key, value)| (if key == "series_job" { "job" } else { key }, value));
     json!({

@@ -1,6 +1,7 @@
 //! A client for the `query` and `query_range` endpoints of the Prometheus HTTP API.
 
 use std::{
+    collections::BTreeSet,
     path::Path,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -349,7 +350,6 @@ fn parse_response(json: &Value) -> Result<QueryResponse, String> {
             .as_object()
             .into_iter()
             .flatten()
-            .filter(|(key, _)| *key != "__name__")
             .map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned()))
             .collect(),
         // NaN, for example from 0/0, means that there is no measurement.
@@ -388,13 +388,34 @@ fn parse_response(json: &Value) -> Result<QueryResponse, String> {
     };
     let warnings = json["warnings"].as_array();
     Ok(QueryResponse {
-        series,
+        series: without_redundant_names(series),
         warnings: warnings
             .into_iter()
             .flatten()
             .filter_map(|warning| warning.as_str().map(str::to_owned))
             .collect(),
     })
+}
+
+/// Removes the metric names, unless some series differ in no other label.
+fn without_redundant_names(mut all: Vec<Series>) -> Vec<Series> {
+    let is_other = |(key, _): &(String, String)| key != "__name__";
+    let label_sets: BTreeSet<Vec<_>> = all
+        .iter()
+        .map(|series| {
+            series
+                .labels
+                .iter()
+                .filter(|label| is_other(label))
+                .collect()
+        })
+        .collect();
+    if label_sets.len() == all.len() {
+        for series in &mut all {
+            series.labels.retain(is_other);
+        }
+    }
+    all
 }
 
 fn trust(config: &ClientConfig, is_https: bool) -> Result<Trust, ClientError> {

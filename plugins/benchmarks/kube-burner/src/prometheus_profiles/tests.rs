@@ -53,7 +53,7 @@ fn queries_cover_the_job_time_range() {
     };
     assert_eq!(
         over(&metric, 0, 150 * s, 150 * s),
-        "avg_over_time((rate(x{at=\"here\"}[150s]))[150s:30s] offset 0s)"
+        mean_with_names("rate(x{at=\"here\"}[150s])", "[150s:30s] offset 0s")
     );
 }
 

@@ -84,3 +84,14 @@ fn form_encoding_escapes_promql_characters() {
     let form = form_encode(&[("query", "a{b=\"c+d\"} > 1 and x&y".to_owned())]);
     assert_eq!(form, "query=a%7Bb%3D%22c%2Bd%22%7D%20%3E%201%20and%20x%26y");
 }
+
+#[test]
+fn keeps_metric_names_that_distinguish_series() {
+    let series = ["a", "b"].map(|name| json!({"metric": {"__name__": name}, "value": [1, "2"]}));
+    let vector = json!({"data": {"resultType": "vector", "result": series}});
+    let response = parse_response(&vector).unwrap();
+    assert_eq!(
+        response.series[1].labels,
+        [("__name__".to_owned(), "b".to_owned())]
+    );
+}
