@@ -158,7 +158,7 @@ fn flag_name(argument: &str) -> &str {
 }
 
 /// Finds a flag by its long name or by an alias.
-fn find_flag<'a>(command: &'a Command, long: &str) -> Option<&'a clap::Arg> {
+pub(super) fn find_flag<'a>(command: &'a Command, long: &str) -> Option<&'a clap::Arg> {
     command.get_arguments().find(|arg| {
         arg.get_long() == Some(long) || arg.get_all_aliases().is_some_and(|all| all.contains(&long))
     })

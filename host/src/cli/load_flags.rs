@@ -69,8 +69,14 @@ pub struct LoadArgs {
     )]
     pub disable_http2: Option<bool>,
     /// Maximum number of retries after a 429 or 5xx response with Retry-After.
-    #[arg(long, alias = "retries", value_name = "N", hide_short_help = true)]
-    pub max_retries: Option<u32>,
+    #[arg(
+        long,
+        alias = "retries",
+        allow_negative_numbers = true,
+        value_name = "N",
+        hide_short_help = true
+    )]
+    pub max_retries: Option<i64>,
     /// User-Agent header of the requests.
     #[arg(long, value_name = "TEXT", hide_short_help = true)]
     pub user_agent: Option<String>,
@@ -95,7 +101,7 @@ impl LoadArgs {
             client: self.client,
             content_type: self.content_type,
             disable_http2: self.disable_http2,
-            max_retries: self.max_retries.map(i64::from),
+            max_retries: self.max_retries,
             ..LoadSpec::default()
         }
     }

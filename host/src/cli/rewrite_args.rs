@@ -1,17 +1,28 @@
-//! Rewrites arguments that clap cannot parse as typed: kperf's `-v 5`, and `--sim nodes=5` as opposed to `--sim FILE`.
+//! Rewrites arguments that clap cannot parse as typed: kperf's `-v 5` and `--raw-data=false`, and `--sim nodes=5` as opposed to `--sim FILE`.
 
-use std::ffi::{OsStr, OsString};
+use std::{
+    any::TypeId,
+    ffi::{OsStr, OsString},
+};
+
+use clap::{ArgAction, CommandFactory as _};
+
+use super::{
+    Cli,
+    flag_hints::{find_flag, selected_command},
+};
 
 /// kperf's commands and their equivalents. None of them takes a bare number as an argument.
 const KPERF_COMMANDS: [&str; 4] = ["run", "runner", "runnergroup", "rg"];
 
-/// Rewrites two kinds of arguments into a form that clap can parse, and leaves all others unchanged.
+/// Rewrites three kinds of arguments into a form that clap can parse, and leaves all others unchanged.
 ///
 /// - kperf's `-v LEVEL` becomes `-v`, `-vv` or `-vvv`. If `-v` took a value, clap would parse the command in `-v run`
 ///   as the level. The argument after `-v` counts as a level only before the command, and in kperf's commands, which
 ///   take no numeric arguments.
 /// - `--sim OBJECTS` becomes `--sim=OBJECTS`. Without the required `=`, clap would parse the file in `--sim FILE` as
 ///   the objects.
+/// - A boolean flag may have a value, as in Go's programs.
 pub fn normalise_args(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let command = arguments
@@ -48,7 +59,49 @@ pub fn normalise_args(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsSt
             Some(level) => out.extend(verbosity_flag(level).map(OsString::from)),
         }
     }
+    normalise_booleans(&out)
+}
+
+fn normalise_booleans(arguments: &[OsString]) -> Vec<OsString> {
+    let mut root = None;
+    let mut out: Vec<OsString> = Vec::with_capacity(arguments.len());
+    for argument in arguments {
+        let Some((name, value)) = split_boolean(argument).filter(|_| !out.contains(&"--".into()))
+        else {
+            out.push(argument.clone());
+            continue;
+        };
+        let root = &*root.get_or_insert_with(Cli::command);
+        match find_flag(selected_command(root, arguments), name).or_else(|| find_flag(root, name)) {
+            Some(flag) if matches!(flag.get_action(), ArgAction::SetTrue) => {
+                let switch = OsString::from(format!("--{name}"));
+                out.retain(|earlier| *earlier != switch);
+                out.extend(value.then_some(switch));
+            }
+            Some(flag) if flag.get_value_parser().type_id() == TypeId::of::<bool>() => {
+                out.push(format!("--{name}={value}").into());
+            }
+            _ => out.push(argument.clone()),
+        }
+    }
     out
+}
+
+fn split_boolean(argument: &OsStr) -> Option<(&str, bool)> {
+    match argument.to_str()?.strip_prefix("--")?.split_once('=')? {
+        // A number of runners, as in `rg run`.
+        ("local", "0" | "1") => None,
+        (name, text) => Some((name, parse_bool(text)?)),
+    }
+}
+
+/// Accepts the same texts as Go's `strconv.ParseBool`.
+pub(super) fn parse_bool(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+        _ => None,
+    }
 }
 
 /// Returns true for object counts such as `nodes=10,pods=5`, and for `""` (an empty shell variable), but not for a file

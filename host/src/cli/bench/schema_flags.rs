@@ -14,6 +14,7 @@ use crate::{
     cli::{
         help::{self, CommandExt as _},
         plugin::inspect::default_suffix,
+        rewrite_args::parse_bool,
     },
     input::overrides::Override,
 };
@@ -164,6 +165,7 @@ struct SchemaFlag {
     choices: Vec<String>,
     is_string: bool,
     is_boolean: bool,
+    is_number: bool,
 }
 
 fn schema_flags(schema: &Value) -> Vec<SchemaFlag> {
@@ -204,6 +206,7 @@ impl SchemaFlag {
             description,
             default_suffix: default_suffix(property),
             is_string: types.contains(&"string"),
+            is_number: types.contains(&"integer") || types.contains(&"number"),
             is_boolean: types.contains(&"boolean"),
             choices,
         })
@@ -261,7 +264,10 @@ impl SchemaFlag {
         if self.is_string {
             return Value::from(text);
         }
-        serde_json::from_str(text).unwrap_or_else(|_| Value::from(text))
+        match parse_bool(text) {
+            Some(value) if self.is_boolean && !self.is_number => value.into(),
+            _ => serde_json::from_str(text).unwrap_or_else(|_| Value::from(text)),
+        }
     }
 }
 

@@ -45,8 +45,22 @@ fn leaves_other_arguments_unchanged() {
         "k validate -v 5",
         "k run -v=x",
         "k run --rate 5 --total 10",
+        "k run --total=1 --local=1 --keep=no -- --keep=true",
         "k",
     ] {
         assert_eq!(rewritten(typed), typed);
+    }
+}
+
+#[test]
+fn boolean_flags_accept_the_values_of_go() {
+    for (typed, expected) in [
+        ("k runner run --raw-data=false", "k runner run"),
+        ("k runner run --raw-data=1", "k runner run --raw-data"),
+        ("k run --keep --keep=F --plain=true", "k run --plain"),
+        ("k rg result --wait=0", "k rg result --wait=false"),
+        ("k bench x --eks=True", "k bench x --eks"),
+    ] {
+        assert_eq!(rewritten(typed), expected);
     }
 }
