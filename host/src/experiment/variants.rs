@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     iter::zip,
+    path::Path,
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -12,7 +13,10 @@ use serde_json::{Map, Value};
 use super::{Experiment, commands::VARIABLE_PREFIX, journal::Factor, provenance::Redactor};
 use crate::{
     input::{
-        common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
+        common_keys::experiment::{
+            self, CommandSpec, ExperimentFile, ExperimentSpec, FactorSpec, Level, MAX_RUNS,
+        },
+        format_detection,
         overrides::{
             Override, Overrides,
             load_flags::{self, LOAD_FLAGS},
@@ -22,6 +26,7 @@ use crate::{
     },
     output::selection::OutputSelection,
     plan::{Outline, RunRequest},
+    plugins::file_access::FileAccess,
     process::exit_code::ExitError,
     run::target::TargetChoice,
     terminal::did_you_mean::closest_match,
@@ -404,6 +409,26 @@ impl Variant {
 }
 
 impl Experiment<'_> {
+    /// Returns the overrides of each variant of a load profile's own experiment, without loading a plugin.
+    pub fn variant_overrides(profile: &Path) -> anyhow::Result<Vec<Overrides>> {
+        if !format_detection::has_top_level_key(profile, experiment::KEY) {
+            return Ok(Vec::new());
+        }
+        let mut file = ExperimentFile::read(profile, &Overrides::default(), true)?;
+        let spec = file.spec.take().unwrap_or_default();
+        let outline = Outline {
+            is_load: true,
+            has_common_keys: true,
+            ..Outline::default()
+        };
+        let redactor = Redactor::new(&file, &FileAccess::new(None, Some(profile), true));
+        let (_, variants) = expand(&spec, &file.variables, &outline, &redactor)?;
+        Ok(variants
+            .into_iter()
+            .map(|variant| Overrides(variant.overrides))
+            .collect())
+    }
+
     /// Returns the request for a run of the variant, without outputs. The target is detected anew.
     pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
         let mut request = self.invocation.request(&variant.flags)?;

@@ -91,3 +91,26 @@ fn lock_applies_to_equivalent_plugin_paths() {
     run(&kperf, "plugin lock sub/load.yaml").assert_exit_code(0);
     load("sub/p.wasm").assert_exit_code(0);
 }
+
+#[test]
+fn lock_pins_the_plugins_of_all_variants() {
+    let kperf = kperf!();
+    for name in ["a.wasm", "b.wasm"] {
+        fs::copy(plugin_build::scripted("generator"), kperf.path(name)).unwrap();
+    }
+    for default in ["./a.wasm", "''"] {
+        let profile = "version: 1
+experiment: {vary: {generator: [./a.wasm, ./b.wasm]}}
+specs: [{total: 1, requests: [{shares: 1, plugin: $generator, config: {requests: [path: /version]}}]}]";
+        kperf.write(
+            "load.yaml",
+            &format!("{profile}\nvariables: {{generator: {default}}}"),
+        );
+        run(&kperf, "plugin lock load.yaml").assert_exit_code(0);
+        run(&kperf, "validate load.yaml").assert_exit_code(0);
+        modify(&kperf, "b.wasm");
+        run(&kperf, "validate load.yaml")
+            .assert_exit_code(5)
+            .assert_stderr_contains(&MISMATCH);
+    }
+}

@@ -1,6 +1,7 @@
 //! `plugin pull`, `plugin push` and `plugin lock`: distributes plugins through OCI registries and pins them by digest.
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
 };
@@ -10,10 +11,11 @@ use clap::Args;
 use kperf_cluster::api::chunked_payload::sha256;
 
 use crate::{
+    experiment::Experiment,
     input::{
         format_detection::{FileKind, detect_file_kind},
         overrides::Overrides,
-        profile,
+        profile::{self, Profile},
     },
     plugins::{
         self, Plugins,
@@ -146,16 +148,41 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
 
 /// Pins the third-party plugins of a file and returns their number.
 fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitError> {
-    let profile = match detect_file_kind(file).or_exit(Exit::Usage)? {
+    let defaults = Overrides::default();
+    let read = |overrides: &Overrides| profile::read(file, true, overrides).or_exit(Exit::Usage);
+    let mut lock = Lock::next_to(file).or_exit(Exit::Usage)?;
+    let mut pinned = BTreeSet::new();
+    let mut pin = |profile: Profile| -> Result<(), ExitError> {
+        for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
+            if !entry.is_lockable() || pinned.contains(entry.written_name()) {
+                continue;
+            }
+            let name = entry.plugin.name();
+            plugins
+                .manifest(&name)
+                .with_context(|| profile.location(&entry.path))
+                .or_exit(Exit::Plugin)?;
+            let component = plugins::resolve(&name).or_exit(Exit::Plugin)?;
+            lock.pin(entry.written_name(), &component);
+            pinned.insert(entry.written_name().to_owned());
+        }
+        Ok(())
+    };
+    match detect_file_kind(file).or_exit(Exit::Usage)? {
         FileKind::RunnerGroup => {
-            let group =
-                profile::read_group(file, true, &Overrides::default()).or_exit(Exit::Usage)?;
-            group.profile
+            let group = profile::read_group(file, true, &defaults).or_exit(Exit::Usage)?;
+            pin(group.profile)?;
         }
         FileKind::Profile => {
-            profile::read(file, true, &Overrides::default())
-                .or_exit(Exit::Usage)?
-                .profile
+            let variants = Experiment::variant_overrides(file).or_exit(Exit::Usage)?;
+            let result = read(&defaults).and_then(|parsed| pin(parsed.profile));
+            // The default of a varied variable may be a placeholder.
+            if variants.is_empty() {
+                result?;
+            }
+            for overrides in &variants {
+                pin(read(overrides)?.profile)?;
+            }
         }
         _ => {
             let file = file.display();
@@ -164,20 +191,7 @@ fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitEr
             ))
             .or_exit(Exit::Usage);
         }
-    };
-    let mut lock = Lock::next_to(file).or_exit(Exit::Usage)?;
-    let mut count = 0;
-    let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
-    for entry in entries.filter(|entry| entry.is_lockable()) {
-        let name = entry.plugin.name();
-        plugins
-            .manifest(&name)
-            .with_context(|| profile.location(&entry.path))
-            .or_exit(Exit::Plugin)?;
-        let component = plugins::resolve(&name).or_exit(Exit::Plugin)?;
-        lock.pin(entry.written_name(), &component);
-        count += 1;
     }
     lock.write().or_exit(Exit::Failure)?;
-    Ok(count)
+    Ok(pinned.len())
 }
