@@ -227,6 +227,7 @@ const DIGEST_SEPARATOR: &str = "@sha256:";
 pub fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
     if is_reference(name) {
         let reference: Reference = name.parse()?;
+        opened_files::record_plugin(name);
         let registry_cache = cache_dir().map(|directory| directory.join("registry"));
         let fetched = oci_registry::fetch(&reference, registry_cache)?;
         return Ok(ResolvedComponent {
@@ -316,6 +317,7 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
     } else if let Some(directory) = installed::directory()
         && let Some(plugin) = directory.find(name)?
     {
+        opened_files::record_plugin(name);
         return Ok(ResolvedComponent {
             label: plugin.manifest.name.clone(),
             bytes: directory.read_component(&plugin)?,

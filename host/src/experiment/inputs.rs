@@ -1,4 +1,4 @@
-//! Detects changes to the files and flags that define an experiment's runs.
+//! Detects changes to the files, plugins and flags that define an experiment's runs.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,13 +13,18 @@ use super::{
     Experiment, commands,
     variants::{Variant, selects_target},
 };
-use crate::{input::variables::fingerprint, plugins::opened_files, run::target::TargetChoice};
+use crate::{
+    input::variables::fingerprint,
+    plugins::{self, opened_files},
+    run::target::TargetChoice,
+};
 
 /// A larger file, such as an audit log, is identified by its size and modification time.
 const MAX_HASHED_BYTES: u64 = 64 << 20;
 /// The flags that do not affect what a run measures.
 const IGNORED_FLAGS: &str = "resume repeat results-dir output output-set column baseline tolerance fail-on-inconclusive verbose plain live \
     yes token prometheus-token allow allow-protected-context command-timeout cleanup-timeout";
+const PLUGIN_PREFIX: &str = "the plugin ";
 
 pub(super) struct Inputs {
     /// The digests are short, because the journal must not allow guessing a secret.
@@ -27,6 +32,7 @@ pub(super) struct Inputs {
     pub(super) files: BTreeSet<PathBuf>,
     /// The files that must not change between runs.
     watched: BTreeSet<PathBuf>,
+    watched_plugins: BTreeSet<String>,
 }
 
 impl Inputs {
@@ -50,6 +56,11 @@ impl Inputs {
             watched.clone_from(&files);
         }
         let mut digests: BTreeMap<_, _> = files.iter().map(|path| digest(path)).collect();
+        let mut watched_plugins = opened_files::take_plugins();
+        digests.extend(watched_plugins.iter().map(|name| plugin_digest(name)));
+        // Commands may install plugins. A process fetches each reference only once.
+        watched_plugins
+            .retain(|name| experiment.programs.is_empty() && !plugins::is_reference(name));
         for (flag, values) in experiment.invocation.given_flags() {
             if flag != "set" && !IGNORED_FLAGS.split(' ').any(|ignored| ignored == flag) {
                 digests.insert(format!("--{flag}"), fingerprint(&values.join("\n")));
@@ -74,6 +85,7 @@ impl Inputs {
             digests,
             files,
             watched,
+            watched_plugins,
         }
     }
 
@@ -82,16 +94,18 @@ impl Inputs {
         let names: BTreeSet<&String> = self.digests.keys().chain(recorded.keys()).collect();
         names
             .into_iter()
-            // The journals of earlier releases record this flag.
+            // The journals of earlier releases record this flag, and lack the plugins of a profile.
             .filter(|name| *name != "--repeat")
+            .filter(|name| recorded.contains_key(*name) || !name.starts_with(PLUGIN_PREFIX))
             .filter(|name| self.digests.get(*name) != recorded.get(*name))
             .cloned()
             .collect()
     }
 
     pub(super) fn changed_file(&self) -> Option<String> {
-        let mut current = self.watched.iter().map(|path| digest(path));
-        current
+        let files = self.watched.iter().map(|path| digest(path));
+        files
+            .chain(self.watched_plugins.iter().map(|name| plugin_digest(name)))
             .find(|(name, digest)| self.digests.get(name) != Some(digest))
             .map(|(name, _)| name)
     }
@@ -107,6 +121,11 @@ fn digest(path: &Path) -> (String, String) {
         _ => sha256(&fs::read(path).unwrap_or_default()),
     };
     (path.display().to_string(), fingerprint(&identity))
+}
+
+fn plugin_digest(name: &str) -> (String, String) {
+    let digest = plugins::resolve(name).map(|component| sha256(&component.bytes));
+    (format!("{PLUGIN_PREFIX}{name}"), digest.unwrap_or_default())
 }
 
 /// The distinct targets that the variants read from a kubeconfig.

@@ -43,6 +43,7 @@ impl Experiment<'_> {
         ));
         // The exporters of the table are no inputs of the runs.
         opened_files::take();
+        opened_files::take_plugins();
         let (mut durations, mut plans) = (Vec::new(), Vec::new());
         let mut variable_facts = Vec::new();
         for variant in &self.variants {

@@ -8,6 +8,7 @@ use std::{
 use parking_lot::Mutex;
 
 static PATHS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+static PLUGINS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 pub(super) fn record(path: &Path) {
     PATHS.lock().insert(path.to_owned());
@@ -21,4 +22,13 @@ pub fn paths() -> BTreeSet<PathBuf> {
 /// Returns the files that were opened since the last call.
 pub fn take() -> BTreeSet<PathBuf> {
     std::mem::take(&mut PATHS.lock())
+}
+
+pub(super) fn record_plugin(name: &str) {
+    PLUGINS.lock().insert(name.to_owned());
+}
+
+/// Returns the installed plugins and registry references that were resolved since the last call.
+pub fn take_plugins() -> BTreeSet<String> {
+    std::mem::take(&mut PLUGINS.lock())
 }

@@ -54,6 +54,32 @@ fn stored_files(kperf: &Kperf) -> Vec<PathBuf> {
 }
 
 #[test]
+fn resume_rejects_an_updated_plugin() {
+    let kperf = kperf!();
+    install(&kperf, plugin_build::hot_configmaps());
+    kperf.write("load.yaml", PROFILE);
+    let resume =
+        |repeat| format!("run load.yaml --sim --results-dir out --resume --repeat {repeat}");
+    run(&kperf, &resume(1)).assert_exit_code(0);
+    run(&kperf, &resume(2)).assert_exit_code(0);
+    modify(kperf.path("p.wasm"));
+    run(&kperf, &format!("{INSTALL} --force")).assert_exit_code(0);
+    assert_fails(
+        &kperf,
+        &resume(3),
+        2,
+        &["changed: the plugin hot_configmaps"],
+    );
+
+    // The journal of an earlier release lacks the digest.
+    let path = format!("out/{}", kperf_host::experiment::journal::FILE_NAME);
+    let journal = fs::read_to_string(kperf.path(&path)).unwrap();
+    let (head, rest) = journal.split_once("\"the plugin hot_configmaps\"").unwrap();
+    kperf.write(&path, &[head, rest.split_once(',').unwrap().1].concat());
+    assert_prints(&kperf, &resume(3), &["differ in plugin"]);
+}
+
+#[test]
 fn run_recognises_files_only_while_their_plugin_is_installed() {
     let kperf = kperf!();
     let example = repo_root().join("examples/benchmark-third-party/busy-watch.yaml");
