@@ -8,6 +8,7 @@ pub(super) mod source_map;
 mod unquoted_variables;
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -32,6 +33,8 @@ pub struct Document {
     pub(super) file: PathBuf,
     pub(super) value: Yaml,
     pub(super) warnings: Vec<Problem>,
+    /// By variable, a suffix for the problems of the values that refer to the variable.
+    pub(super) variable_hints: BTreeMap<String, String>,
     root: Option<Arc<Node>>,
 }
 
@@ -80,6 +83,7 @@ impl Document {
             file: file.to_owned(),
             value: value.unwrap_or_default(),
             warnings,
+            variable_hints: BTreeMap::new(),
             root: root.map(Arc::new),
         };
         if let Some(path) = unquoted_variables::find_split_call("", &document.value) {
@@ -110,6 +114,7 @@ impl Document {
             file: file.to_owned(),
             value: serde_yaml::to_value(value).unwrap_or_default(),
             warnings: Vec::new(),
+            variable_hints: BTreeMap::new(),
             root: None,
         }
     }
@@ -129,6 +134,7 @@ impl Document {
             file: self.file.clone(),
             value: self.value.get(key)?.clone(),
             warnings: Vec::new(),
+            variable_hints: self.variable_hints.clone(),
             root: root.map(Arc::new),
         })
     }
@@ -263,11 +269,16 @@ impl Document {
             }
             nearest = source_map::parent_path(ancestor);
         }
+        let mut message = message.into();
+        if let Some(Content::Scalar(scalar)) = self.find_node(path).map(|(_, node)| &node.content) {
+            let names = kperf_variables::used_in(&scalar.text, &Map::new()).into_iter();
+            message.extend(names.filter_map(|name| self.variable_hints.get(name).cloned()));
+        }
         Problem {
             file: Some(self.file.clone()),
             position,
             path: path.to_owned(),
-            message: message.into(),
+            message,
         }
     }
 }

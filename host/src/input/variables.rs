@@ -117,6 +117,7 @@ impl<'a> Format<'a> {
                     message =
                         format!("--speed sets the pace of a replay; for this file, it {message}");
                 }
+                message.extend(file_hint(name, &overrides));
                 let problem = flag_problem(message);
                 if kperf_variables::validate_name(name).is_err() {
                     return Err(problem.into());
@@ -130,6 +131,8 @@ impl<'a> Format<'a> {
         let mut written = read_values(&file, document)?;
         for (name, value) in &mut written {
             *value = keep_text(name, value.take(), &overrides, document);
+            let hint = file_hint(name, &overrides).map(|hint| (name.clone(), hint));
+            document.variable_hints.extend(hint);
         }
         let problem = |message: String| document.problem("variables", message);
         let values = nested::expand(&written).map_err(problem)?;
@@ -193,6 +196,15 @@ impl<'a> Format<'a> {
         };
         format!("cannot set the unknown variable `{name}`; {hint}")
     }
+}
+
+/// Returns a suffix for messages about a variable whose value comes from a file of `--variables`.
+fn file_hint(name: &str, overrides: &Overrides) -> Option<String> {
+    let item = overrides
+        .0
+        .iter()
+        .rfind(|item| item.path == ["variables", name])?;
+    (item.source() == "--variables").then(|| format!(" (`{name}` is set by {})", item.origin))
 }
 
 /// Adds the text that the user wrote for a variable: in its last override, or else in the file.
