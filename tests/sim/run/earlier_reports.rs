@@ -76,6 +76,7 @@ fn new_files_state_why_the_run_did_not_start() {
         "r.md",
         "-o",
         "r.html",
+        "--output=pushgateway=r.prom",
     ];
     let output = kperf
         .command(&command)
@@ -87,6 +88,11 @@ fn new_files_state_why_the_run_did_not_start() {
         let text = std::fs::read_to_string(kperf.path(file)).unwrap();
         assert!(text.contains("nowhere"), "{text}");
     }
+    let metrics = std::fs::read_to_string(kperf.path("r.prom")).unwrap();
+    assert!(
+        metrics.contains("kperf_run_result_info{outcome=\"unreachable\"} 1"),
+        "{metrics}"
+    );
 }
 
 #[test]

@@ -142,6 +142,10 @@ fn add_run_metrics(exposition: &mut Exposition, report: &report::Report) {
         exposition.gauge("kperf_run_plugin_info", help, labels, 1.0);
     }
 
+    let help = "Result of the run, as in the report; always 1. Only `passed` and `measured` (no thresholds) are successes.";
+    let labels = exporter_labels(exposition, &[("outcome", &report.answer.outcome)]);
+    exposition.gauge("kperf_run_result_info", help, labels, 1.0);
+
     let help = "Load generator status (certified = ok, suspect = degraded, invalid = saturated): 1 for the current status, otherwise 0.";
     let statuses = LoadGeneratorStatus::ALL
         .iter()
