@@ -3,10 +3,7 @@
 use kperf_report::{Metric, Report};
 use run_result::{experiment::Bound, names::metric::COMPONENT_RESTARTS};
 
-use crate::{
-    compare::metric_extraction::incomplete_share_of_cost, names::metric,
-    threshold::count_incomplete,
-};
+use crate::names::metric;
 
 /// Label of a metric for which only a bound is known. Its value is `above` or one of the constants below.
 pub const BOUND_LABEL: &str = "bound";
@@ -34,16 +31,6 @@ pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
 pub(crate) fn is_lower_bound(metric: &Metric, report: &Report) -> bool {
     matches!(metric.label(BOUND_LABEL), None | Some(AT_LEAST | PARTIAL))
         && bound_of(metric, report).is_some()
-}
-
-/// True for a cost per object whose run, or whose step of a search, has unfinished objects. No label marks this lower bound.
-pub(crate) fn is_incomplete_cost(metric: &Metric, report: &Report) -> bool {
-    let part = metric.label("part");
-    incomplete_share_of_cost(|name| metric.name == name, report) > 0.0
-        && report.distributions.iter().any(|latency| {
-            (part.is_none() || latency.label("part") == part)
-                && count_incomplete(latency, report) > 0
-        })
 }
 
 /// True if a restart explains the bound of a metric. It does not explain the bound of the number of restarts.

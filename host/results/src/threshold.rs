@@ -71,8 +71,7 @@ pub use load_metric_names::{
 pub(crate) use load_scope::is_load_distribution;
 pub use load_scope::{add_load_distributions, load_distributions};
 pub(crate) use missing_samples::{
-    MissingKind, MissingWork, Population, count_incomplete, missing_sample_documents,
-    never_sent_ratio,
+    MissingKind, MissingWork, Population, missing_sample_documents, never_sent_ratio,
 };
 pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};

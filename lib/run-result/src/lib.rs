@@ -8,6 +8,7 @@ mod generator_state;
 mod impact;
 mod invalid_measurement;
 pub mod legacy_messages;
+pub mod missing_objects;
 pub mod names;
 pub mod network;
 pub mod rates;
@@ -61,6 +62,9 @@ pub fn has_finding(report: &Report, code: &str) -> bool {
 /// The entry of a report's `environment` that marks a run of `kperf-host check`.
 pub const CHECK_KEY: &str = "check";
 
+/// The entry of a report's `environment` that names one of the several runs of a command, such as `2-writes`.
+pub const INPUT_NAME_KEY: &str = "input_name";
+
 /// Ends the description and the names of the reads of a check that may not create objects.
 pub const READ_ONLY_SUFFIX: &str = " (read-only)";
 
@@ -84,6 +88,11 @@ pub fn format_with_bound(metric: &Metric, format: fn(f64, &str) -> String) -> St
         _ => "",
     };
     format!("{sign}{}", format(metric.value, &metric.unit))
+}
+
+/// Like [`format_with_bound`], for a metric that may be a cost per object.
+pub fn format_cost(metric: &Metric, report: &Report, format: fn(f64, &str) -> String) -> String {
+    missing_objects::cost_sign(metric, report).to_owned() + &format_with_bound(metric, format)
 }
 
 /// Returns the run, or the statistic over many runs, that a metric of a merged report describes. Returns `None` if all runs

@@ -12,7 +12,7 @@ use run_result::{
     comparison::RowKind,
     expected_statuses,
     experiment::Bound,
-    names::metric::{COMPONENT_CPU_PER_OBJECT, COMPONENT_MEMORY_PER_OBJECT},
+    missing_objects::{COSTS_PER_OBJECT, count_incomplete},
     rates::{Rates, measured},
     workflow::{self, Workflow},
 };
@@ -33,7 +33,7 @@ use crate::{
     names::{code, metric},
     series_aggregation::sum_by_name,
     terminal_summary::number_format::labels as format_labels,
-    threshold::{Population, count_incomplete},
+    threshold::Population,
     user_results::is_user_result,
 };
 
@@ -229,13 +229,7 @@ pub(super) fn has_success(report: &Report) -> bool {
 
 /// For a cost per object, see [`Sample::incomplete_share`]. `is_metric` tests whether the metric has a given name.
 pub(crate) fn incomplete_share_of_cost(is_metric: impl Fn(&str) -> bool, report: &Report) -> f64 {
-    let costs = [
-        metric::CONTROLLER_CPU_PER_OBJECT,
-        metric::CONTROLLER_REQUESTS_PER_OBJECT,
-        COMPONENT_CPU_PER_OBJECT,
-        COMPONENT_MEMORY_PER_OBJECT,
-    ];
-    match costs.iter().any(|name| is_metric(name.as_str())) {
+    match COSTS_PER_OBJECT.into_iter().any(is_metric) {
         true => incomplete_share(report),
         false => 0.0,
     }

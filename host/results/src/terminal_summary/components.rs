@@ -3,13 +3,12 @@
 use kperf_report::Report;
 use run_result::{
     component::{Column, Component, STATISTICS},
-    format_with_bound,
+    format_cost, format_with_bound,
     names::metric,
 };
 
 use super::{
     layout::{Layout, Row, Table, Tone},
-    metrics::cost_sign,
     number_format::{self, NO_VALUE},
 };
 
@@ -29,9 +28,7 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     ];
     let rows = components.iter().map(|component| {
         let cell = |(_, name, statistic): Column| match component.metric(name, statistic) {
-            Some(metric) => {
-                cost_sign(metric, report).to_owned() + &format_with_bound(metric, format_value)
-            }
+            Some(metric) => format_cost(metric, report, format_value),
             None => NO_VALUE.to_owned(),
         };
         let mut row = Row::new(component.title(), columns.map(cell));

@@ -9,11 +9,7 @@ use super::{
     layout::{Layout, Row, Table},
     network, number_format, runners, server_metrics,
 };
-use crate::{
-    lower_bound::{BOUND_LABEL, is_incomplete_cost},
-    names::metric,
-    user_results::is_user_result,
-};
+use crate::{names::metric, user_results::is_user_result};
 
 const MAX_METRICS: usize = 12;
 const MAX_METRICS_PER_NAME: usize = 4;
@@ -137,7 +133,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         })
         .take(out.limit(MAX_METRICS))
         .map(|metric| {
-            let value = cost_sign(metric, report).to_owned()
+            let value = run_result::missing_objects::cost_sign(metric, report).to_owned()
                 + &number_format::value(metric.value, &metric.unit);
             Row::new(namer.name(&metric.name, &metric.labels), [value])
         })
@@ -146,14 +142,6 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     out.table(&Table::new("Metrics", &["value"], rows));
     out.omitted(metrics.len(), shown);
     out.end_block();
-}
-
-/// Marks a cost per object that is a lower bound, unless a label already marks the value.
-pub(super) fn cost_sign(metric: &Metric, report: &Report) -> &'static str {
-    match metric.label(BOUND_LABEL) {
-        None if is_incomplete_cost(metric, report) => "≥ ",
-        _ => "",
-    }
 }
 
 /// True if a distribution or metric covers only a subset of the objects.

@@ -19,7 +19,7 @@ use run_result::{
 pub(crate) use self::{
     missing_work::{MissingKind, MissingWork},
     never_sent::{never_sent_ratio, never_started_ratio},
-    objects::{count_incomplete, missing_sample_documents},
+    objects::missing_sample_documents,
 };
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{

@@ -4,7 +4,7 @@ use kperf_sdk::report::{Metric, Report};
 use maud::{Markup, html};
 use run_result::{
     component::{COLUMNS, Component, STATISTICS},
-    format_with_bound,
+    format_cost,
 };
 
 use crate::{
@@ -25,18 +25,24 @@ pub(crate) fn render(report: &Report) -> Markup {
         usage.push((title, metrics.to_vec()));
     }
     html! {
-        (metric_table("Components", "Component", &COLUMNS.map(|(header, ..)| header), &usage))
-        (metric_table("Component metrics", "Metric", &STATISTICS, &named))
+        (metric_table("Components", "Component", &COLUMNS.map(|(header, ..)| header), &usage, report))
+        (metric_table("Component metrics", "Metric", &STATISTICS, &named, report))
     }
 }
 
 /// Omits the columns without values.
-fn metric_table(title: &str, name_header: &str, headers: &[&str], rows: &[Row<'_>]) -> Markup {
+fn metric_table(
+    title: &str,
+    name_header: &str,
+    headers: &[&str],
+    rows: &[Row<'_>],
+    report: &Report,
+) -> Markup {
     let has_values = |column: &usize| rows.iter().any(|(_, metrics)| metrics[*column].is_some());
     let columns = || (0..headers.len()).filter(has_values);
     let rows = rows.iter().map(|(name, metrics)| {
         let cells = columns().map(|column| match metrics[column] {
-            Some(metric) => Cell::new(metric.value, format_with_bound(metric, format_value)),
+            Some(metric) => Cell::new(metric.value, format_cost(metric, report, format_value)),
             None => Cell::value(None, ""),
         });
         (name.clone(), cells.collect())

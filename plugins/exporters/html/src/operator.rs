@@ -1,7 +1,7 @@
 //! The summary tiles of an operator benchmark.
 
 use kperf_sdk::report::Report;
-use run_result::names::metric;
+use run_result::{missing_objects::cost_sign, names::metric};
 
 use crate::{
     tiles::Tile,
@@ -70,7 +70,8 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         // "objects/s" does not fit a tile.
         let unit = metric.unit.trim_start_matches("objects-");
         let detail = metric.label("bound").map_or(detail, |_| "only a bound");
-        Some(Tile::new(title, format_value(metric.value, unit), detail))
+        let value = cost_sign(metric, report).to_owned() + &format_value(metric.value, unit);
+        Some(Tile::new(title, value, detail))
     }));
     Some(tiles)
 }

@@ -7,7 +7,7 @@ use run_result::{Breakdown, Impact, names::metric, rates::Rates, user, workflow}
 use crate::{
     comparison,
     table::{Cell, table},
-    units::{format_nanos, plain_name},
+    units::{format_nanos, format_value, plain_name},
 };
 
 /// Percentile columns of every latency table.
@@ -152,7 +152,10 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .filter(|metric| !run_result::component::covers(metric))
         .take(MAX_METRICS)
         .map(|metric| {
-            let cell = Cell::value(Some(metric.value), &metric.unit);
+            let cell = Cell::new(
+                metric.value,
+                run_result::format_cost(metric, report, format_value),
+            );
             let name = plain_name(&metric.name);
             (with_labels(&name, &metric.labels), vec![cell])
         })

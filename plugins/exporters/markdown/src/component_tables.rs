@@ -12,6 +12,11 @@ use crate::{
 };
 
 pub(crate) fn write(report: &Report, document: &mut Document) {
+    let cell = |metric: Option<&Metric>| {
+        metric
+            .map(|metric| run_result::format_cost(metric, report, inline::value))
+            .unwrap_or_default()
+    };
     let (mut usage, mut named) = (Vec::new(), Vec::new());
     for component in Component::from_report(report) {
         let title = [inline::code(&component.title())];
@@ -26,9 +31,4 @@ pub(crate) fn write(report: &Report, document: &mut Document) {
     document.table("Components", &columns, &usage);
     let columns = [&title[..], &[Text("Metric")], &STATISTICS.map(Number)].concat();
     document.table("Component metrics", &columns, &named);
-}
-
-fn cell(metric: Option<&Metric>) -> String {
-    let text = metric.map(|metric| run_result::format_with_bound(metric, inline::value));
-    text.unwrap_or_default()
 }

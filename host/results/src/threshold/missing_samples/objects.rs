@@ -2,12 +2,11 @@
 
 use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
 use kperf_report::{Distribution, Document, EndState, Report, labels};
+use run_result::missing_objects::{INFERRED_LABEL, descriptions};
 
 use super::{MAJORITY, Population};
 use crate::names::{code, metric};
 
-/// Marks a document whose descriptions do not come from the benchmark.
-const INFERRED_LABEL: &str = "inferred";
 /// The labels of this document select the distributions that a benchmark has computed from the timestamps of objects.
 const WHOLE_SECONDS_DOCUMENT: &str = "whole-seconds";
 
@@ -87,18 +86,6 @@ fn has_whole_seconds(latency: &Distribution, report: &Report) -> bool {
         && extremes.iter().all(|ns| ns.is_multiple_of(1_000_000_000))
 }
 
-/// Counts the missing samples of a distribution, except for objects that are known to have finished without a timestamp.
-pub(crate) fn count_incomplete(latency: &Distribution, report: &Report) -> u64 {
-    let population = Population::from_distribution(latency, report);
-    let is_inferred = |document: &Document| {
-        document.name == DOCUMENT && document.labels.contains_key(INFERRED_LABEL)
-    };
-    match population.is_cause_unknown || report.documents.iter().any(is_inferred) {
-        true => latency.missing,
-        false => latency.missing.saturating_sub(population.untimed),
-    }
-}
-
 /// Returns documents that describe all missing samples and the resolution of a report, so that merging changes neither.
 pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
     let lacking = report
@@ -131,16 +118,4 @@ pub(crate) fn missing_sample_documents(report: &Report) -> Vec<Document> {
         text: serde_json::to_string(&inferred).unwrap_or_default(),
     });
     existing.cloned().chain(added).collect()
-}
-
-/// A merged report has one description for each run.
-fn descriptions(latency: &Distribution, report: &Report) -> Vec<MissingSamples> {
-    report
-        .documents
-        .iter()
-        .filter(|document| document.name == DOCUMENT)
-        .filter_map(|document| serde_json::from_str::<Vec<MissingSamples>>(&document.text).ok())
-        .flatten()
-        .filter(|missing| missing.distribution == latency.name && missing.labels == latency.labels)
-        .collect()
 }

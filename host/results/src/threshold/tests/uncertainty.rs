@@ -370,7 +370,9 @@ fn untimed_objects_may_be_fast() {
 
 #[test]
 fn untimed_objects_are_not_errors() {
-    let errors = |report: &Report| count_incomplete(&report.distributions[0], report);
+    let errors = |report: &Report| {
+        run_result::missing_objects::count_incomplete(&report.distributions[0], report)
+    };
     assert_eq!(errors(&object_report(4, 6, serde_json::json!({}))), 0);
     let stuck = serde_json::json!({"unfinished": 1, "pending": {"100": 2}});
     assert_eq!(errors(&object_report(4, 6, stuck)), 3);
