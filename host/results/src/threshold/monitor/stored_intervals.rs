@@ -8,7 +8,11 @@ use std::{
 
 use kperf_engine::phase_result::{Counters, Interval, Series, counter};
 use kperf_report::{self as report, Report, Threshold};
-use run_result::rates::is_concurrent;
+use run_result::{
+    names::metric,
+    rates::{has_workflows, is_concurrent},
+    workflow::NAME_LABEL,
+};
 
 use super::Monitor;
 use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
@@ -25,7 +29,9 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let is_longer = |length: &Duration| length.saturating_sub(*length / 10) > window;
     let differs = |a: Duration, b: Duration| a.abs_diff(b) > a.min(b) / 2;
     let lack = match median {
-        None => Some("the report has no intervals, as after a merge of consecutive runs"),
+        None => Some(
+            "the report has no intervals, as after a merge of runs that did not start together",
+        ),
         Some(_) if has_requests_without_intervals(report, spec) => Some(
             "the report has no intervals for some of the requests, such as those of bulk operations",
         ),
@@ -65,7 +71,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
         replay_concurrent_loads(report, &mut monitor, &kind_of);
     } else {
         for stored in &report.intervals {
-            monitor.observe(&interval(stored), &kind_of, false);
+            monitor.observe(&interval(stored, report), &kind_of, false);
         }
     }
     let earlier = report.thresholds.len();
@@ -148,14 +154,36 @@ fn replay_concurrent_loads(
         let load = *loads
             .entry(&stored.phase)
             .or_insert_with(|| monitor.start_load());
-        monitor.observe_load(load, &interval(stored), kind_of, false);
+        monitor.observe_load(load, &interval(stored, report), kind_of, false);
         if index == last_indices[&stored.phase] {
             monitor.end_load(load, kind_of, false);
         }
     }
 }
 
-fn interval(stored: &report::Interval) -> Interval {
+/// Stored intervals have no workflows. Derives only whether each workflow can have finished its first iteration.
+fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
+    let Some(phase) = report
+        .phases
+        .iter()
+        .find(|phase| phase.name == stored.phase && has_workflows(phase))
+    else {
+        return Vec::new();
+    };
+    let elapsed = Duration::from_micros(stored.start_unix_us.saturating_sub(phase.start_unix_us))
+        + Duration::from_nanos(stored.length_ns);
+    report
+        .distributions
+        .iter()
+        .filter(|latency| latency.name == metric::WORKFLOW)
+        .map(|latency| Series {
+            succeeded: (elapsed >= Duration::from_nanos(latency.times.min_ns)).into(),
+            ..Series::empty(latency.label(NAME_LABEL).unwrap_or_default())
+        })
+        .collect()
+}
+
+fn interval(stored: &report::Interval, report: &Report) -> Interval {
     let series = stored.series.iter().map(|series| Series {
         sent: series.sent.min(MAX_COUNT),
         succeeded: series.succeeded.min(MAX_COUNT),
@@ -175,9 +203,9 @@ fn interval(stored: &report::Interval) -> Interval {
         start: UNIX_EPOCH + Duration::from_micros(stored.start_unix_us),
         length: Duration::from_nanos(stored.length_ns),
         series: series.collect(),
-        workflows: Vec::new(),
+        workflows: workflows(stored, report),
         counters: parse_counters(&stored.counters),
-        in_flight: 0,
+        in_flight: stored.counters.get("in_flight").copied().unwrap_or(0),
         max_send_lag: Duration::ZERO,
     }
 }

@@ -115,6 +115,33 @@ fn wait_for_the_first_response_does_not_lower_the_throughput_of_a_window() {
 }
 
 #[test]
+fn ramp_up_of_a_workflow_does_not_lower_the_rate_of_a_window() {
+    let second = |sent, succeeded, finished_iterations| Interval {
+        workflows: vec![series("flow", finished_iterations, 0, 2000)],
+        in_flight: 40,
+        ..interval(vec![Series {
+            sent,
+            ..series("flow/get", succeeded, 0, 1)
+        }])
+    };
+    let [thinking, stalled, steady, slow] = [(20, 20, 0), (10, 0, 0), (60, 60, 20), (30, 30, 10)]
+        .map(|(sent, succeeded, iterations)| vec![second(sent, succeeded, iterations); 3]);
+    for (start, end, passes) in [
+        (&thinking, &steady, true),
+        (&stalled, &steady, false),
+        (&thinking, &slow, false),
+    ] {
+        for rate in ["request_throughput", "achieved_rate"] {
+            let result = result(
+                &format!("{rate} > 55 over 2s"),
+                &[start.clone(), end.clone()],
+            );
+            assert_eq!(result.passed, passes, "{result:?}");
+        }
+    }
+}
+
+#[test]
 fn failures_count_as_slow_unless_an_error_threshold_limits_them() {
     let latency = "response p99 < 1s over 1s abort";
     for (failed, expressions, aborts) in [

@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kperf_engine::phase_result::{Counters, Interval, counter};
 
-use super::in_flight::{InFlight, Waiting};
+use super::{
+    in_flight::{InFlight, Waiting},
+    target::finished,
+};
 use crate::estimate::MIN_LAG;
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
@@ -13,6 +16,8 @@ pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
     pub(super) starts_phase: bool,
+    /// True while the first iterations of a workflow think, so that its later steps are not yet due.
+    pub(super) is_ramping_up: bool,
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
@@ -46,6 +51,8 @@ struct PhaseState {
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
+    /// The workflows of the first interval that have not finished an iteration.
+    starting_workflows: BTreeSet<String>,
     requests: InFlight,
     iterations: InFlight,
 }
@@ -64,6 +71,11 @@ impl Timeline {
         if starts_phase {
             self.phase = PhaseState {
                 name: Some(interval.phase.clone()),
+                starting_workflows: interval
+                    .workflows
+                    .iter()
+                    .map(|workflow| workflow.name.clone())
+                    .collect(),
                 ..PhaseState::default()
             };
         }
@@ -103,15 +115,27 @@ impl Timeline {
 
         let start = self.elapsed;
         self.elapsed = start.saturating_add(interval.length);
+        let waiting_requests = phase.requests.update(&interval.series, self.elapsed);
+        let counts = waiting_requests.iter().map(|waiting| waiting.count);
+        let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
+        let is_ramping_up = is_thinking && !phase.starting_workflows.is_empty();
+        for workflow in interval
+            .workflows
+            .iter()
+            .filter(|workflow| finished(workflow) > 0)
+        {
+            phase.starting_workflows.remove(&workflow.name);
+        }
         Step {
             start,
             end: self.elapsed,
             starts_phase,
+            is_ramping_up,
             sending,
             pause,
             ends_in_pause: overrun >= MIN_LAG,
             tolerance: self.interval / 10,
-            waiting_requests: phase.requests.update(&interval.series, self.elapsed),
+            waiting_requests,
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),
             phases: vec![(phase.series_names.clone(), interval.counters.clone())],
         }

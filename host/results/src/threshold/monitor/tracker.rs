@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     estimate::{Decision, MissingCause, Uncertainty},
-    names::code,
+    names::{code, metric},
     report_builder,
     terminal_summary::number_format,
     threshold::{Evaluation, ThresholdSpec, missing_samples::Failures},
@@ -114,6 +114,8 @@ pub(super) struct Tracker {
     tolerance: Duration,
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
+    /// True if all intervals of the phase so far were skipped.
+    is_ramping_up: bool,
     worst: Option<WindowResult>,
 }
 
@@ -136,6 +138,7 @@ impl Tracker {
             waiting: Vec::new(),
             tolerance: Duration::ZERO,
             deferred: None,
+            is_ramping_up: true,
             worst: None,
         }
     }
@@ -192,6 +195,12 @@ impl Tracker {
             series,
             counters,
         };
+        self.is_ramping_up = (self.is_ramping_up || step.starts_phase)
+            && step.is_ramping_up
+            && self.lacks_only_later_steps(&slice);
+        if self.is_ramping_up {
+            return None;
+        }
         match self.deferred.take() {
             Some(mut deferred) => {
                 deferred.append(&slice);
@@ -203,6 +212,21 @@ impl Tracker {
             }
             None => self.add(slice),
         }
+    }
+
+    /// True if a request rate is below its limit, although no request has failed, stalled or been dropped.
+    fn lacks_only_later_steps(&self, slice: &Slice) -> bool {
+        let spec = &self.spec;
+        let is_min_request_rate =
+            spec.is_rate() && !spec.is_upper_bound() && !spec.is_on(metric::ITERATION_RATE);
+        is_min_request_rate
+            && slice.series.failed == 0
+            && slice
+                .counters
+                .get(counter::DROPPED)
+                .is_none_or(|count| *count == 0)
+            && self.waiting.iter().all(|waiting| waiting.age.is_zero())
+            && !spec.evaluate(&self.target.report(slice)).is_within_limit()
     }
 
     /// Evaluates the last interval, if it was deferred.
