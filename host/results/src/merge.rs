@@ -6,6 +6,7 @@
 
 mod accumulator;
 mod active_periods;
+mod consecutive_windows;
 mod intervals;
 mod latency_breakdown;
 mod metadata;
@@ -23,7 +24,7 @@ mod worst_thresholds;
 use std::{collections::HashMap, iter::once};
 
 use anyhow::bail;
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Report, Threshold};
 
 use self::{accumulator::Accumulator, parse_and_validate::ValidatedReport, profile_check::Profile};
 pub use self::{
@@ -31,7 +32,7 @@ pub use self::{
     runner_summaries::{DEFAULT_MAX_RUNNERS, GROUP_KEY, RunnerSummary},
     threshold_evaluation::EvaluatedReport,
 };
-use crate::{names::code, overall_result::ConclusionInputs};
+use crate::{names::code, overall_result::ConclusionInputs, threshold::ThresholdSpec};
 
 /// Maximum number of missing runners that are listed by name.
 const MAX_LISTED_MISSING: usize = 100;
@@ -44,6 +45,8 @@ pub struct Options {
     pub raw_data: bool,
     /// ID of the merged run. By default it is derived from the IDs of the input runs.
     pub run_id: Option<String>,
+    /// The thresholds that will be passed to [`Merged::evaluate`]. Their windows need the intervals of each run.
+    pub thresholds: Vec<ThresholdSpec>,
 }
 
 #[derive(Debug)]
@@ -54,6 +57,10 @@ pub struct Merged {
     pub runners: Vec<RunnerSummary>,
     /// The effect of the individual runs' results on the result of the merged report.
     pub conclusion_inputs: ConclusionInputs,
+    /// The worst window of any run, for [`Options::thresholds`]. Empty if runs overlap.
+    windows: Vec<Threshold>,
+    /// True for mixed runs whose thresholds differ, and thus do not apply to each other's requests.
+    has_separate_thresholds: bool,
 }
 
 /// A report that could not be merged. It has no effect on the merged data.
@@ -120,7 +127,7 @@ impl Merger {
             }
             self.record_run_ids(runner, &report)?;
             self.accumulator
-                .add(runner, report, &decoded, self.options.raw_data);
+                .add(runner, report, &decoded, &self.options);
             Ok(())
         });
         added.map_err(|error| RejectedReport {
@@ -166,8 +173,7 @@ impl Merger {
             );
             self.missing.push(missing_finding(message));
         }
-        (self.report_count() > 0)
-            .then(|| self.accumulator.finish(self.options.run_id, self.missing))
+        (self.report_count() > 0).then(|| self.accumulator.finish(self.options, self.missing))
     }
 }
 

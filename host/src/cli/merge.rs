@@ -9,7 +9,10 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
-use kperf_results::merge::{self, Merged, Options, merge_all};
+use kperf_results::{
+    merge::{self, Merged, Options, merge_all},
+    threshold::ThresholdSpec,
+};
 
 use crate::{
     cli::{
@@ -40,7 +43,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .iter()
         .filter(|output| !(output.is_builtin && output.writes_whole_report()));
     output_flags::protect_inputs(conversions, &files)?;
-    let merged = merge_files(&files, args, live)?;
+    let merged = merge_files(&files, &extra_thresholds, args, live)?;
     let inputs = merged.conclusion_inputs.clone();
     let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;
     let exports = Exporters::start(outputs, &report.run_id)?;
@@ -51,11 +54,17 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
 }
 
 /// Merges the files and prints those that cannot be merged. Such files are an error unless `--skip-bad` is set.
-fn merge_files(files: &[PathBuf], args: &MergeArgs, live: &LiveView) -> Result<Merged, ExitError> {
+fn merge_files(
+    files: &[PathBuf],
+    thresholds: &[ThresholdSpec],
+    args: &MergeArgs,
+    live: &LiveView,
+) -> Result<Merged, ExitError> {
     let options = Options {
         mixed: args.mixed,
         raw_data: args.output.raw_data,
         run_id: None,
+        thresholds: thresholds.to_vec(),
     };
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
     let name = |path: &PathBuf| path.display().to_string();

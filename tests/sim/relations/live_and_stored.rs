@@ -96,3 +96,71 @@ fn stored_report_of_a_rejected_configuration_has_exit_code_2() {
         assert!(output.stdout.ends_with(expected), "{command}: {output:?}");
     }
 }
+
+#[test]
+fn merge_of_consecutive_runs_has_their_threshold_results() {
+    let kperf = binary();
+    for (name, node, threshold, code) in [
+        ("good", "node-1", "errors count < 1", 0),
+        ("again", "node-1", "errors count < 1", 0),
+        ("tolerant", "absent", "errors ratio < 90%", 0),
+        ("strict", "absent", "errors ratio < 30%", 3),
+    ] {
+        let requests = ["node-1", node]
+            .map(|node| json!({"request": {"path": format!("/api/v1/nodes/{node}")}}));
+        let specs = requests.map(|request| json!({"total": 3, "requests": [request]}));
+        kperf.write(
+            "load.yaml",
+            &json!({"version": 1, "specs": specs}).to_string(),
+        );
+        let output = format!("--output={name}.json");
+        kperf
+            .run(&[
+                "run",
+                "load.yaml",
+                "--sim=nodes=2,pods=0",
+                "--threshold",
+                threshold,
+                &output,
+            ])
+            .assert_exit_code(code);
+    }
+    let window = "--threshold=errors ratio < 30% over 1m";
+    for (arguments, result) in [
+        (&["again.json", window][..], "PASS"),
+        (&["tolerant.json", "--mixed", window], "FAIL"),
+        (&["tolerant.json", "--mixed"], "PASS"),
+        (&["strict.json", "--mixed"], "FAIL  errors ratio < 30%"),
+        (
+            &["tolerant.json", "--mixed", "--threshold=errors count < 1"],
+            "FAIL",
+        ),
+    ] {
+        let output = kperf.run(&[&["merge", "good.json"], arguments].concat());
+        assert!(output.stdout.contains(result), "{arguments:?}: {output:?}");
+        output.assert_exit_code(if result == "PASS" { 0 } else { 3 });
+    }
+}
+
+#[test]
+fn every_output_marks_the_cost_of_unfinished_objects_as_a_lower_bound() {
+    let kperf = binary();
+    let mut report = super::stored_reports::read("load");
+    report["metrics"] = json!([{"name": "component_cpu_per_object", "value": 0.123, "unit": "seconds", "labels": {"component": "manager"}}]);
+    for missing in [0, 5] {
+        report["distributions"] = json!([{"name": "create_to_ready", "times": report["overall"]["response_time"], "missing": missing}]);
+        kperf.write("r.json", &report.to_string());
+        for command in [
+            "report r.json",
+            "report r.json -o html",
+            "report r.json -o markdown",
+        ] {
+            let output = kperf.run(&Vec::from_iter(command.split(' ')));
+            assert_eq!(
+                output.stdout.contains("≥ 123"),
+                missing > 0,
+                "{command}: {output:?}"
+            );
+        }
+    }
+}

@@ -9,8 +9,9 @@ use kperf_report::{
 use run_result::{InvalidMeasurement, ThresholdRow, rates::total_length_ns};
 
 use super::{
-    Merged,
+    Merged, Options,
     active_periods::ActivePeriods,
+    consecutive_windows,
     intervals::Intervals,
     latency_breakdown::MeanBreakdown,
     metadata::{DistinctValues, Findings, MergedLabels, WorstStatus},
@@ -49,6 +50,7 @@ pub(super) struct Accumulator {
     versions: DistinctValues<4>,
     plugins: Vec<Plugin>,
     thresholds: WorstThresholds,
+    windows: WorstThresholds,
     outcomes: Outcomes,
     periods: ActivePeriods,
     /// True if the length of a run differs from the total length of its phases.
@@ -75,7 +77,7 @@ impl Accumulator {
         runner: &str,
         mut report: Report,
         decoded: &DecodeCache,
-        keeps_raw: bool,
+        options: &Options,
     ) {
         let summary = RunnerSummary::new(runner, &report);
         let group = group_id(&report).to_owned();
@@ -85,6 +87,7 @@ impl Accumulator {
             .extend(missing_sample_documents(&report));
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
+        report.environment.remove(run_result::INPUT_NAME_KEY);
         self.environment.add_all(runner, &report.environment);
         self.servers.add(runner, &report.server);
         self.versions.add(runner, &report.host_version);
@@ -105,6 +108,8 @@ impl Accumulator {
                 self.findings.add(runner, finding.clone());
             }
         }
+        consecutive_windows::evaluate(runner, &mut report, &options.thresholds);
+        self.windows.add(runner, &report);
         // The results of workflows are recomputed from the merged phases.
         report
             .metrics
@@ -130,7 +135,7 @@ impl Accumulator {
         }
         let mut occurrences: HashMap<String, usize> = HashMap::new();
         for mut phase in report.phases {
-            if !keeps_raw {
+            if !options.raw_data {
                 self.has_discarded_raw |= phase.raw.take().is_some();
             }
             let occurrence = occurrences.entry(phase.name.clone()).or_default();
@@ -143,11 +148,7 @@ impl Accumulator {
     }
 
     /// Builds the merged report. `missing_reports` are the findings about missing reports.
-    pub(super) fn finish(
-        mut self,
-        run_id: Option<String>,
-        missing_reports: Vec<Finding>,
-    ) -> Merged {
+    pub(super) fn finish(mut self, options: Options, missing_reports: Vec<Finding>) -> Merged {
         if self.has_gaps() && self.groups.len() > 1 {
             self.intervals.discard_consecutive();
         }
@@ -186,6 +187,10 @@ impl Accumulator {
         metrics.extend(self.breakdown.finish());
         metrics.extend(workflow_results::run_metrics(&merged_phases));
         findings.extend(derived_findings(&overall, &merged_phases));
+        let has_separate_thresholds =
+            options.mixed && self.groups.len() > 1 && self.thresholds.differ_between_runs;
+        let (mut windows, _) = self.windows.finish();
+        windows.retain(|_| reports > 1 && self.periods.count() == reports);
         let (thresholds, own_thresholds) = self.thresholds.finish();
         findings.extend(own_thresholds.findings);
 
@@ -202,7 +207,9 @@ impl Accumulator {
         let start_unix_us = self.periods.start_unix_us();
         let report = Report {
             schema: SCHEMA.to_owned(),
-            run_id: run_id.unwrap_or_else(|| merged_run_id(start_unix_us, &self.runners)),
+            run_id: options
+                .run_id
+                .unwrap_or_else(|| merged_run_id(start_unix_us, &self.runners)),
             host_version: env!("CARGO_PKG_VERSION").to_owned(),
             description: self.descriptions.joined(),
             labels: self.labels.finish(),
@@ -240,6 +247,8 @@ impl Accumulator {
             report,
             runners,
             conclusion_inputs: self.outcomes.finish(),
+            windows,
+            has_separate_thresholds,
         }
     }
 

@@ -50,6 +50,11 @@ impl ActivePeriods {
         self.ranges.iter().map(|(start, end)| end - start).sum()
     }
 
+    /// The number of disjoint periods.
+    pub(super) fn count(&self) -> usize {
+        self.ranges.len()
+    }
+
     /// True if there was a gap in which no runner was active.
     pub(super) fn has_gaps(&self) -> bool {
         self.ranges.len() > 1

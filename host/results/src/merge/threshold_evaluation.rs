@@ -39,6 +39,19 @@ impl Merged {
         let mut stored = Vec::new();
         let mut not_passed = report.thresholds.clone();
         not_passed.retain(|threshold| !threshold.passed && count > 1);
+        // These results are added last, so that the error threshold of one run does not excuse the failures of another.
+        let separate = Vec::from_iter(report.thresholds.extract_if(.., |own| {
+            self.has_separate_thresholds
+                && thresholds
+                    .iter()
+                    .all(|spec| spec.expression() != own.expression)
+        }));
+        if !separate.is_empty() {
+            let message = "the runs have different thresholds, so each threshold keeps the worst result of its own runs; use --threshold to evaluate the merged data";
+            report
+                .findings
+                .push(Finding::warning(code::MERGE_THRESHOLD, message));
+        }
         for threshold in std::mem::take(&mut report.thresholds) {
             match ThresholdSpec::parse(&threshold.expression) {
                 // The merged metrics do not show that one of the runs lacks a value.
@@ -81,6 +94,12 @@ impl Merged {
             // The load has ended, so an abort makes no difference.
             if spec.options().window.is_none() {
                 specs.push(spec);
+            } else if let Some(worst) = self
+                .windows
+                .iter()
+                .find(|worst| worst.expression == spec.expression())
+            {
+                stored.push(worst.clone());
             } else {
                 stored.push(threshold::evaluate_stored_intervals(&mut report, &spec));
             }
@@ -92,6 +111,7 @@ impl Merged {
         };
         evaluated.evaluate();
         evaluated.warn_about_pooled_passes(&not_passed);
+        evaluated.report.thresholds.extend(separate);
         evaluated
     }
 }

@@ -1,6 +1,6 @@
 //! Keeps the worst result of each threshold of the merged runs.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use kperf_report::{Finding, Report, Threshold};
 use run_result::{ThresholdRow, ThresholdStatus};
@@ -13,10 +13,22 @@ pub(super) struct WorstThresholds {
     by_expression: OrderedMap<String, Option<(ThresholdStatus, Threshold)>>,
     /// A benchmark's own thresholds, keyed by name, and by occurrence for thresholds with the same name.
     by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, Finding)>>,
+    first_expressions: Option<BTreeSet<String>>,
+    pub(super) differ_between_runs: bool,
 }
 
 impl WorstThresholds {
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
+        let expressions = BTreeSet::from_iter(
+            report
+                .thresholds
+                .iter()
+                .map(|threshold| threshold.expression.clone()),
+        );
+        let first = self
+            .first_expressions
+            .get_or_insert_with(|| expressions.clone());
+        self.differ_between_runs |= *first != expressions;
         let mut occurrences: HashMap<String, usize> = HashMap::new();
         for row in ThresholdRow::from_report(report) {
             if let Some(finding) = row.finding {

@@ -141,6 +141,7 @@ impl ReportCollector {
                 raw_data: plan.raw_data,
                 // The shares of the runners differ by rounding.
                 mixed: plan.total_load.is_some(),
+                ..Options::default()
             }),
             runners: Vec::new(),
             clock_offsets: Vec::new(),
