@@ -237,6 +237,9 @@ pub struct Change {
     pub verdict: Verdict,
     /// Whether the regression fails the gate.
     pub exceeds_tolerance: bool,
+    /// Whether the gate can neither confirm nor rule out a regression beyond the tolerance.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inconclusive: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

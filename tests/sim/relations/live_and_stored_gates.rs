@@ -237,3 +237,51 @@ fn table_and_comparison_agree_on_runs_with_errors() {
         },
     );
 }
+
+#[test]
+fn table_and_comparison_agree_on_expected_rejections() {
+    let rows = [(0, 0), (50, 3)];
+    check_rows(&rows, &rows, |&(percent, code), violations| {
+        let kperf = binary();
+        stored_reports::write_versions(&kperf, 1.0, 0.02, |report| {
+            let percent = 10 + percent * u64::from(report["labels"]["version"] == "b");
+            let series = &mut report["phases"][0]["overall"];
+            series["counters"]["status_403"] =
+                json!(series["sent"].as_u64().unwrap() * percent / 100);
+        });
+        for command in [
+            "compare a b",
+            "report a b --by=version --baseline=version=a",
+        ] {
+            let (actual, _) = run(&kperf, &Vec::from_iter(command.split(' ')), violations);
+            violations.require_eq(command, actual, Some(code));
+        }
+    });
+}
+
+#[test]
+fn junit_passes_only_the_columns_that_the_gate_has_decided() {
+    let rows = [
+        (0.01, "--fail-on-inconclusive", "</testcase"),
+        (1.0, "--fail-on-inconclusive", "<failure"),
+        (1.0, "", "<skipped"),
+    ];
+    check_rows(&rows, &rows, |&(noise, flag, element), violations| {
+        let kperf = binary();
+        stored_reports::write_versions(&kperf, 1.0, noise, |_| {});
+        let command = format!("report a b --by=version --baseline=version=a -o junit=j.xml {flag}");
+        run(
+            &kperf,
+            &Vec::from_iter(command.split_whitespace()),
+            violations,
+        );
+        let junit = std::fs::read_to_string(kperf.path("j.xml")).unwrap();
+        let mut case = junit
+            .lines()
+            .skip_while(|line| !line.contains("[tolerance] response p50"));
+        violations.require(
+            case.nth(1).is_some_and(|line| line.contains(element)),
+            &junit,
+        );
+    });
+}

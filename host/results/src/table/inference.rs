@@ -195,6 +195,9 @@ impl ColumnTest {
                 false => Verdict::NotSignificant,
             },
             exceeds_tolerance: self.is_gated && effect.exceeds_tolerance(),
+            inconclusive: self.is_gated
+                && !effect.exceeds_tolerance()
+                && (effect.may_hide_regression() || effect.inconclusive_reason().is_some()),
             ..untested
         }
     }

@@ -6,7 +6,12 @@ use run_result::experiment::{RunStatus, Table, Verdict, formatting::FormattedTab
 use crate::report_to_testcases::Case;
 
 /// If the table `has_passed`, the other repetitions have stood in for an inconclusive run.
-pub(crate) fn cases(table: &Table, test: &str, has_passed: bool) -> Vec<Case> {
+pub(crate) fn cases(
+    table: &Table,
+    test: &str,
+    has_passed: bool,
+    is_inconclusive: bool,
+) -> Vec<Case> {
     let case = |name: String, problem: Option<String>| Case {
         name: format!("{test}: {}", name.trim_end()),
         failures: Vec::from_iter(problem),
@@ -27,15 +32,32 @@ pub(crate) fn cases(table: &Table, test: &str, has_passed: bool) -> Vec<Case> {
     for (column, cells) in columns.filter(|(column, _)| column.tolerance.is_some()) {
         let tolerance = Amount::new(column.tolerance.unwrap_or_default(), "ratio");
         for text in cells.iter().filter(|text| text.row.baseline_row.is_some()) {
-            let fails = text.cell.change.unwrap_or_default().exceeds_tolerance;
-            let problem = match text.verdict() {
-                _ if fails => Some(format!("{} (tolerance {tolerance})", text.change)),
-                Verdict::NotTested => Some("not evaluated: too few exact values".to_owned()),
-                _ => None,
+            let change = text.cell.change.unwrap_or_default();
+            let (problem, fails) = match text.verdict() {
+                _ if change.exceeds_tolerance => (
+                    Some(format!("{} (tolerance {tolerance})", text.change)),
+                    true,
+                ),
+                Verdict::NotTested => (
+                    Some("not evaluated: too few exact values".to_owned()),
+                    !has_passed,
+                ),
+                _ => (
+                    change.inconclusive.then(|| {
+                        format!("inconclusive: cannot rule out a regression above {tolerance}")
+                    }),
+                    is_inconclusive,
+                ),
             };
             let variant = table.variant_name(text.row);
             let name = format!("[tolerance] {} ({variant})", column.expression);
-            cases.push(case(name, problem));
+            cases.push(match fails {
+                true => case(name, problem),
+                false => Case {
+                    skipped: problem,
+                    ..case(name, None)
+                },
+            });
         }
     }
     cases

@@ -129,7 +129,12 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
     let mut cases = vec![overall_case(report, test)];
     cases.extend(steps.into_iter().map(|(_, case)| case));
     match Table::from_report(report) {
-        Some(table) => cases.extend(crate::experiment::cases(&table, test, is_success(report))),
+        Some(table) => cases.extend(crate::experiment::cases(
+            &table,
+            test,
+            is_success(report),
+            report.answer.outcome() == Some(Outcome::Inconclusive),
+        )),
         None => cases.extend(thresholds.chain(not_measured)),
     }
     if is_success(report) {
