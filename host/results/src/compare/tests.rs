@@ -522,6 +522,44 @@ fn regression_that_keeps_growing_is_a_lower_bound() {
 }
 
 #[test]
+fn late_drift_is_a_regression() {
+    let noisy = [21.4, 21.3, 21.9, 22.3, 22.8, 21.2, 21.3, 21.2, 21.3, 21.9];
+    let improved = [31.3, 31.9, 31.4, 32.6, 31.9, 21.2, 21.7, 21.5, 21.4, 21.3];
+    for (earlier_ms, recent_ms, outcome) in [
+        (noisy, &[23.8, 26.0, 27.3, 29.3, 31.3][..], Outcome::Failed),
+        (improved, &[23.3, 25.3, 27.3, 29.3], Outcome::Failed),
+        (noisy, &[22.0, 22.4, 22.8, 23.2, 23.6], Outcome::Passed),
+        (noisy, &[23.8, 26.0, 27.3, 21.3, 21.5], Outcome::Passed),
+    ] {
+        let reports = earlier_ms
+            .iter()
+            .chain(recent_ms)
+            .zip(0..)
+            .map(|(ms, night)| Report {
+                start_unix_us: night,
+                ..run(&[("a", ms / 1e3, 0.05)])
+            });
+        let result = history(&Vec::from_iter(reports), &["10%".parse().unwrap()]);
+        assert_eq!(
+            result.outcome(),
+            outcome,
+            "{recent_ms:?}: {}",
+            result.summary()
+        );
+    }
+}
+
+#[test]
+fn noise_is_rarely_mistaken_for_a_late_drift() {
+    let mut rng = NormalRng(17);
+    let histories = (0..500).map(|_| history(&runs(15, 1, 0.020, 0.15, &mut rng), &[]));
+    let failed = histories
+        .filter(|result| result.outcome() == Outcome::Failed)
+        .count();
+    assert!(failed <= 5, "{failed} false positives in 500 histories");
+}
+
+#[test]
 fn history_reports_regression_and_recovery() {
     let mut rng = NormalRng(8);
     let levels = [(0.020, 20), (0.030, 6), (0.020, 20)];

@@ -22,7 +22,8 @@ use crate::statistics::line_fit::{Level, LineFit};
 /// Machines drift too, so a smaller relative change over the whole history counts as noise.
 const MIN_DRIFT: f64 = 0.1;
 /// Two bad runs that differ widely may both be outliers.
-const LEVELLED_RUNS: RangeInclusive<usize> = 3..=2 * RECENT_RUNS;
+const MIN_WORSE_RUNS: usize = 3;
+const WORSE_RUNS: RangeInclusive<usize> = MIN_WORSE_RUNS..=2 * RECENT_RUNS;
 
 /// The indices of the runs that count only in the error ratios. Failures that are the rule, or that continue until the
 /// newest run, are the state of the system. The newest runs always count, because a change point needs them all.
@@ -184,8 +185,12 @@ impl MetricSeries {
             Some(stepped) => detect(&stepped)?,
             None => (trend, is_masked),
         };
-        let lengths = LEVELLED_RUNS.filter(|_| !trend.is_regression());
-        let mut levelled = lengths.filter_map(|runs| detect(&tested.with_levelled_end(runs)?));
+        let steps = WORSE_RUNS.map(|runs| (runs, runs));
+        let drifts = WORSE_RUNS.flat_map(|runs| [(runs, MIN_WORSE_RUNS), (runs, MIN_SEGMENT_LEN)]);
+        let mut levelled = steps
+            .chain(drifts)
+            .filter(|_| !trend.is_regression())
+            .filter_map(|(runs, kept)| detect(&tested.with_levelled_end(runs, kept)?));
         let Some((mut regression, is_masked)) = levelled.find(|(trend, _)| trend.is_regression())
         else {
             return Some((trend, is_masked));
@@ -216,26 +221,32 @@ impl MetricSeries {
             && self.worsening(before, after) > margin
     }
 
-    /// Runs that keep getting worse look like variance, which would hide their regression. If the last runs are all worse
-    /// than those before them, gives them all the best of their values.
-    fn with_levelled_end(&self, runs: usize) -> Option<Self> {
-        let start = self.values.len().checked_sub(runs)?;
+    /// Runs that keep getting worse look like variance, which would hide their regression. If the last `runs` are all
+    /// worse than those before them, gives the last `kept` the best of their values. Omits the others: the start of a
+    /// drift belongs to neither side of the change.
+    fn with_levelled_end(&self, runs: usize, kept: usize) -> Option<Self> {
+        let count = self.values.len();
+        let start = count.checked_sub(runs)?;
         let earlier = &self.values[start.checked_sub(RECENT_RUNS)?..start];
         let mean = earlier.iter().map(|sample| sample.value).sum::<f64>() / RECENT_RUNS as f64;
         let worsening = |sample: &Sample| self.worsening(mean, sample.value);
-        let best = self.values[start..]
-            .iter()
-            .min_by(|a, b| worsening(a).total_cmp(&worsening(b)))?;
-        self.is_materially_worse(mean, best.value, None).then(|| {
-            let mut levelled = self.clone();
-            for sample in &mut levelled.values[start..] {
-                *sample = Sample {
-                    run: sample.run,
-                    ..*best
-                };
-            }
-            levelled
-        })
+        let best_of_last = |runs: usize| {
+            self.values[count - runs..]
+                .iter()
+                .min_by(|a, b| worsening(a).total_cmp(&worsening(b)))
+        };
+        let is_worse = worsening(best_of_last(runs)?) > 0.0
+            && self.is_materially_worse(mean, best_of_last(kept.max(MIN_WORSE_RUNS))?.value, None);
+        let best = best_of_last(kept).filter(|_| is_worse)?;
+        let mut levelled = self.clone();
+        levelled.values.drain(start..count - kept);
+        for sample in &mut levelled.values[start..] {
+            *sample = Sample {
+                run: sample.run,
+                ..*best
+            };
+        }
+        Some(levelled)
     }
 
     /// The index of the first value that counts as recent.
