@@ -1,6 +1,7 @@
 //! ClusterLoader2 tests have the same semantics here as in ClusterLoader2.
 
 mod component_metrics;
+mod results;
 
 use std::{
     fs,
