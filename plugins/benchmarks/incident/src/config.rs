@@ -66,9 +66,9 @@ pub(crate) struct Config {
     happens: Vec<Value>,
 }
 
-/// The host converts a rate such as `600/m` where the schema requires a number.
+/// The host converts a rate such as `600/m` where the schema requires a number. A word of a command may be `true` or `5`.
 fn disruption_schema() -> Value {
-    json!({"properties": {"rate": {"type": ["number", "null"]}}})
+    json!({"properties": {"rate": {"type": ["number", "null"]}, "command": {"items": {"x-keeps-text": true}}}})
 }
 
 /// Describes nested values for the reference and for editors. [`Config`] does not refer to these schemas, because a value
