@@ -3,11 +3,13 @@
 mod cancelled_settings;
 mod file_encodings;
 mod file_types;
+mod flag_values;
 mod ineffective_experiments;
 mod inline_manifests;
 mod input_limits;
 mod invalid_input;
 mod large_inputs;
+mod multiple_files;
 mod mutated_values;
 mod unused_input;
 mod unused_request_keys;

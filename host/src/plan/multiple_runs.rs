@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
+use kperf_text::file::{FileError, FileErrorKind};
 
 use super::{Input, Mode, Resolver, RunRequest, input_file::relative_path};
 use crate::{
-    input::format_detection::{FileKind, SuiteTest},
+    input::format_detection::{FileKind, SuiteTest, detect_file_kind},
     output::live_progress::LiveView,
     plugins::{file_access::FileAccess, opened_files, shorthands},
     process::{
@@ -23,9 +24,11 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
     let has_siblings = runs.len() > 1;
     if has_siblings {
         number_outputs(&mut runs);
+        let empty_logs = remove_empty_logs(&mut runs);
         let checked = check_all(&runs[1..]);
         earlier_reports::keep();
         checked?;
+        replace_earlier_reports(&empty_logs)?;
         replace_earlier_reports(&runs)?;
         if runs
             .iter()
@@ -79,7 +82,7 @@ fn check(request: &RunRequest) -> Result<(), ExitError> {
     let kind = resolver.detect_input()?;
     match split(request, kind.as_ref())? {
         Some(runs) => check_all(&runs),
-        None => resolver.resolve(kind).map(drop),
+        None => resolver.resolve(kind)?.check(&[], &mut drop).map(drop),
     }
 }
 
@@ -91,6 +94,30 @@ fn number_outputs(runs: &mut [(String, RunRequest)]) {
 
 fn detect_input(request: &RunRequest) -> Result<Option<FileKind>, ExitError> {
     Resolver::new(request, request.new_plugins()?, &mut drop).detect_input()
+}
+
+/// Removes and returns the empty files if all other files are audit logs. A log is empty after its rotation.
+fn remove_empty_logs(runs: &mut Vec<(String, RunRequest)>) -> Vec<(String, RunRequest)> {
+    let (empty, mut others): (Vec<_>, Vec<_>) = runs
+        .iter()
+        .cloned()
+        .partition(|(_, request)| request.input.file().is_some_and(is_empty));
+    if others.is_empty() || !others.iter().all(|(_, request)| is_audit_log(request)) {
+        return Vec::new();
+    }
+    let warnings = empty
+        .iter()
+        .map(|(name, _)| format!("{name} is empty, and is not replayed"));
+    others[0].1.warnings.extend(warnings);
+    *runs = others;
+    empty
+}
+
+fn is_empty(file: &Path) -> bool {
+    let error = detect_file_kind(file)
+        .err()
+        .and_then(|error| error.downcast::<FileError>().ok());
+    error.is_some_and(|error| matches!(error.problem, FileErrorKind::Empty))
 }
 
 fn is_audit_log(request: &RunRequest) -> bool {

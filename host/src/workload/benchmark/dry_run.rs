@@ -187,9 +187,16 @@ pub fn validate_silently(
     let live = &LiveView::silent();
     super::check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
     grant_preflight::check(&job, benchmark, live)?;
-    job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
-    let target = target::resolve(&job.target)?;
-    let declared = silent_dry_run(&job, benchmark, &target, live)?;
+    let own_target = job.target.clone();
+    let mut dry_run = |choice| {
+        job.target = choice;
+        silent_dry_run(&job, benchmark, &target::resolve(&job.target)?, live)
+    };
+    let mut declared = dry_run(TargetChoice::Sim(Box::default()).with_simulator_addons())?;
+    // A template may be valid only for the run's own target, for example with its number of nodes.
+    if declared.config_error.is_some() && benchmark.mode == Mode::Execute {
+        declared = dry_run(own_target).unwrap_or(declared);
+    }
     if let Some(error) = declared.config_error {
         bail_usage!("{error}");
     }
