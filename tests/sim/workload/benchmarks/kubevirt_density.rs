@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use kperf_control_plane::Client;
 use kperf_tests::{kperf, report_assertions::distribution};
 use serde_json::json;
 
@@ -319,4 +320,25 @@ fn density_workload_applies_and_validates_options() {
         .unwrap();
     assert!(cycles["value"].as_f64().unwrap() >= 1.0, "{cycles}");
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
+}
+
+#[test]
+fn keep_leaves_the_objects_of_a_burst() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
+    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+    let object = "{apiVersion: v1, kind: ConfigMap, metadata: {name: 's-{{.replica}}', labels: {app: burst}}}";
+    kperf.write("object.yaml", object);
+    let burst = "name: b\ntype: burst\ncount: 2\nobject: {templateFile: object.yaml, inputVars: {namespace: burst}}";
+    kperf.write("burst.yaml", burst);
+    for (flags, remaining) in [(&[][..], 0), (&["--keep"], 2)] {
+        let command = ["run", "burst.yaml", "--kubeconfig", sim.kubeconfig()];
+        kperf
+            .run(&[&command[..], flags].concat())
+            .assert_exit_code(0);
+        let list = client
+            .get("/api/v1/configmaps?labelSelector=app%3Dburst")
+            .unwrap();
+        assert_eq!(list.json()["items"].as_array().unwrap().len(), remaining);
+    }
 }
