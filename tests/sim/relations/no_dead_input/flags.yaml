@@ -1,4 +1,4 @@
-# The flags of `run`, `search`, `bench` and `rg run`. kinds.yaml explains the format.
+# The flags of `run`, `check`, `search`, `bench` and `rg run`. kinds.yaml explains the format.
 
 # Exemptions
 - exempt: acts only on a terminal
@@ -41,6 +41,26 @@
 - exempt: a step or a period drops its backlog when it ends, so the counts are the same with any limit
   kinds: [Search, incident]
   inputs: {--max-backlog: {}}
+
+# The check has a fixed workload, so it cannot use the rows that change a file.
+- kinds: [Check]
+  inputs:
+    --scale: {value: 3, effect: {more: request verb=patch}}
+    --duration: {value: 8s, effect: {more: request verb=patch}}
+    --namespace: {value: ns-0, effect: {more: request verb=patch /ns-0/}}
+    --dry-run: {effect: {fewer: request verb=patch}}
+    --cleanup: {exempt: the check always deletes its objects}
+    --seed: {value: 2, effect: {differs: report/phases/series succeeded=}}
+    --tick: {value: 3s, given: {--duration: 4s, --threshold: response p90 < 2s}, effect: {more: report/thresholds p90 passed=false}}
+    --keep: {effect: {fewer: request verb=delete propagationPolicy}}
+    --max-backlog: {exempt: "the check adds clients on demand, so a light load has no backlog"}
+    --disable-compression: {exempt: the responses are too small for the server to compress}
+    --allow-token:
+      value: ns-0/default=https://localhost:HTTPS_PORT
+      given:
+        --observe: observe.yaml
+        /files/observe.yaml: {observe: [{name: a, url: "https://localhost:HTTPS_PORT/metrics", serviceAccount: ns-0/default, tls: {caFile: endpoint-ca.pem}}]}
+      effect: {more: request /token}
 
 # Input
 - kinds: [ClusterLoader2]

@@ -229,6 +229,10 @@ kinds:
             qps: 20
             burst: 1
             objects: [{templateFile: object.yaml, replicas: 4, inputVars: {namespace: perfscale}}]
+  - name: Check
+    command: check
+    tags: [load]
+    given: {--duration: 2s}
   - name: Incident
     command: run test.yaml
     tags: [incident, load, benchmark]
