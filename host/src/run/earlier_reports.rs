@@ -98,7 +98,10 @@ pub fn replace() {
 /// Writes the result of an interrupted command to the outputs that have received no report.
 pub fn record_interruption() {
     let message = "the run was interrupted before it had any results".to_owned();
-    record(Answer::new(Outcome::Interrupted, message));
+    record_in_files(Answer::new(Outcome::Interrupted, message));
+    // After a third signal, only files receive the measurements.
+    let message = "the run was interrupted before its results were written".to_owned();
+    record_in_urls_and_directories(Answer::new(Outcome::Interrupted, message));
 }
 
 /// Writes the error of a command to the outputs that have received no report.
@@ -108,7 +111,9 @@ pub fn record_error(error: &ExitError) {
         _ => Outcome::Incomplete,
     };
     let message = kperf_text::one_line(&redact_output(&error.to_string()), MAX_ERROR_BYTES);
-    record(Answer::new(outcome, message));
+    let result = Answer::new(outcome, message);
+    record_in_files(result.clone());
+    record_in_urls_and_directories(result);
 }
 
 /// Writes a result to the URLs and directories of the runs that a command skipped, or that ended without a report.
@@ -125,7 +130,7 @@ fn record_in_urls_and_directories(result: Answer) {
     }
 }
 
-fn record(result: Answer) {
+fn record_in_files(result: Answer) {
     let selection = SELECTED.lock().take();
     if let Some((selection, inputs)) = selection
         && let Ok(mut plugins) = Plugins::new()
@@ -141,9 +146,7 @@ fn record(result: Answer) {
         .into_values()
         .filter_map(|(version, output)| (version == output.version()).then_some(output))
         .collect();
-    write_empty_report(outputs, Some(result.clone()));
-    drop(replaced);
-    record_in_urls_and_directories(result);
+    write_empty_report(outputs, Some(result));
 }
 
 fn write_empty_report(outputs: Vec<ExportTarget>, result: Option<Answer>) {

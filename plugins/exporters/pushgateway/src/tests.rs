@@ -190,8 +190,12 @@ fn check_format(text: &str) {
                 .iter()
                 .any(|suffix| name.ends_with(suffix));
             let info = name.ends_with("_info")
-                && name != "kperf_run_info"
-                && name != "kperf_run_plugin_info";
+                && ![
+                    "kperf_run_info",
+                    "kperf_run_plugin_info",
+                    "kperf_run_result_info",
+                ]
+                .contains(&name);
             assert!(!reserved && !info && !name.contains(':'), "{line}");
             assert!(
                 name.bytes()
