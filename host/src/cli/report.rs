@@ -18,7 +18,7 @@ use crate::{
     },
     experiment::{find_stored_run, tabulation},
     input::report_files::{SavedResults, expand_paths, read_saved_results},
-    output::run_exporters::{Exporters, prepare_for_table},
+    output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run,
@@ -76,6 +76,13 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
             .filter(|output| output.receives_each_run())
         {
             output.facts = run.facts(&factors);
+        }
+    }
+    if let Some(name) = report.environment.get(run_result::INPUT_NAME_KEY) {
+        for output in &mut outputs {
+            output
+                .facts
+                .push((INPUT_NAME_FACT.to_owned(), name.clone()));
         }
     }
     for path in &args.paths {

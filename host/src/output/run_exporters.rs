@@ -29,6 +29,9 @@ use crate::{
 /// How long a run waits for a checkpoint. The exporters' thread may be waiting for a server.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The fact that names one of the several runs of a command.
+pub const INPUT_NAME_FACT: &str = "input/name";
+
 /// The modification time and the size of a file.
 pub type FileVersion = (std::time::SystemTime, u64);
 
@@ -176,6 +179,8 @@ pub struct Exporters {
     thread: Option<std::thread::JoinHandle<ExportResult>>,
     uses_stdout: bool,
     supports_checkpoints: bool,
+    /// Stored in the report, so that a later export has the same fact.
+    input_name: Option<String>,
     /// The command's own outputs that could not be written.
     failures: Vec<&'static str>,
     /// The printed warnings of the exporters about their configurations.
@@ -205,6 +210,10 @@ impl Exporters {
             thread: None,
             uses_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
             supports_checkpoints: outputs.iter().any(ExportTarget::supports_checkpoints),
+            input_name: outputs
+                .iter()
+                .flat_map(|output| &output.facts)
+                .find_map(|(key, name)| (key == INPUT_NAME_FACT).then(|| name.clone())),
             failures: Vec::new(),
             config_warnings: Vec::new(),
         };
@@ -259,6 +268,11 @@ impl Exporters {
         mut report: report::Report,
         runs: Vec<report::Report>,
     ) -> ExportResult {
+        if let Some(name) = self.input_name.take() {
+            report
+                .environment
+                .insert(run_result::INPUT_NAME_KEY.to_owned(), name);
+        }
         for output in &self.failures {
             add_failed_output(&mut report, output);
         }

@@ -111,7 +111,7 @@ impl OutputSelection {
             output.facts.extend(
                 self.input_name
                     .clone()
-                    .map(|name| ("input/name".to_owned(), name)),
+                    .map(|name| (super::run_exporters::INPUT_NAME_FACT.to_owned(), name)),
             );
             outputs.push(output);
         }

@@ -102,13 +102,24 @@ fn each_input_file_has_its_own_group_and_appends_to_a_redirected_log() {
         "--sim=pods=0",
         "-o",
         "junit=/dev/stdout",
+        "--output=json=r.json",
         "-o",
         &format!("pushgateway={url}"),
     ]);
     command.stdout(std::fs::File::options().append(true).open(&log).unwrap());
     assert!(command.output().unwrap().status.success());
-    for group in ["/input_name/1-a", "/input_name/2-a"] {
-        assert!(pushes.try_recv().unwrap().contains(group));
+    let live = Vec::from_iter(pushes.try_iter());
+    for (index, name) in ["1-a", "2-a"].into_iter().enumerate() {
+        assert!(live[index].contains(&format!("/input_name/{name}")));
+        kperf
+            .run(&[
+                "report",
+                &format!("r-{name}.json"),
+                "-o",
+                &format!("pushgateway={url}"),
+            ])
+            .assert_exit_code(0);
+        assert_eq!(pushes.try_recv().unwrap(), live[index]);
     }
     let log = std::fs::read_to_string(log).unwrap();
     assert!(log.starts_with("earlier\n"), "{log}");
