@@ -38,7 +38,7 @@ impl ThresholdSpec {
         let mut values = self.bound_costs(self.measurements(report, failures), report);
         values.extend(self.omitted_measurements(report));
         // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
-        if self.unit == Unit::Cores && !values.is_empty() {
+        if self.unit == Unit::Cores && self.has_statistic() && !values.is_empty() {
             let mut spec = self.clone();
             (spec.limit, spec.unit) = (self.limit * 1e3 * 60.0, Unit::Seconds);
             return spec.evaluate_with(report, failures);

@@ -401,7 +401,8 @@ impl<'a> Parser<'a> {
         }
         let component_metric = subject.component_metric(self.text);
         let is_cores = matches!(component_metric, Some((_, Some("cores"), _)))
-            && statistic != Statistic::Value;
+            && statistic != Statistic::Value
+            || matches!(subject, Subject::Named(selector) if selector.name.as_deref().is_some_and(Unit::is_server_cores));
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
         let (limit, unit) = match (unit, go_duration::unit_ns(unit)) {
             ("m", _) if is_cores => (number / 1e3, Unit::Cores),

@@ -18,6 +18,15 @@ pub(super) enum Unit {
 }
 
 impl Unit {
+    /// True for the metrics of a server that count CPU cores.
+    pub(super) fn is_server_cores(name: &str) -> bool {
+        let name = name.replace('-', "_");
+        name.starts_with("server_")
+            && ["_cores", "_cores_used", "_without_core"]
+                .iter()
+                .any(|suffix| name.ends_with(suffix))
+    }
+
     /// The divisor that converts a value in `unit` to this unit; `None` if the units are incompatible.
     pub(super) fn divisor_for(self, unit: &str) -> Option<f64> {
         match (self, unit) {
@@ -63,6 +72,7 @@ impl ThresholdSpec {
             // The parser checks the unit of a statistic.
             _ if self.has_statistic() => return None,
             _ if is_wait || self.is_on_server_latency() => "seconds",
+            _ if Unit::is_server_cores(&name) => "cores",
             metric::ARRIVAL_PERIOD
             | metric::COMPLETION_PERIOD
             | metric::CPU

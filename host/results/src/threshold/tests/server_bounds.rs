@@ -128,6 +128,8 @@ fn idle_time_of_the_scrapes_bounds_cpu_times_and_means() {
             ("server_cpu < 1.9s", Fail),
             ("server_cores_used < 1.2", below_limit),
             ("server_cores_used < 1.3", Pass),
+            ("server_cores_used < 1300m", Pass),
+            ("server_cores_used < 500m", Fail),
             ("component_cpu_per_request < 8.5ms", above_limit),
             ("component_cpu_per_request < 11ms", Pass),
             ("component_cpu mean < 0.45", below_limit),
