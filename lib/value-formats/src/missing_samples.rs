@@ -36,6 +36,11 @@ pub fn is_built_in_group(group: &str) -> bool {
     !group.contains('.') || group.ends_with(".k8s.io")
 }
 
+/// True if a controller may create other objects for the objects of this resource.
+pub fn may_own_objects(group: &str, plural: &str) -> bool {
+    OWNERS.contains(&plural) || !is_built_in_group(group)
+}
+
 /// The creations that lead to the objects of one resource.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RelatedCreations {

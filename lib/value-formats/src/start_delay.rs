@@ -1,24 +1,22 @@
 //! Bounds a latency from an object's creation that is measured from its first watch event.
 //!
-//! The object was created between its create request and that event. In a burst of creations, the event may arrive so
-//! late that the samples are much too short.
+//! The object was created between its create request, or that of its owner, and that event. In a burst of creations,
+//! the event may arrive so late that the samples are much too short.
 
 use serde::{Deserialize, Serialize};
 
 /// The resolution of an object's own timestamps.
 pub const API_RESOLUTION_NS: u64 = 1_000_000_000;
+/// For this capture path, the host supplies the start of the upper bounds of an object's latencies, on the clock of
+/// its stamps. The value is absent if no request of the run is known to have led to the object.
+pub const EARLIEST_START_PATH: &str = "/kperf-host.io~1earliest-start";
 const PERCENTILES: [usize; 5] = [50, 90, 95, 99, 100];
 
 /// Returns the highest possible latency of an object. `api_ns` is the difference of its own timestamps.
 pub fn upper_bound_ns(observed_ns: u64, since_request_ns: Option<u64>, api_ns: Option<u64>) -> u64 {
-    let api_bound_ns = api_ns.map_or(u64::MAX, |ns| ns.saturating_add(API_RESOLUTION_NS));
-    // The run has sent no request for an object of a controller, so only the timestamps can show that it was seen late.
-    let is_late = api_ns > Some(observed_ns.saturating_add(API_RESOLUTION_NS));
-    match since_request_ns {
-        Some(ns) => ns.min(api_bound_ns).max(observed_ns),
-        None if is_late => api_bound_ns,
-        None => observed_ns,
-    }
+    let api_bound_ns = api_ns.map(|ns| ns.saturating_add(API_RESOLUTION_NS));
+    let bounds_ns = since_request_ns.into_iter().chain(api_bound_ns);
+    bounds_ns.min().unwrap_or(0).max(observed_ns)
 }
 
 /// By how much the statistics of a distribution may be too low.
@@ -76,7 +74,7 @@ mod tests {
         let queued_ns = Some(9 * API_RESOLUTION_NS);
         assert_eq!(upper_bound_ns(50, queued_ns, Some(0)), API_RESOLUTION_NS);
         assert_eq!(upper_bound_ns(50, Some(60), Some(0)), 60);
-        assert_eq!(upper_bound_ns(50, None, Some(API_RESOLUTION_NS)), 50);
+        assert_eq!(upper_bound_ns(50, None, Some(0)), API_RESOLUTION_NS);
         assert_eq!(upper_bound_ns(50, None, queued_ns), 10 * API_RESOLUTION_NS);
     }
 }

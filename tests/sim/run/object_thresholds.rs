@@ -423,7 +423,18 @@ fn warns_about_a_measurement_that_is_never_gathered() {
 
 #[test]
 fn object_may_be_as_old_as_its_create_request() {
-    let (kperf, workload) = (kperf!(), kube_burner(true, "1h"));
+    assert_bound_starts_at_request(&kube_burner(true, "1h"));
+}
+
+#[test]
+fn pod_may_be_as_old_as_the_create_request_of_its_deployment() {
+    let mut workload = kube_burner(true, "1h");
+    workload.template = deployment("d-{{.Iteration}}");
+    assert_bound_starts_at_request(&workload);
+}
+
+fn assert_bound_starts_at_request(workload: &Workload) {
+    let kperf = kperf!();
     kperf.write("file.yaml", &workload.file.to_string());
     kperf.write("object.yaml", &workload.template);
     let _ = kperf
@@ -438,7 +449,9 @@ fn object_may_be_as_old_as_its_create_request() {
         "{}us",
         ready["times"]["max_ns"].as_u64().unwrap() / 1000 + 1
     );
-    for (limit, result) in [(&*above_samples, "INCONCLUSIVE"), ("1h", "PASS")] {
+    // The run usually takes less than the second by which the objects' own timestamps are uncertain.
+    let run_length = format!("{}ns", report["length_ns"]);
+    for (limit, result) in [(above_samples, "INCONCLUSIVE"), (run_length, "PASS")] {
         let threshold = format!("--threshold={} max < {limit}", workload.distribution);
         let text = kperf.run(&["merge", "r.json", &threshold]).text();
         assert!(text.contains(&format!("RESULT: {result}")), "{text}");

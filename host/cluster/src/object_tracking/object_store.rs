@@ -342,6 +342,7 @@ impl ObjectStore {
                     *timestamp = Some(MilestoneTimestamp {
                         received_ns: same_burst_ns.unwrap_or(read_time.at_ns),
                         same_burst: same_burst_ns.is_some(),
+                        read_ns: read_time.at_ns,
                         late: false,
                         api_unix_us: api_unix_us(),
                         initial: origin == UpdateSource::Initial,
@@ -473,6 +474,7 @@ fn infer_deletion(object: &mut TrackedObject, plan: &Plan, counts: &mut Counts, 
             *timestamp = Some(MilestoneTimestamp {
                 received_ns,
                 same_burst: false,
+                read_ns: received_ns,
                 late: false,
                 api_unix_us: None,
                 initial: false,

@@ -6,6 +6,7 @@ use std::{
     hash::{BuildHasher as _, RandomState},
 };
 
+use kperf_formats::missing_samples::may_own_objects;
 use parking_lot::Mutex;
 
 use crate::api::Resource;
@@ -39,7 +40,7 @@ pub struct Writes {
 /// The request timings of all objects that a run created, keyed by resource, namespace, name and UID. An object that is
 /// recreated under the same name is a different object.
 ///
-/// The key is stored as a 128-bit keyed hash, so an object costs at most 75 bytes regardless of the length of its name.
+/// The key is stored as a 128-bit keyed hash, so a timing costs at most 75 bytes regardless of the length of its name.
 /// The probability of a collision among a million objects is 10^-27.
 #[derive(Debug, Default)]
 pub struct RequestTimings {
@@ -47,6 +48,8 @@ pub struct RequestTimings {
     timings: Mutex<HashMap<u128, RequestTiming>>,
     /// Separate from `timings`, because most objects are never changed.
     writes: Mutex<HashMap<u128, Writes>>,
+    /// When possible owners were requested, by the hash of their namespace and name. Churn reuses names.
+    owners_sent_ns: Mutex<HashMap<u64, Vec<u64>>>,
 }
 
 impl RequestTimings {
@@ -72,7 +75,24 @@ impl RequestTimings {
         timing: RequestTiming,
     ) {
         let key = self.key(resource, namespace, name, uid);
-        self.timings.lock().entry(key).or_insert(timing);
+        let is_first = *self.timings.lock().entry(key).or_insert(timing) == timing;
+        if is_first && may_own_objects(&resource.group, &resource.plural) {
+            let key = self.hashers[0].hash_one((namespace, name));
+            let mut owners = self.owners_sent_ns.lock();
+            owners.entry(key).or_default().push(timing.sent_ns);
+        }
+    }
+
+    /// Returns when the run requested the owner of an object that was first seen at `seen_ns`.
+    ///
+    /// Controllers start the name of an object with that of its owner, also across a ReplicaSet, which the run never sees.
+    /// If several names match, the earliest request is the safe bound.
+    pub fn owner_sent_ns(&self, namespace: &str, name: &str, seen_ns: u64) -> Option<u64> {
+        let owners = self.owners_sent_ns.lock();
+        std::iter::successors(Some(name), |name| Some(name.rsplit_once('-')?.0))
+            .filter_map(|owner| owners.get(&self.hashers[0].hash_one((namespace, owner))))
+            .filter_map(|sent_ns| sent_ns.iter().copied().filter(|ns| *ns <= seen_ns).max())
+            .min()
     }
 
     /// Returns the writes to an object. The arguments are those of [`Self::get`].

@@ -14,6 +14,8 @@ pub struct MilestoneTimestamp {
     /// The event was read in the same burst as the event of an earlier milestone, and shares its timestamp. The time
     /// between the two events is unknown.
     pub same_burst: bool,
+    /// Like `received_ns`, but never shared with an earlier event, so the milestone cannot have been reached later.
+    pub read_ns: u64,
     /// The object's first event was read after a pause or during a backlog, so the latency to a later event would be too low.
     pub late: bool,
     /// The time reported by the API, in microseconds since the Unix epoch, if the spec names a field that contains it.

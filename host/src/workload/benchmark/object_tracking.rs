@@ -17,6 +17,7 @@ use kperf_cluster::{
     object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
     session::stall_diagnosis::Selection,
 };
+use kperf_formats::start_delay::EARLIEST_START_PATH;
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -77,6 +78,10 @@ impl TrackingHost for Host {
         self.progress.add_tracker(&named);
         Ok(Box::new(PluginTracker {
             named,
+            earliest_start_capture: options
+                .capture
+                .iter()
+                .position(|path| path == EARLIEST_START_PATH),
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
@@ -271,6 +276,8 @@ fn to_failure(error: TrackError) -> Failure {
 /// A tracker owned by the plugin. Its progress is shown until the plugin stops or drops it.
 struct PluginTracker {
     named: Arc<NamedTracker>,
+    /// The index of [`EARLIEST_START_PATH`] among the captures.
+    earliest_start_capture: Option<usize>,
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,

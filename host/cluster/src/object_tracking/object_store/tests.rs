@@ -215,6 +215,8 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
         [Some(20), None, Some(0), Some(3_000_000_000), None]
     );
     assert!(records[4].timestamps[1].unwrap().is_exact());
+    let shared = records[1].timestamps[1].unwrap();
+    assert_eq!((shared.received_ns, shared.read_ns), (41, 47));
 }
 
 #[test]

@@ -54,3 +54,25 @@ fn timing_entry_uses_at_most_100_bytes() {
     let entry = size_of::<(u128, RequestTiming)>() + 1;
     assert!(entry * 16 / 7 <= 100, "{entry}");
 }
+
+#[test]
+fn finds_the_request_of_an_owner_by_name() {
+    let timings = RequestTimings::default();
+    for (plural, name, uid, sent_ns) in [
+        ("configmaps", "web", "a", 1),
+        ("deployments", "web-1", "b", 2),
+        ("deployments", "web-10", "c", 3),
+        ("deployments", "web-1", "b", 4),
+        ("deployments", "web-1", "recreated", 6),
+    ] {
+        let timing = RequestTiming {
+            sent_ns,
+            response_ns: 9,
+        };
+        timings.record(&resource(plural), "a", name, uid, timing);
+    }
+    assert_eq!(timings.owner_sent_ns("a", "web-1-5d8f-x", 5), Some(2));
+    assert_eq!(timings.owner_sent_ns("a", "web-1-5d8f-y", 7), Some(6));
+    assert_eq!(timings.owner_sent_ns("a", "web-10-5d8f-x", 7), Some(3));
+    assert_eq!(timings.owner_sent_ns("b", "web-1-5d8f-x", 7), None);
+}

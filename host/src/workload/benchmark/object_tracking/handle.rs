@@ -78,7 +78,12 @@ impl TrackerHandle for PluginTracker {
         let objects = self.named.page(offset);
         let tracked = objects.iter().map(|object| {
             let created = self.creation_timestamps(object);
-            let captures = object.captures.iter();
+            let captures = object.captures.iter().enumerate().map(|(index, value)| {
+                match Some(index) == self.earliest_start_capture {
+                    true => self.earliest_start_ns(object).map(|ns| ns.to_string()),
+                    false => value.as_deref().map(str::to_owned),
+                }
+            });
             Tracked {
                 namespace: object.namespace.to_string(),
                 name: object.name.clone(),
@@ -91,9 +96,7 @@ impl TrackerHandle for PluginTracker {
                     .map(Option::as_ref)
                     .map(to_plugin_stamp)
                     .collect(),
-                captures: captures
-                    .map(|value| value.as_deref().unwrap_or_default().to_owned())
-                    .collect(),
+                captures: captures.map(Option::unwrap_or_default).collect(),
             }
         });
         tracked.collect()

@@ -177,10 +177,27 @@ impl PluginTracker {
         Ok(latencies)
     }
 
-    /// No latency of an object starts before the request that created it.
+    /// No latency of an object starts before the request that created the object or its owner.
+    fn requested_ns(&self, object: &ObjectRecord) -> Option<u64> {
+        if let Some(created) = self.creation_timestamps(object) {
+            return Some(created.sent_ns);
+        }
+        let stamps = object.timestamps.iter().flatten();
+        let seen_ns = stamps.map(|stamp| stamp.received_ns).min()?;
+        let timings = self.session.timings();
+        timings.owner_sent_ns(&object.namespace, &object.name, seen_ns)
+    }
+
     fn upper_bound_ns(&self, object: &ObjectRecord, to: usize) -> Option<u64> {
-        let sent_ns = self.creation_timestamps(object)?.sent_ns;
-        received_ns(object, to)?.checked_sub(sent_ns)
+        let end = object.timestamps.get(to)?.as_ref()?;
+        end.read_ns.checked_sub(self.requested_ns(object)?)
+    }
+
+    /// A plugin sees only the shared timestamp of events that were read together, so this start is earlier by as much.
+    pub(super) fn earliest_start_ns(&self, object: &ObjectRecord) -> Option<u64> {
+        let stamps = object.timestamps.iter().flatten();
+        let shifts_ns = stamps.map(|stamp| stamp.read_ns.saturating_sub(stamp.received_ns));
+        self.requested_ns(object)?.checked_sub(shifts_ns.max()?)
     }
 
     /// Returns for how long an unfinished object is known to have been in progress.
@@ -255,7 +272,7 @@ fn received_ns(object: &ObjectRecord, milestone: usize) -> Option<u64> {
 fn time_ns(object: &ObjectRecord, milestone: usize, clock: Clock) -> Option<u64> {
     let stamp = object.timestamps.get(milestone)?.as_ref()?;
     if clock == Clock::Received {
-        return stamp.is_exact().then_some(stamp.received_ns);
+        return stamp.is_exact().then_some(stamp.read_ns);
     }
     let micros = u64::try_from(stamp.api_unix_us?).ok()?;
     micros.checked_mul(1000)

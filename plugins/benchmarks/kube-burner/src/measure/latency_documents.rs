@@ -13,10 +13,11 @@ use crate::execute::Execution;
 pub(super) const MAX_DOCUMENTS_PER_BATCH: usize = 4000;
 
 /// Fields captured from each object, in this order.
-pub(super) const CAPTURES: [&str; 3] = [
+pub(super) const CAPTURES: [&str; 4] = [
     "/spec/nodeName",
     "/metadata/labels/kube-burner.io~1job-iteration",
     "/metadata/labels/kube-burner.io~1replica",
+    kperf_formats::start_delay::EARLIEST_START_PATH,
 ];
 
 /// kube-burner's names for a document and its fields.
@@ -36,6 +37,11 @@ pub(super) struct DocumentSchema {
 pub(super) fn captured(object: &Tracked, index: usize) -> String {
     let text = object.captures.get(index);
     text.map_or("", |text| text.trim_matches('"')).to_owned()
+}
+
+/// Returns when the run requested the object or its owner, or 0.
+pub(super) fn earliest_start_ns(object: &Tracked) -> u64 {
+    captured(object, CAPTURES.len() - 1).parse().unwrap_or(0)
 }
 
 /// Reports a document for each measured object.

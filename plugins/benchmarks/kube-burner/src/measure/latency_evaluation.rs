@@ -32,7 +32,7 @@ impl Samples {
         StartDelay::from_bounds(self.values_ns.clone(), self.upper_bounds_ns.clone())
     }
 
-    /// `sent_ns` is the time of the request that created the object, or 0.
+    /// `sent_ns` is the time of the request that created the object or its owner, or 0.
     fn add(&mut self, sent_ns: u64, created: &Stamp, reached: &Stamp, is_preexisting: bool) {
         let Some(value_ns) = elapsed_ns(created, reached, is_preexisting) else {
             return;

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
 
+use super::latency_documents::earliest_start_ns;
+
 /// Creation times of a job's VMs by namespace and name. A VMI has the same name as its VM.
 #[derive(Debug, Default)]
 pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<(Stamp, u64)>>);
@@ -60,7 +62,7 @@ impl VmCreationTimes {
         Some(
             vm_created
                 .copied()
-                .unwrap_or((object_created, object.sent_ns)),
+                .unwrap_or((object_created, earliest_start_ns(object))),
         )
     }
 }

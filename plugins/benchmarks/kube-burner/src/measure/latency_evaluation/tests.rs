@@ -113,7 +113,7 @@ fn latency_from_whole_seconds_has_bounds() {
     assert_eq!(samples.lower_bounds_ns, [50, 0, 0, 3000].map(|ms| ms * MS));
     assert_eq!(
         samples.upper_bounds_ns,
-        [50, 1000, 100, 5000].map(|ms| ms * MS)
+        [1000, 1000, 100, 5000].map(|ms| ms * MS)
     );
 }
 
