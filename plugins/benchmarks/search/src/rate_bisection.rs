@@ -181,8 +181,13 @@ impl RateSearch {
         if !self.is_rechecked {
             return Some(lower.rate);
         }
+        // Mixed results at the bounds show only that the capacity is near.
+        let is_noisy = self.tallies.iter().any(|tally| {
+            tally.passes.min(tally.failures) > 0 && !(lower.rate..=upper.rate).contains(&tally.rate)
+        });
         let margin = match is_expensive {
             true => MARGIN_TO_BISECT,
+            false if !is_noisy => MARGIN_TO_CONFIRM,
             false => MARGIN_TO_CONFIRM + self.outvoted_tries().min(MAX_EXTRA_MARGIN),
         };
         upper.needs_retry(margin).then_some(upper.rate)

@@ -138,3 +138,14 @@ fn search_converges_to_median_of_varying_capacity() {
         assert!(accuracy >= 0.95, "{noise:?}: {accuracy}");
     }
 }
+
+#[test]
+fn rate_near_the_capacity_rarely_needs_many_retries() {
+    let noise = Noise {
+        capacity_spread: 0.01,
+        ..Noise::default()
+    };
+    let long = (0..SEEDS).filter(|seed| Search::run(*seed, noise).steps.len() > 25);
+    assert!(long.count() as u64 <= SEEDS / 10);
+    assert!(accuracy(noise) >= 0.99);
+}
