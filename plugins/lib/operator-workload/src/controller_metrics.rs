@@ -2,6 +2,8 @@
 //!
 //! A metric that the endpoint does not expose is absent from the report, and a warning names it.
 
+use std::{cell::RefCell, collections::BTreeSet};
+
 use kperf_sdk::benchmark::{
     prelude::*,
     servers::{Measure, Observer},
@@ -39,6 +41,8 @@ pub(crate) struct Controller {
     /// Without the query, which may contain a credential.
     pub(crate) address: String,
     interval_ns: u64,
+    /// Every step of a search may have the same warnings.
+    reported_warnings: RefCell<BTreeSet<String>>,
 }
 
 impl Controller {
@@ -57,6 +61,7 @@ impl Controller {
             observer,
             address: address.unwrap_or("its pods").to_owned(),
             interval_ns,
+            reported_warnings: RefCell::default(),
         })
     }
 
@@ -110,7 +115,9 @@ impl Controller {
             run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
         }
         for warning in &observed.warnings {
-            findings::warning(code::CONTROLLER_METRICS, warning);
+            if self.reported_warnings.borrow_mut().insert(warning.clone()) {
+                findings::warning(code::CONTROLLER_METRICS, warning);
+            }
         }
         settled
     }

@@ -48,6 +48,17 @@ fn search_evaluates_the_file_thresholds_in_each_step() {
 }
 
 #[test]
+fn search_warns_once_about_missing_controller_metrics() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["metrics"] = json!({"url": controller.metrics_url(), "controller": "absent"});
+    testbed.file["thresholds"] = json!(["create_to_ready p50 < 1ns"]);
+    let (_, report) = testbed.run("search", &["--from=20", "--step=1s", "--timeout=10s"], 3);
+    let findings = report["findings"].to_string();
+    assert_eq!(findings.matches("no valid series").count(), 1, "{findings}");
+}
+
+#[test]
 fn compare_knows_the_direction_of_each_metric() {
     let mut testbed = Testbed::new();
     let controller = testbed.start_controller(Behaviour::GenerationInStatus);
