@@ -12,6 +12,8 @@ pub struct Step<'a> {
     /// The rate or count.
     pub value: f64,
     pub passed: bool,
+    /// The step did not pass, although nothing in it failed.
+    pub is_inconclusive: bool,
     /// May explain a failure.
     pub reason: &'a str,
 }
@@ -82,6 +84,7 @@ impl<'a> Step<'a> {
                 "fail" => false,
                 _ => return None,
             },
+            is_inconclusive: metric.label("inconclusive") == Some("true"),
             reason: metric.label("reason").unwrap_or_default(),
         })
     }

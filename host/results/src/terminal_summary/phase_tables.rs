@@ -42,6 +42,7 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
             // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
             status: Some(match step.passed {
                 true => ("pass", Tone::Good),
+                false if step.is_inconclusive => ("?", Tone::Caution),
                 false => ("fail", Tone::Bad),
             }),
             detail: step.reason.to_owned(),

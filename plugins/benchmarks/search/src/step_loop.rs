@@ -215,5 +215,7 @@ fn report_step(name: &str, value: f64, unit: &str, step: &StepResult) {
         ("result", result),
         ("reason", reason.as_str()),
     ];
-    run::report_metric(metric::SEARCH_STEP, value, unit, &labels.map(Label::from));
+    let inconclusive = step.is_inconclusive().then_some(("inconclusive", "true"));
+    let labels = Vec::from_iter(labels.into_iter().chain(inconclusive).map(Label::from));
+    run::report_metric(metric::SEARCH_STEP, value, unit, &labels);
 }

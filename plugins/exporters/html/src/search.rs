@@ -2,13 +2,13 @@
 
 use kperf_sdk::report::{Histogram, Phase, Report};
 use maud::Markup;
-use run_result::{Step, names::metric};
+use run_result::{Step, ThresholdStatus, names::metric};
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, SECONDS, XAxis},
     report_tables::{percentile_cells, with_percentile_columns},
     stalls::Span,
-    status::{FAIL, PASS, Verdict},
+    status::{FAIL, PASS, Verdict, threshold_verdict},
     table::{Cell, table},
     threshold_lines,
     tiles::Tile,
@@ -91,7 +91,14 @@ impl<'a> Search<'a> {
                     .map_or("", |_| "no higher step failed")
                     .to_owned()
             },
-            |value| format!("failed at {}", format(value)),
+            |value| match self
+                .steps
+                .iter()
+                .rfind(|step| Some(step.value) == self.lowest_failed)
+            {
+                Some(step) if step.is_inconclusive => format!("inconclusive at {}", format(value)),
+                _ => format!("failed at {}", format(value)),
+            },
         );
         // A search that has ended early reports no capacity, even if steps have passed.
         let absent = match self.steps.iter().any(|step| step.passed) {
@@ -194,6 +201,7 @@ fn step_from_phase(
         name: &phase.name,
         value,
         passed,
+        is_inconclusive: false,
         reason: "",
     })
 }
@@ -203,5 +211,9 @@ fn heading(step: &Step<'_>) -> String {
 }
 
 fn verdict(step: &Step<'_>) -> Verdict {
-    if step.passed { PASS } else { FAIL }
+    match step.passed {
+        true => PASS,
+        false if step.is_inconclusive => threshold_verdict(ThresholdStatus::NotEvaluated),
+        false => FAIL,
+    }
 }

@@ -44,6 +44,7 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
         .map(|step| {
             let status = match step.passed {
                 true => ThresholdStatus::Passed,
+                false if step.is_inconclusive => ThresholdStatus::NotEvaluated,
                 false => ThresholdStatus::Failed,
             };
             let requests = phase_requests(report, step.name);
