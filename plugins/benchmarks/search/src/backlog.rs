@@ -51,7 +51,7 @@ impl Backlog {
         }
     }
 
-    pub(crate) fn growth(&self) -> f64 {
+    fn growth(&self) -> f64 {
         (self.pending - self.baseline).max(0.0)
     }
 

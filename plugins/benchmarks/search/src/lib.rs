@@ -108,7 +108,7 @@ impl Benchmark for Search {
                     &config,
                     dimension,
                     Some(&load.connection_check),
-                    |rate| load.step_seconds(rate) as f64,
+                    |rate| load.total_step_seconds(rate) as f64,
                     |rate| load.short_step_warning(rate),
                     |rate, name| load.run_step(rate, name),
                 )

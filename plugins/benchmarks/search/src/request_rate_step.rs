@@ -42,9 +42,10 @@ const DEFAULT_THRESHOLDS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%
 /// A workflow can fail although all its requests have an expected status.
 const DEFAULT_WORKFLOW_THRESHOLD: &str = "workflow_error_ratio < 0.1%";
 
-/// With Poisson arrivals, a backlog must grow by this many standard deviations of the number of requests in flight.
-const MIN_POISSON_SIGMAS: f64 = 2.0;
-const MAX_POISSON_VARIATION: f64 = 0.05;
+/// With this many Poisson arrivals, two standard deviations of a step's load are 5%.
+const MIN_POISSON_REQUESTS: f64 = 1600.0;
+/// A step has failed because of HTTP 403 if that status explains this fraction of its errors.
+const MIN_FORBIDDEN_RATIO: f64 = 0.9;
 
 /// Sends the requests of a profile at the rate of each step.
 pub(crate) struct RequestWorkload {
@@ -62,6 +63,7 @@ pub(crate) struct RequestWorkload {
     /// The highest latency that any threshold allows.
     max_latency_seconds: f64,
     workflows: Option<WorkflowTiming>,
+    is_poisson: bool,
     runners: u32,
     is_first_step: Cell<bool>,
     pub(crate) connection_check: ConnectionCheck,
@@ -84,6 +86,12 @@ impl RequestWorkload {
         let workflows = WorkflowTiming::from_spec(spec);
         let on_workflows = workflows.map(|_| DEFAULT_WORKFLOW_THRESHOLD);
         let thresholds = config.thresholds(DEFAULT_THRESHOLDS.into_iter().chain(on_workflows));
+        let is_poisson = spec["arrivals"] == "poisson";
+        let min_arrivals = if is_poisson {
+            MIN_POISSON_REQUESTS
+        } else {
+            0.0
+        };
         Ok(Self {
             profile: profile.clone(),
             min_clients: number("client"),
@@ -94,7 +102,8 @@ impl RequestWorkload {
             max_seconds: config.timeout_seconds.map_or(MAX_STEP_SECONDS, |seconds| {
                 (seconds as f64 / MIN_STEPS).min(MAX_STEP_SECONDS)
             }),
-            min_requests: min_requests(&thresholds),
+            min_requests: min_requests(&thresholds).max(min_arrivals),
+            is_poisson,
             max_latency_seconds: max_latency_seconds(&thresholds),
             thresholds,
             workflows,
@@ -175,8 +184,12 @@ impl RequestWorkload {
         } else {
             format!("{min} s each")
         };
+        let repetition = match self.is_poisson {
+            true => ", and repeats passing steps with uniform arrivals",
+            false => "",
+        };
         format!(
-            "runs steps of {length}, until one of these thresholds fails: {}",
+            "runs steps of {length}{repetition}, until one of these thresholds fails: {}",
             self.thresholds.join(", ")
         )
     }
@@ -184,6 +197,11 @@ impl RequestWorkload {
     /// Returns the duration of a step at `rate`, in seconds.
     pub(crate) fn step_seconds(&self, rate: f64) -> u64 {
         self.step_seconds_within(rate, self.max_seconds)
+    }
+
+    /// Like [`Self::step_seconds`], but includes the repetition of a step with Poisson arrivals.
+    pub(crate) fn total_step_seconds(&self, rate: f64) -> u64 {
+        self.step_seconds(rate) * (1 + u64::from(self.is_poisson))
     }
 
     fn step_seconds_within(&self, rate: f64, max_seconds: f64) -> u64 {
@@ -204,15 +222,9 @@ impl RequestWorkload {
                 needed as f64 * MIN_STEPS
             ));
         }
-        let variation = MIN_POISSON_SIGMAS / (rate * seconds as f64).sqrt();
-        if !self.is_first_step.get()
-            && rate > 0.0
-            && self.is_poisson()
-            && variation > MAX_POISSON_VARIATION
-        {
+        if self.is_poisson && rate > 0.0 && rate * (seconds as f64) < MIN_POISSON_REQUESTS {
             return Some(format!(
-                "with Poisson arrivals, the load of a step at {rate}/s varies by {:.0}%, and so may the capacity; raise --step",
-                variation * 100.0
+                "with Poisson arrivals, the load of a step at {rate}/s varies by over 5%, which affects its latency; raise --step"
             ));
         }
         self.uncertain_rates.borrow().contains(&rate).then(|| {
@@ -221,10 +233,6 @@ impl RequestWorkload {
                  so the capacity may be lower; raise --step"
             )
         })
-    }
-
-    fn is_poisson(&self) -> bool {
-        self.profile.pointer("/specs/0/arrivals") == Some(&json!("poisson"))
     }
 
     /// Sends requests at `rate`, and evaluates the thresholds.
@@ -255,39 +263,31 @@ impl RequestWorkload {
         let failed = &evaluation.failed_thresholds;
         // Every other cause of an early end has a reason.
         let was_aborted = outcome.reason.is_empty() && failed.iter().any(|text| has_options(text));
-        if !outcome.is_completed() && !was_aborted {
-            let message = format!(
-                "the load of step {name} ended early ({}): {}",
-                outcome.ended, outcome.reason
-            );
-            return Err(Failure::new("load", message));
+        if !was_aborted {
+            ensure_completed(name, &outcome)?;
+        }
+        if evaluation.is_error_failure && !evaluation.is_component_failure() {
+            ensure_permitted(name, &outcome)?;
         }
         evaluation.ensure_measured(
             outcome.is_completed() && matches!(evaluation.values.last(), Some(Some(_))),
         )?;
-        let backlog = Backlog::new(&evaluation.values, rate, seconds as f64);
         let is_component_failure = evaluation.is_component_failure();
         let mut failures = evaluation.failures;
         if failures.is_empty() && self.has_unfinished_iterations(name)? {
             failures.push("workflow iterations did not finish".to_owned());
         }
-        // Think times delay the last response of a workflow, whatever the latency.
-        let is_rising = !self.has_workflows() && is_latency_rising(&evaluation.values, backlog);
-        let is_queued = self.is_queued(&evaluation.values, backlog);
-        let is_overloaded =
-            backlog.all_clients_busy() || is_queued && (backlog.is_growing() || is_rising);
-        if failures.is_empty() && is_overloaded {
-            failures.push(format!(
-                "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
-                backlog.added_delay()
-            ));
-        }
-        if is_queued && backlog.may_be_growing() {
-            self.uncertain_rates.borrow_mut().push(rate);
+        let (mut part, mut values) = (name.to_owned(), evaluation.values);
+        if failures.is_empty() {
+            if self.is_poisson {
+                part = format!("{name}, uniform");
+                values = self.run_uniform_load(rate, &part)?;
+            }
+            failures.extend(self.check_backlog(&values, rate));
         }
         Ok(StepResult {
             evidence: Evidence {
-                part: name.to_owned(),
+                part,
                 symptom: match (
                     failures.is_empty() || is_component_failure,
                     evaluation.is_error_failure,
@@ -304,15 +304,45 @@ impl RequestWorkload {
         })
     }
 
-    /// Returns true if the additional requests in flight have waited for the server. Held watches, think times and random
-    /// arrivals also occupy more clients, but add no latency. `values` holds the values of [`STEP_EXPRESSIONS`].
+    /// Returns the values of [`STEP_EXPRESSIONS`]. Whether a server keeps up depends only on the mean rate, but the queues
+    /// of random arrivals can both hide and mimic an overload of several per cent.
+    fn run_uniform_load(&self, rate: f64, name: &str) -> Result<Vec<Option<f64>>, Failure> {
+        let mut profile = self.step_profile(rate, self.step_seconds(rate), false);
+        if let Some(arrivals) = profile.pointer_mut("/specs/0/arrivals") {
+            *arrivals = json!("uniform");
+        }
+        let outcome = load::Phase::start(name, &profile.to_string(), self.runners)?.wait()?;
+        checkpoint()?;
+        ensure_completed(name, &outcome)?;
+        Ok(evaluate(name, &[], &STEP_EXPRESSIONS)?.values)
+    }
+
+    /// Returns a failure if the server did not keep up. `values` holds the values of [`STEP_EXPRESSIONS`].
+    fn check_backlog(&self, values: &[Option<f64>], rate: f64) -> Option<String> {
+        let seconds = self.step_seconds(rate);
+        let backlog = Backlog::new(values, rate, seconds as f64);
+        // Think times delay the last response of a workflow, whatever the latency.
+        let is_rising = !self.has_workflows() && is_latency_rising(values, backlog);
+        let is_queued = self.is_queued(values, backlog);
+        if is_queued && backlog.may_be_growing() {
+            self.uncertain_rates.borrow_mut().push(rate);
+        }
+        let is_overloaded =
+            backlog.all_clients_busy() || is_queued && (backlog.is_growing() || is_rising);
+        is_overloaded.then(|| {
+            format!(
+                "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
+                backlog.added_delay()
+            )
+        })
+    }
+
+    /// Returns true if the additional requests in flight have waited for the server. Held watches and think times
+    /// also occupy more clients, but add no latency. `values` holds the values of [`STEP_EXPRESSIONS`].
     fn is_queued(&self, values: &[Option<f64>], backlog: Backlog) -> bool {
         let &[.., Some(arrival), Some(completion), _, Some(p50), Some(p90)] = values else {
             return true;
         };
-        if self.is_poisson() && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
-            return false;
-        }
         // The wait for the last response also shows a queue of a rare request type.
         let late_latency = match self.has_workflows() {
             true => p90,
@@ -376,6 +406,30 @@ impl RequestWorkload {
         }
         profile
     }
+}
+
+fn ensure_completed(step: &str, outcome: &load::Outcome) -> Result<(), Failure> {
+    if outcome.is_completed() {
+        return Ok(());
+    }
+    let message = format!(
+        "the load of step {step} ended early ({}): {}",
+        outcome.ended, outcome.reason
+    );
+    Err(Failure::new("load", message))
+}
+
+/// Ends the search if a quota, a policy or RBAC caused the errors of a step. Such a limit does not depend on the rate.
+fn ensure_permitted(step: &str, outcome: &load::Outcome) -> Result<(), Failure> {
+    let forbidden = evaluate(step, &[], &["status_403"])?.values.pop().flatten();
+    // The count exceeds the errors if the profile expects the status.
+    let ratio = forbidden.unwrap_or(0.0) / outcome.failed as f64;
+    if !(MIN_FORBIDDEN_RATIO..=1.0).contains(&ratio) {
+        return Ok(());
+    }
+    let message = "requests were forbidden (HTTP 403), so the step does not measure a capacity; \
+                   if the cause is a quota, raise it, or delete each object in a workflow";
+    Err(Failure::new("not-measured", message))
 }
 
 /// Returns the number of requests that a step needs so that no threshold is decided by noise.

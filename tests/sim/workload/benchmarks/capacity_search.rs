@@ -38,6 +38,27 @@ fn finds_capacity_of_rate_limited_server() {
     assert_no_dropped_requests_finding(&report);
 }
 
+#[test]
+fn poisson_arrivals_do_not_hide_an_overload() {
+    let kperf = kperf!();
+    let requests = json!([{"request": {"path": "/api/v1/nodes/node-1"}}]);
+    let spec = json!({"rate": 1, "total": 1, "arrivals": "poisson", "requests": requests});
+    kperf.write(
+        "p.yaml",
+        &json!({"version": 1, "specs": [spec]}).to_string(),
+    );
+    // With this seed, the first step has fewer arrivals than the server can serve.
+    for (rate, result) in [(110, "fail"), (5, "pass")] {
+        let command = format!(
+            "search p.yaml --sim --sim-faults=capacity=100 --seed=1 --from={rate} --step=3s --timeout=3s -o r.json"
+        );
+        let threshold = "--threshold=response p50 < 1m";
+        let output = kperf.run(&Vec::from_iter(command.split(' ').chain([threshold])));
+        let step = metric(&kperf.json("r.json"), "search_step", &[("result", result)]);
+        assert!(step.is_some(), "{}", output.text());
+    }
+}
+
 /// Requests that were dropped in steps above the server's capacity must not be attributed to the load generator.
 fn assert_no_dropped_requests_finding(report: &Value) {
     let findings = report["findings"].as_array().unwrap();
@@ -192,6 +213,17 @@ fn step_fails_if_every_request_of_the_selected_type_fails() {
     output.assert_exit_code(3);
     let failed = metric(&kperf.json("r.json"), "search_step", &[("result", "fail")]);
     assert_eq!(failed, Some(20.0));
+
+    let mut report = kperf.json("r.json");
+    let mut metrics = report["metrics"].as_array_mut().unwrap().iter_mut();
+    let step = metrics.find(|metric| metric["name"] == "search_step");
+    step.unwrap()["labels"]["inconclusive"] = "true".into();
+    kperf.write("inconclusive.json", &report.to_string());
+    for (file, row) in [("r.json", "fail 20/s"), ("inconclusive.json", "? 20/s")] {
+        let text = kperf.run(&["report", file]).text();
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(text.contains(row), "{text}");
+    }
 }
 
 #[test]

@@ -61,7 +61,6 @@ fn client_count_scales_with_latency_threshold() {
 #[test]
 fn busy_clients_are_a_backlog_only_if_latency_rose() {
     let uniform = json!({});
-    let poisson = json!({"arrivals": "poisson"});
     let steps = json!([{"path": "/a"}, {"think": "1s"}, {"path": "/b"}]);
     let thinking = json!({"requests": [{"name": "w", "steps": steps}]});
     for (case, spec, [halfway, pending], drain, [p50, p90], is_queued) in [
@@ -80,30 +79,6 @@ fn busy_clients_are_a_backlog_only_if_latency_rose() {
             [25.0, 50.0],
             0.0,
             [0.001, 0.02],
-            false,
-        ),
-        (
-            "random overload",
-            &poisson,
-            [20.0, 40.0],
-            0.8,
-            [0.4, 0.72],
-            true,
-        ),
-        (
-            "random burst",
-            &poisson,
-            [12.0, 30.0],
-            0.4,
-            [0.4, 0.41],
-            false,
-        ),
-        (
-            "random latency",
-            &poisson,
-            [16.0, 24.0],
-            0.55,
-            [0.4, 0.56],
             false,
         ),
         (
