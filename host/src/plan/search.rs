@@ -30,9 +30,7 @@ use crate::{
     workload::{
         benchmark::Benchmark,
         load::{
-            kind_discovery, object_hints,
-            phases::{check_shards, shards_warning},
-            prepare_phases::prepare_phases,
+            kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
         },
         threshold_validation::PlannedLoad,
     },
@@ -163,7 +161,8 @@ impl Resolver<'_> {
             StepWorkload::Requests(profile) => config["profile"] = profile,
             StepWorkload::Pods(pod) => {
                 self.check_copied_manifest(file.unwrap_or(Path::new("")), &pod, &job);
-                job.access.policy.grants.extend(self.grant_for_copies(&pod));
+                let grant = self.grant_for_copies(&pod, &job);
+                job.access.policy.grants.extend(grant);
                 config["pod"] = pod;
             }
             StepWorkload::Operator(file) => {
@@ -176,10 +175,8 @@ impl Resolver<'_> {
             config["grow"] = options.grow_config(grow)?;
             if let Some(manifest) = config["grow"]["objects"].get("manifest") {
                 self.check_copied_manifest(grow, manifest, &job);
-                job.access
-                    .policy
-                    .grants
-                    .extend(self.grant_for_copies(manifest));
+                let grant = self.grant_for_copies(manifest, &job);
+                job.access.policy.grants.extend(grant);
             }
             if let Some((watch, namespace)) = config["grow"]
                 .get_mut("watchers")
@@ -378,14 +375,7 @@ impl Resolver<'_> {
             load.check_thresholds(&job.thresholds)
                 .or_exit(Exit::Usage)?;
         }
-        // Without `--conns`, each step adds the connections that its rate needs.
-        let conns = request.load.spec.conns.and_then(CountOrAuto::fixed);
-        let shards = conns
-            .and_then(|conns| shards_warning(job.load.shards, conns.try_into().ok()?, &phases));
-        for warning in object_hints::warnings(&phases, true)
-            .into_iter()
-            .chain(shards)
-        {
+        for warning in object_hints::warnings(&phases, true) {
             (self.warn)(Warning::General(warning));
         }
         if request.mode == Mode::Execute {

@@ -1,6 +1,7 @@
 //! A search reports the input that it replaces or does not use.
 
 use kperf_tests::{kperf, metrics_endpoint::MetricsEndpoint};
+use serde_json::json;
 
 use super::unused_input::{assert_warnings, profile, warnings};
 
@@ -48,6 +49,11 @@ fn forbidden_requests_are_no_capacity_and_cause_no_flood() {
     kperf.write("pod.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: pause}]}}");
     for (input, verb, expected) in [
         ("pod.yaml --from=20", "create", "creates were forbidden"),
+        (
+            "--plugin=stale_list --set=resource=pods --from=20 --timeout=8s",
+            "list",
+            "requests were forbidden",
+        ),
         ("--grow=watchers --from=1", "watch", "watches failed"),
     ] {
         let command = format!(
@@ -92,6 +98,44 @@ fn search_creates_its_copies_in_an_existing_namespace() {
             "{text}"
         );
         assert_eq!(pods(), before);
+    }
+}
+
+#[test]
+fn search_may_create_copies_with_an_irregular_plural() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects=pods=0"]);
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "mice.example.com"},
+        "spec": {"group": "example.com", "scope": "Namespaced", "names": {"plural": "mice", "kind": "Mouse"}, "versions": [version]},
+    });
+    let client = kperf_control_plane::Client::from_kubeconfig(sim.kubeconfig().as_ref()).unwrap();
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    client.post(path, &definition).unwrap();
+    kperf.write("mouse.yaml", "{apiVersion: example.com/v1, kind: Mouse}");
+    let command =
+        "search --grow=mouse.yaml --namespace=ns-0 --from=2 --to=2 --step=1s --kubeconfig";
+    let text = kperf
+        .run(&Vec::from_iter(
+            command.split(' ').chain([sim.kubeconfig()]),
+        ))
+        .text();
+    assert!(text.contains("passed up to 2 objects"), "{text}");
+}
+
+#[test]
+fn search_warns_if_a_step_has_fewer_threads_than_shards() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    let warning = Some("less than --shards");
+    for (flag, expected) in [
+        ("--from=20", warning),
+        ("--conns=1", warning),
+        ("--conns=2", None),
+    ] {
+        let command = format!("search load.yaml --shards=2 {flag} --dry-run");
+        assert_warnings(&warnings(&kperf, &command, 0), expected.as_slice());
     }
 }
 

@@ -1,26 +1,53 @@
 //! The access that a search needs outside its own namespace.
 
-use kperf_cluster::access::grant::Grant;
+use kperf_cluster::{access::grant::Grant, api::Cluster};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::Value;
 
-use crate::plan::Resolver;
+use crate::{
+    plan::{Mode, Resolver},
+    process::blocking_runtime::BlockingRuntime,
+    run::{job::Job, target},
+};
 
 impl Resolver<'_> {
     /// Returns the grant for the copies of a manifest in the namespace of `--namespace`. A third-party generator would share
     /// the grant, so the user has to give it in that case.
-    pub(super) fn grant_for_copies(&self, manifest: &Value) -> Option<Grant> {
+    pub(super) fn grant_for_copies(&self, manifest: &Value, job: &Job) -> Option<Grant> {
         if self.plugins.has_third_party_workload() {
             return None;
         }
         let namespace = self.request.namespace.as_ref()?;
-        let kind = GroupVersionKind::gvk("", "", manifest["kind"].as_str()?);
-        let mut resource = ApiResource::from_gvk(&kind).plural;
-        if let Some((group, _)) = manifest["apiVersion"].as_str()?.split_once('/') {
-            resource = format!("{resource}.{group}");
-        }
+        let (api_version, kind) = (manifest["apiVersion"].as_str()?, manifest["kind"].as_str()?);
+        let guess = || ApiResource::from_gvk(&GroupVersionKind::gvk("", "", kind)).plural;
+        let resource = match api_version.split_once('/') {
+            Some((group, _)) => {
+                let plural = self.find_plural(api_version, kind, job);
+                format!("{}.{group}", plural.unwrap_or_else(guess))
+            }
+            None => guess(),
+        };
         format!("create,list,watch,delete,deletecollection:{resource}@{namespace}")
             .parse()
             .ok()
+    }
+
+    /// Ignores errors, because the run reports an unreachable server or an unknown kind itself.
+    fn find_plural(&self, api_version: &str, kind: &str, job: &Job) -> Option<String> {
+        let mut defined = job.setup.defined_kinds().iter();
+        if let Some(resource) =
+            defined.find(|resource| resource.kind == kind && resource.api_version() == api_version)
+        {
+            return Some(resource.plural.clone());
+        }
+        if self.request.mode == Mode::Validate {
+            return None;
+        }
+        let target = target::resolve(&job.target).ok()?;
+        BlockingRuntime::new().ok()?.block_on(async {
+            let cluster = Cluster::new(&target.server).ok()?;
+            let resource = cluster.resolve_kind(api_version, kind).await.ok()?;
+            Some(resource.plural.clone())
+        })
     }
 }

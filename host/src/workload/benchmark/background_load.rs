@@ -77,11 +77,10 @@ impl LoadHost for Host {
     async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
         let request = self.parse_load_request(name, profile, runners.max(1))?;
         let (specs, config) = self.loads.prepare(&request)?;
-        let fewer_threads = shards_warning(config.shards, config.conns, &specs);
-        for warning in object_hints::warnings(&specs, false)
-            .into_iter()
-            .chain(fewer_threads)
-        {
+        if let Some(warning) = shards_warning(config.shards, config.conns, &specs) {
+            self.warn_about_load(warning);
+        }
+        for warning in object_hints::warnings(&specs, false) {
             self.warn_about_profile(warning);
         }
         self.check_load_grants(&request.name, &request.profile, &specs)?;
