@@ -39,7 +39,12 @@ pub(super) fn run(
         let exporters = runtime.block_on(async {
             let mut exporters = Vec::with_capacity(outputs.len());
             for output in outputs {
-                let exporter = OpenExporter::open(output, run_id, labels).await?;
+                // An exporter that rejects the run must not receive an empty report instead.
+                let exporter = OpenExporter::open(output.clone(), run_id, labels)
+                    .await
+                    .inspect_err(|_| {
+                        mark_reported(&output);
+                    })?;
                 exporter.warn_if_unreachable().await;
                 exporters.push(exporter);
             }
