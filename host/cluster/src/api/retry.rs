@@ -87,9 +87,9 @@ impl RetryPolicy {
         }
     }
 
-    /// For creating an object in a namespace that the run has just created. Admission may reject the object until
-    /// controllers have set up the namespace.
-    pub(crate) fn in_new_namespace(self) -> Self {
+    /// For a 403 that may be transient. Admission rejects objects until controllers have set up their new namespace, and a
+    /// starting API server denies requests until its RBAC caches have synced.
+    pub(crate) fn with_forbidden_retries(self) -> Self {
         Self {
             forbidden_retries: self.transient_retries.min(BRIEF_RETRIES),
             ..self
@@ -203,8 +203,16 @@ where
         retries: 0,
         may_have_executed: false,
     };
-    let first_failure = tokio::time::Instant::now();
+    let mut first_failure = tokio::time::Instant::now();
+    let (mut policy, mut outage_retries) = (*policy, 0);
+    let mut was_unreachable = false;
     while let Err(failure) = &outcome.result {
+        // The first responses after an outage may come from a starting server, so they get retries of their own, once.
+        if was_unreachable && failure.status != 0 && outage_retries == 0 {
+            (policy, outage_retries) = (policy.with_forbidden_retries(), outcome.retries);
+            first_failure = tokio::time::Instant::now();
+        }
+        was_unreachable = failure.code == Code::Unreachable;
         let window = match failure.status {
             0 => policy.max_outage,
             _ if failure.code == Code::Throttled || failure.retry_after.is_some() => Duration::MAX,
@@ -213,9 +221,8 @@ where
         if first_failure.elapsed() >= window {
             break;
         }
-        let Some(delay) =
-            policy.backoff(failure, idempotent, outcome.retries + 1, random_fraction())
-        else {
+        let retry = outcome.retries - outage_retries + 1;
+        let Some(delay) = policy.backoff(failure, idempotent, retry, random_fraction()) else {
             break;
         };
         tokio::select! {

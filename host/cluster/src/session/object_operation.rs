@@ -318,11 +318,15 @@ impl Session {
         on_retry: impl Fn(&ApiFailure),
     ) -> RetryOutcome<Bytes> {
         let series = prepared.request.series();
-        let policy = if prepared.may_create && self.owns_namespace(&prepared.namespace) {
-            self.retry_policy.in_new_namespace()
-        } else {
-            self.retry_policy
-        };
+        // Of a run's requests, only those of the set-up need no grants.
+        let is_setup =
+            !self.is_unmanaged && (!self.checks_grants || prepared.resource.is("", "namespaces"));
+        let policy =
+            if prepared.may_create && (is_setup || self.owns_namespace(&prepared.namespace)) {
+                self.retry_policy.with_forbidden_retries()
+            } else {
+                self.retry_policy
+            };
         let policy = self.retries.policy_for(series, policy);
         let mut outcome = with_retries(&policy, prepared.idempotent, stop, on_retry, || {
             self.cluster().send(&prepared.request)

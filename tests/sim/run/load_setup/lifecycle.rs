@@ -259,3 +259,29 @@ fn third_party_benchmark_needs_grants_in_the_namespaces_of_the_setup() {
         fixture.assert_no_leftovers();
     }
 }
+
+#[test]
+fn only_a_permanent_403_ends_the_setup() {
+    let profile = format!(
+        "version: 1\nsetup: [{{manifest: {{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}}}}}]\n\
+         specs: [{{total: 1, requests: [{GET_VERSION}]}}]"
+    );
+    for (denied, flag, exit_code) in [
+        ("namespaces:2", "--seed=1", 0),
+        ("configmaps:2", "--namespace=default", 0),
+        ("configmaps", "--namespace=default", 4),
+    ] {
+        let kperf = kperf_tests::kperf!();
+        kperf.write("profile.yaml", &profile);
+        let server = kperf.start_sim(&["--faults", &format!("respond=403:create:{denied}")]);
+        kperf
+            .run(&[
+                "run",
+                "profile.yaml",
+                flag,
+                "--kubeconfig",
+                server.kubeconfig(),
+            ])
+            .assert_exit_code(exit_code);
+    }
+}

@@ -154,7 +154,7 @@ fn benchmarks_retry_transient_responses_a_bounded_number_of_times() {
         (policy, "POST /pods", 422, "{}", 0),
         (policy, "POST /pods", 500, full, 0),
         (policy, "PUT /resourcequotas/team", 409, quota, 0),
-        (policy.in_new_namespace(), "POST /pods", 403, "{}", 6),
+        (policy.with_forbidden_retries(), "POST /pods", 403, "{}", 6),
         (policy.after_exhaustion(), "POST /pods", 500, "{}", 1),
         (policy.after_exhaustion(), "POST /pods", 429, "{}", 16),
     ] {
@@ -186,4 +186,23 @@ async fn transient_retries_stop_after_time_window() {
     )
     .await;
     assert!(outcome.retries <= 1, "{}", outcome.retries);
+}
+
+#[tokio::test]
+async fn denials_after_an_outage_get_their_own_retries() {
+    let policy = RetryPolicy {
+        initial_backoff: Duration::ZERO,
+        ..RetryPolicy::for_benchmarks()
+    };
+    for (outage, denial, expected) in [
+        (10, failure(Code::Forbidden, 403), 16),
+        (10, failure(Code::Unauthorized, 401), 16),
+        (0, failure(Code::Forbidden, 403), 0),
+    ] {
+        let mut outage = std::iter::repeat_n(failure(Code::Unreachable, 0), outage);
+        let call = || std::future::ready(Err(outage.next().unwrap_or_else(|| denial.clone())));
+        let outcome: RetryOutcome<()> =
+            with_retries(&policy, Idempotent::Yes, &StopSignal::new(), |_| {}, call).await;
+        assert_eq!(outcome.retries, expected);
+    }
 }
