@@ -1,10 +1,11 @@
 //! `check` measures what it may, and distinguishes a denial from a failure.
 
+use kperf_control_plane::Client;
 use kperf_tests::{
     kperf,
     report_assertions::{finding, metrics},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const SHORT: &str = "check --sim=pods=0 --duration=2s --scale=2";
 const ALL: [&str; 7] = [
@@ -77,6 +78,29 @@ fn skips_only_denied_operations() {
         assert_eq!(operations(&report), expected, "{text}");
         assert_eq!(report["overall"]["failed"], 0, "{text}");
         assert!(text.contains(message), "{text}");
+    }
+}
+
+#[test]
+fn writes_if_only_the_ca_certificate_is_protected() {
+    const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+    // The first two deletions are those of the CA certificate, which would also block the deletion of a new namespace.
+    for (denials, has_other, writes) in [(2, true, true), (3, true, false), (2, false, false)] {
+        let kperf = kperf!();
+        let fault = format!("respond=422:delete:configmaps:{denials}");
+        let server = kperf.start_sim(&["--faults", &fault]);
+        let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+        if has_other {
+            let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
+            client.post(MAPS, &map).unwrap().error_for_status().unwrap();
+        }
+        let config_maps = || client.get(MAPS).unwrap().json()["items"].take();
+        let before = config_maps();
+        let arguments = ["check", "--dry-run", "--kubeconfig", server.kubeconfig()];
+        let text = kperf.run(&arguments).assert_exit_code(0).text();
+        assert_eq!(!text.contains("skipped create"), writes, "{text}");
+        assert!(text.contains("s in namespace default;"), "{text}");
+        assert_eq!(config_maps(), before);
     }
 }
 

@@ -24,6 +24,7 @@ const CONFIG_MAPS: Permission =
     Permission::new(&["create", "list", "delete"], "", "configmaps", true);
 /// A quota counts a deleted object until its controller has seen the deletion. These are the deletions of two seconds at scale 1.
 const SHORT_LIVED_OBJECTS: f64 = 10.0;
+const MAX_PROBED_OBJECTS: usize = 4;
 
 pub(super) struct Permissions {
     /// `None` if the run creates its namespace.
@@ -49,11 +50,12 @@ impl Permissions {
             let is_selected = namespace.is_some();
             let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
             // A new namespace cannot be tested in advance, so the policies of the context's namespace stand in for its own.
+            // Its deletion includes that of its CA certificate.
             if !is_selected
                 && creation_denial(cluster, "Namespace", "", &required)
                     .await?
                     .is_none()
-                && deletion_denial(cluster, namespace).await.is_none()
+                && ca_denial(cluster, namespace).await.is_none()
             {
                 return Ok::<_, ApiFailure>(Self {
                     namespace: None,
@@ -111,13 +113,43 @@ async fn creation_denial(
     }
 }
 
-/// Returns why admission would deny the cleanup. Only the deletion of an existing object reaches admission, even in a dry run.
-async fn deletion_denial(cluster: &Cluster, namespace: &str) -> Option<String> {
-    let path = format!("/api/v1/namespaces/{namespace}/configmaps/{ROOT_CA_CONFIG_MAP}");
+/// Only the deletion of an existing object reaches admission, even in a dry run.
+async fn dry_run_deletion(cluster: &Cluster, namespace: &str, name: &str) -> Option<ApiFailure> {
+    let path = format!("/api/v1/namespaces/{namespace}/configmaps/{name}");
     let dry_run = PreparedRequest::probe(Method::DELETE, &path, Vec::new());
-    let failure = cluster.send(&dry_run).await.err()?;
-    failure.is_denial().then(|| {
-        format!("a dry run of a deletion was denied, so the check could not clean up: {failure}")
+    cluster.send(&dry_run).await.err()
+}
+
+async fn ca_denial(cluster: &Cluster, namespace: &str) -> Option<ApiFailure> {
+    let failure = dry_run_deletion(cluster, namespace, ROOT_CA_CONFIG_MAP).await;
+    failure.filter(ApiFailure::is_denial)
+}
+
+/// Returns why admission would deny the cleanup in an existing namespace.
+async fn deletion_denial(cluster: &Cluster, namespace: &str) -> Option<String> {
+    let failure = ca_denial(cluster, namespace).await?;
+    let collection = format!("/api/v1/namespaces/{namespace}/configmaps");
+    let reason =
+        format!("a dry run of a deletion was denied, so the check could not clean up: {failure}");
+    // A policy may protect only the CA certificate.
+    let list = cluster
+        .get_json(&format!("{collection}?limit={MAX_PROBED_OBJECTS}"))
+        .await
+        .unwrap_or_default();
+    let others: Vec<&str> = array_items(&list["items"])
+        .take(MAX_PROBED_OBJECTS)
+        .filter_map(|item| item["metadata"]["name"].as_str())
+        .filter(|name| *name != ROOT_CA_CONFIG_MAP)
+        .collect();
+    for name in &others {
+        if dry_run_deletion(cluster, namespace, name).await.is_some() {
+            return Some(reason);
+        }
+    }
+    others.is_empty().then(|| {
+        format!(
+            "{reason}; if only that object is protected, create any other ConfigMap in {namespace}"
+        )
     })
 }
 
