@@ -120,7 +120,36 @@ impl Resolver<'_> {
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
         let job = self.job(&file.common, &files.for_host(), setup)?;
         self.warn_about_unmeasured_results(plugin, &file.config, &job);
+        self.warn_about_unknown_loads(plugin, &file.config, &job);
         Ok((job, file))
+    }
+
+    /// If a file has named entries, as an incident does, the name of each load starts with the name of its entry.
+    fn warn_about_unknown_loads(&mut self, plugin: &Plugin, config: &Value, job: &Job) {
+        let declarations = &plugin.manifest().declarations;
+        let names: Vec<&str> = (declarations.common_keys.iter())
+            .flat_map(|opt_in| &opt_in.templates)
+            .filter_map(|key| config[key].as_array())
+            .flatten()
+            .filter_map(|entry| entry["name"].as_str())
+            .collect();
+        let setup = declarations.setup.phase(1);
+        let is_known = |load: &str| {
+            let mut suffixes = names.iter().filter_map(|name| load.strip_prefix(name));
+            suffixes.any(|suffix| suffix.is_empty() || suffix.starts_with(' '))
+                || load.starts_with(setup.trim_end_matches('1'))
+        };
+        for threshold in job.thresholds.iter().filter(|_| !names.is_empty()) {
+            let label = threshold
+                .label("load")
+                .filter(|load| !load.is_empty() && !threshold.is_on_components());
+            if let Some(load) = threshold.load().or(label).filter(|load| !is_known(load)) {
+                (self.warn)(Warning::General(kperf_text::line(&format!(
+                    "the threshold `{}` selects the load {load:?}, but the file has only {names:?}",
+                    threshold.expression()
+                ))));
+            }
+        }
     }
 
     fn warn_about_unmeasured_results(&mut self, plugin: &Plugin, config: &Value, job: &Job) {

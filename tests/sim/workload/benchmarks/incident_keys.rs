@@ -81,3 +81,16 @@ fn disruption_ends_with_its_last_stage_or_with_the_incident() {
     // `compare` matches settings by their standard keys.
     assert!(report["environment"]["setting/periods"].is_string());
 }
+
+#[test]
+fn warns_about_a_misspelt_load_before_the_run() {
+    let kperf = kperf!();
+    for (load, warnings) in [("reads", 0), ("readss", 2)] {
+        let thresholds = format!(
+            r#"thresholds: ['incident_recovery{{load="{load}"}} < 3s', 'response p99 < 1s in "{load} during"']"#
+        );
+        kperf.write("i.yaml", &format!("{INCIDENT}{thresholds}"));
+        let text = run(&kperf, "validate i.yaml").assert_exit_code(0).stderr;
+        assert_eq!(text.matches("selects the load").count(), warnings, "{text}");
+    }
+}
