@@ -203,8 +203,8 @@ pub struct Counters {
     pub webhooks: BTreeMap<WebhookKey, Buckets>,
     /// Failed calls that the server ignored because of `failurePolicy: Ignore`.
     pub failed_open: BTreeMap<WebhookKey, f64>,
-    /// Requests that were rejected because a webhook denied them or failed.
-    pub webhook_rejections: BTreeMap<WebhookKey, f64>,
+    /// Seconds for which the process was running, by one of its own timers. `None` if the server lacks that timer.
+    pub running_seconds: Option<f64>,
     /// Seconds in each request filter, such as `authorization`, and in the admission controllers for CEL policies.
     pub stages: BTreeMap<String, Buckets>,
     /// Latency of the server's own POST requests in seconds, by host. They include the calls of all kinds of webhooks.
@@ -255,11 +255,8 @@ impl Counters {
             cache_waits: series_since(&self.cache_waits, &earlier.cache_waits, Buckets::since)?,
             webhooks: series_since(&self.webhooks, &earlier.webhooks, Buckets::since)?,
             failed_open: series_since(&self.failed_open, &earlier.failed_open, counter_increase)?,
-            webhook_rejections: series_since(
-                &self.webhook_rejections,
-                &earlier.webhook_rejections,
-                counter_increase,
-            )?,
+            running_seconds: (self.running_seconds.zip(earlier.running_seconds))
+                .map(|(now, before)| now - before),
             stages: series_since(&self.stages, &earlier.stages, Buckets::since)?,
             outgoing_posts: series_since(
                 &self.outgoing_posts,
@@ -305,11 +302,9 @@ impl Counters {
         add_series(&mut self.cache_waits, &other.cache_waits, Buckets::add);
         add_series(&mut self.webhooks, &other.webhooks, Buckets::add);
         add_series(&mut self.failed_open, &other.failed_open, add_count);
-        add_series(
-            &mut self.webhook_rejections,
-            &other.webhook_rejections,
-            add_count,
-        );
+        if let Some(seconds) = other.running_seconds {
+            *self.running_seconds.get_or_insert(0.0) += seconds;
+        }
         add_series(&mut self.stages, &other.stages, Buckets::add);
         add_series(
             &mut self.outgoing_posts,

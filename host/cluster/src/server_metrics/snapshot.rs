@@ -20,7 +20,6 @@ const COLLECTED_METRICS: [&str; 48] = [
     "apiserver_admission_webhook_admission_duration_seconds_sum",
     "apiserver_admission_webhook_fail_open_count",
     "apiserver_admission_webhook_fail_open_total",
-    "apiserver_admission_webhook_rejection_count",
     "apiserver_audit_event_total",
     "apiserver_crd_conversion_webhook_duration_seconds_bucket",
     "apiserver_crd_conversion_webhook_duration_seconds_sum",
@@ -62,7 +61,12 @@ const COLLECTED_METRICS: [&str; 48] = [
     "rest_client_request_duration_seconds_count",
     "rest_client_request_duration_seconds_sum",
     "scheduler_pending_pods",
+    "workqueue_adds_total",
 ];
+
+/// kube-aggregator refreshes the OpenAPI documents of its three local delegates every second, and does not catch up after a pause.
+const HEARTBEAT_QUEUE: &str = "open_api_v3_aggregation_controller";
+const HEARTBEATS_PER_SECOND: f64 = 3.0;
 
 /// The admission controllers that call webhooks.
 const WEBHOOK_CONTROLLERS: [&str; 2] = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"];
@@ -204,14 +208,8 @@ impl InstanceSample {
                     *calls = value;
                 }
             }
-            "apiserver_admission_webhook_rejection_count" => {
-                if let Some(count) = series_entry(
-                    &mut counters.webhook_rejections,
-                    webhook_key(sample),
-                    truncated,
-                ) {
-                    *count += value;
-                }
+            "workqueue_adds_total" if sample.label("name") == HEARTBEAT_QUEUE => {
+                counters.running_seconds = Some(value / HEARTBEATS_PER_SECOND);
             }
             "apiserver_current_inflight_requests" => {
                 *self.inflight.entry(label("request_kind")).or_default() += value;

@@ -50,6 +50,12 @@ pub(super) fn server_message_findings(messages: &ServerMessages) -> Vec<report::
     findings.collect()
 }
 
+/// Returns the error key and the remaining text of a note of [`server_message_findings`]. A runner's report has only the note.
+pub(super) fn parse_server_message(note: &str) -> Option<(String, String)> {
+    let (status, text) = note.strip_prefix("HTTP ")?.split_once(" for ")?;
+    Some((format!("http/{status}"), text.to_owned()))
+}
+
 /// Returns a finding if the server rejected every request with 401, or every request with 403. Other failed requests
 /// are valid results, but such a run measured nothing.
 fn auth_failure_finding(overall: &report::Series, is_load: bool) -> Option<report::Finding> {

@@ -9,7 +9,7 @@ use run_result::rates::measured;
 
 use super::{
     PLUGIN_FAILURE_PREFIX, backlog, counters, end_state,
-    failure_findings::server_message_findings,
+    failure_findings::{parse_server_message, server_message_findings},
     nanos,
     phase_metrics::{add_rates, phase_metrics},
     series, snake_case_labels, unix_us,
@@ -29,6 +29,8 @@ pub struct MeasuredPhase {
     pub generator_status: LoadGeneratorStatus,
     /// The reasons for the status, and the reason why the phase ended early.
     pub findings: Vec<report::Finding>,
+    /// Samples of the server's messages, each after its error key, such as `http/500`.
+    pub error_messages: Vec<(String, String)>,
     /// The sums of the requests by user, each named after its user.
     pub users: Vec<report::Series>,
     /// The latencies of watch events and of each workflow. The counts of a workflow's iterations are metrics of the phase.
@@ -85,6 +87,7 @@ impl MeasuredPhase {
                 SelfCheckStatus::Degraded => LoadGeneratorStatus::Degraded,
                 SelfCheckStatus::Saturated => LoadGeneratorStatus::Saturated,
             },
+            error_messages: Self::error_messages_from(&findings, ""),
             findings,
             users: result.users.iter().map(series).collect(),
             distributions: watch_delivery(result)
@@ -92,6 +95,18 @@ impl MeasuredPhase {
                 .chain(workflow_results::distributions(&result.workflows))
                 .collect(),
         }
+    }
+
+    /// Extracts [`Self::error_messages`]. In a report with several phases, the findings of a phase have its name as a `prefix`.
+    pub fn error_messages_from(
+        findings: &[report::Finding],
+        prefix: &str,
+    ) -> Vec<(String, String)> {
+        findings
+            .iter()
+            .filter(|finding| finding.code == code::TARGET_SERVER_MESSAGE)
+            .filter_map(|finding| parse_server_message(finding.message.strip_prefix(prefix)?))
+            .collect()
     }
 
     /// Discards the self-check status and findings, for a phase whose metrics do not affect any result. The reason for

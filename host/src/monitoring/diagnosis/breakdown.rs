@@ -30,7 +30,7 @@ const MIN_UNIFORM_RATIO: f64 = 1.0 / 3.0;
 /// Responses arrived steadily if the longest gap between them is at most this fraction of the mean delay.
 const MAX_STEADY_GAP_RATIO: f64 = 0.5;
 /// A longer service time, in seconds, may be a pause instead of a network delay.
-const MIN_HANG_TIME: f64 = 1.0;
+pub(super) const MIN_HANG_TIME: f64 = 1.0;
 /// A delay in part of a period is constant if it affected this fraction of the requests, if their quartiles have at
 /// least this ratio, and if it lasted for this many times its own length.
 const MIN_DELAYED_SHARE: f64 = 0.25;

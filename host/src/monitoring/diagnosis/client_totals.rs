@@ -74,6 +74,8 @@ pub(crate) struct Load<'a> {
     pub(super) phases: Vec<&'a Phase>,
     /// Each series with the labels under which the server counts it, if it has such labels.
     pub(super) series: Vec<(Option<RequestKey>, Series)>,
+    /// Samples of the server's messages, by error key.
+    pub(super) error_messages: BTreeMap<&'a str, Vec<&'a str>>,
 }
 
 impl<'a> Load<'a> {
@@ -87,7 +89,18 @@ impl<'a> Load<'a> {
         Self {
             phases,
             series: series.collect(),
+            ..Self::default()
         }
+    }
+
+    pub(crate) fn with_error_messages(
+        mut self,
+        messages: impl IntoIterator<Item = &'a (String, String)>,
+    ) -> Self {
+        for (key, message) in messages {
+            self.error_messages.entry(key).or_default().push(message);
+        }
+        self
     }
 
     /// Splits the load into the series whose latency the server measures.
@@ -100,6 +113,7 @@ impl<'a> Load<'a> {
             let load = Self {
                 phases: self.phases.clone(),
                 series: vec![(key.clone(), series.clone())],
+                ..Self::default()
             };
             (series, load)
         })

@@ -14,8 +14,8 @@ use super::{
 };
 
 const REJECTED: &str = "http/429";
-/// The period of a load and the window between two scrapes differ slightly.
-const MAX_COUNT_RATIO: f64 = 1.5;
+/// In the API server's messages, these precede the name of a webhook. A `Status` has no field for the name.
+const WEBHOOK_PREFIXES: [&str; 2] = ["admission webhook \"", "failed calling webhook \""];
 
 impl Diagnosis<'_> {
     pub(crate) fn findings(&self) -> Vec<Finding> {
@@ -69,24 +69,21 @@ impl Diagnosis<'_> {
         self.has_more_errors(|key| key == REJECTED)
     }
 
-    /// Returns the only webhook whose rejections can explain the load's failures. The server counts those of all clients.
-    pub(super) fn rejecting_webhook(&self) -> Option<&str> {
+    /// Returns the webhooks that the responses to most of the failed requests name. The messages are samples, so a status
+    /// counts only if all of its messages name a webhook.
+    pub(super) fn rejecting_webhooks(&self) -> Option<String> {
         let load = self.measured.load;
-        let has_writes = load
-            .keys()
-            .any(|key| !matches!(&*key.verb, "GET" | "LIST" | "WATCH"));
-        let failed =
-            load.errors(|key| matches!(key, "http/400" | "http/403" | "http/422" | "http/500"));
-        if !has_writes || failed * 2 <= load.errors(|_| true) {
-            return None;
+        let (mut names, mut rejected) = (BTreeSet::new(), 0);
+        for (&key, messages) in &load.error_messages {
+            let webhooks: Option<Vec<_>> = messages.iter().copied().map(webhook_name).collect();
+            if let Some(webhooks) = webhooks.filter(|_| self.has_more_errors(|other| other == key))
+            {
+                names.extend(webhooks);
+                rejected += load.errors(|other| other == key);
+            }
         }
-        let similar = failed as f64 / MAX_COUNT_RATIO..=failed as f64 * MAX_COUNT_RATIO;
-        let rejections = self.measured.counters.webhook_rejections.iter();
-        match Vec::from_iter(rejections.filter(|(_, count)| **count >= *similar.start())).as_slice()
-        {
-            [(key, count)] if similar.contains(*count) => Some(&key.webhook),
-            _ => None,
-        }
+        let names = Vec::from_iter(names.iter().map(|name| format!("`{}`", line(name))));
+        (rejected * 2 > load.errors(|_| true)).then(|| names.join(" or "))
     }
 
     fn rejections(&self) -> Option<Finding> {
@@ -129,4 +126,13 @@ impl Diagnosis<'_> {
         let is_missing = self.measured.counters.etcd.is_empty();
         is_missing.then(|| Finding::info(code::DIAGNOSIS_INCOMPLETE, message))
     }
+}
+
+fn webhook_name(message: &str) -> Option<&str> {
+    // The webhook's own text follows its name, and may quote another error.
+    let matches = WEBHOOK_PREFIXES
+        .iter()
+        .filter_map(|prefix| message.split_once(prefix));
+    let (_, rest) = matches.min_by_key(|(before, _)| before.len())?;
+    Some(rest.split_once('"')?.0)
 }

@@ -62,6 +62,9 @@ impl Diagnosis<'_> {
             Some((cause, _)) => self.describe_component(cause),
             None => self.describe_contributors(),
         };
+        if let Some(names) = self.rejecting_webhooks().filter(|_| self.has_grown()) {
+            text = format!("{text}. The errors name the admission webhook {names}");
+        }
         let affected: Vec<_> = self
             .affected_instances()
             .into_iter()
@@ -104,16 +107,11 @@ impl Diagnosis<'_> {
         let contributors: Vec<_> = contributors.map(|(component, _)| component).collect();
         match contributors.as_slice() {
             [] if self.has_more_rejections() => "requests were rejected with HTTP 429".to_owned(),
-            [] if self.is_mostly_forbidden() && self.rejecting_webhook().is_none() => {
-                "a quota, a policy or RBAC denied requests with HTTP 403; see the server's messages".to_owned()
-            }
-            [] if self.has_more_errors(|_| true) => {
-                self.rejecting_webhook().map_or_else(
-                    || "unknown, because the added latency is too small to explain the failures; see the errors".to_owned(),
-                    |name| format!("the admission webhook `{}` failed or denied the requests", line(name)),
-                )
-            }
+            [] if self.has_more_errors(|_| true) => self.describe_failures(),
             [] => "unknown, because the mean latency did not grow significantly".to_owned(),
+            [Component::Unattributed] if !self.pauses().is_empty() => {
+                "an API server was paused".to_owned()
+            }
             [Component::Unattributed] => format!("unknown, because {}", self.describe_ambiguity()),
             _ => {
                 let parts = contributors
@@ -122,6 +120,16 @@ impl Diagnosis<'_> {
                 let parts: Vec<_> = parts.collect();
                 format!("no single cause. Contributors: {}", parts.join("; "))
             }
+        }
+    }
+
+    fn describe_failures(&self) -> String {
+        match self.rejecting_webhooks() {
+            Some(names) => format!("the admission webhook {names} failed or denied the requests"),
+            None if self.is_mostly_forbidden() => {
+                "a quota, a policy or RBAC denied requests with HTTP 403; see the server's messages".to_owned()
+            }
+            None => "unknown, because the added latency is too small to explain the failures; see the errors".to_owned(),
         }
     }
 
@@ -324,6 +332,7 @@ impl Diagnosis<'_> {
         let failure =
             failure.map(|failure| line(&format!("{}: {}", failure.instance, failure.error)));
         match (self.measured.main_ambiguity(), failure) {
+            _ if !self.pauses().is_empty() => "a paused API server does not time the requests that wait for it".to_owned(),
             (Some(Ambiguity::NoMetrics), Some(failure)) => format!("server metrics are unavailable: {failure}"),
             (None, _) => "a few milliseconds outside the server's own timer may be scheduling noise".to_owned(),
             (Some(Ambiguity::NoMetrics), None) => "no API server was scraped at both the start and the end of the period".to_owned(),

@@ -1,4 +1,4 @@
-//! Names the API servers that were slow, starved or unresponsive while another server was healthy.
+//! Names the API servers that were slow, starved, paused or unresponsive while another server was healthy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use kperf_results::names::code;
 use kperf_text::seconds;
 
 use super::{
-    breakdown::{Breakdown, MAX_FOREIGN_SHARE},
+    breakdown::{Breakdown, MAX_FOREIGN_SHARE, MIN_HANG_TIME},
     cause::{Diagnosis, MIN_CONTRIBUTOR_SHARE},
     server_time::is_timed,
 };
@@ -27,6 +27,9 @@ const MIN_RATIO_OF_SLOWEST: f64 = 0.2;
 const MIN_SERVED_RATIO: f64 = 0.01;
 /// The same limit for the instance that the others are compared with.
 const MIN_REFERENCE_RATIO: f64 = 0.05;
+/// The timer of each of two instances has a resolution of one second, and drifts by a fraction of the period.
+const MIN_PAUSE_SECONDS: f64 = 2.0;
+const MAX_TIMER_DRIFT: f64 = 0.01;
 
 /// The mean durations of an instance, and of the fastest instance for the same mix of requests.
 #[derive(Clone, Copy)]
@@ -129,8 +132,47 @@ impl Diagnosis<'_> {
         Some(Finding::warning(code::DIAGNOSIS_INSTANCE, message))
     }
 
-    /// Returns the name and the symptom of each instance that was slow or starved while another instance was healthy.
+    /// Returns the name and the symptom of each instance that was unhealthy while another instance was healthy.
     pub(super) fn affected_instances(&self) -> Vec<(&str, String)> {
+        let (pauses, mut affected) = (self.pauses(), self.slow_instances());
+        // A server that resumes is briefly short of CPU, which is only a consequence.
+        affected.retain(|(name, _)| !pauses.contains_key(name));
+        let describe = |(name, pause)| (name, format!("was paused for about {pause:.0} s"));
+        affected.extend(pauses.into_iter().map(describe));
+        affected
+    }
+
+    /// Returns the seconds for which each instance did not run while another did, if requests hung too.
+    pub(super) fn pauses(&self) -> BTreeMap<&str, f64> {
+        let mut series = self.measured.load.series.iter();
+        let has_hung = self.measured.client.timeouts > 0.0
+            || series.any(|(_, series)| series.service_time.max_ns as f64 / 1e9 >= MIN_HANG_TIME);
+        let untimed = [
+            Component::Network,
+            Component::ApiServer,
+            Component::Unattributed,
+        ];
+        if !(has_hung && self.has_grown() && self.have_contributed(untimed)) {
+            return BTreeMap::new();
+        }
+        let lost_seconds = |instance: &InstanceDelta| {
+            let running = (instance.counters.running_seconds).filter(|_| !instance.restarted)?;
+            Some((instance.elapsed.as_secs_f64() - running).max(0.0))
+        };
+        let instances = &self.measured.window.servers.instances;
+        let pauses = instances.iter().filter_map(|instance| {
+            // The timer of another version may have another rate.
+            let peers =
+                (instances.iter()).filter(|peer| peer.gauges.version == instance.gauges.version);
+            let pause =
+                lost_seconds(instance)? - peers.filter_map(lost_seconds).reduce(f64::min)?;
+            let noise = MIN_PAUSE_SECONDS + instance.elapsed.as_secs_f64() * MAX_TIMER_DRIFT;
+            (pause > noise).then_some((&*instance.instance, pause))
+        });
+        pauses.collect()
+    }
+
+    fn slow_instances(&self) -> Vec<(&str, String)> {
         let durations = self.measured.instance_durations();
         let before = self
             .baseline
@@ -183,7 +225,13 @@ impl Diagnosis<'_> {
         let has_healthy = (serving.iter()).any(|(instance, _)| !is_affected(&instance.instance));
         let is_any_slow =
             (serving.iter()).any(|&(instance, durations)| is_slow(instance, durations));
-        if has_healthy && self.has_grown() && (is_any_slow || self.has_added_server_time()) {
+        // Saturation does not matter if the time went to the network, a webhook or etcd.
+        let in_server = [
+            Component::ApiServer,
+            Component::ApfQueue,
+            Component::Unattributed,
+        ];
+        if has_healthy && self.has_grown() && (is_any_slow || self.have_contributed(in_server)) {
             affected
         } else {
             Vec::new()
@@ -192,21 +240,20 @@ impl Diagnosis<'_> {
 
     fn unresponsive_instances(&self) -> BTreeSet<&str> {
         let window = self.measured.window;
-        let timeouts = (window.failures.iter())
-            .filter(|failure| matches!(failure.error, ScrapeError::Timeout(_)))
+        let failed = (window.failures.iter())
+            .filter(|failure| {
+                matches!(
+                    failure.error,
+                    ScrapeError::Timeout(_) | ScrapeError::NotReached
+                )
+            })
             .filter(|failure| failure.origin == Origin::Url)
             .map(|failure| &failure.instance);
-        let names = timeouts.chain(&window.servers.disappeared);
+        let names = failed.chain(&window.servers.disappeared);
         names.map(String::as_str).collect()
     }
 
-    /// Saturation does not matter if the time went to the network, a webhook or etcd.
-    fn has_added_server_time(&self) -> bool {
-        let components = [
-            Component::ApiServer,
-            Component::ApfQueue,
-            Component::Unattributed,
-        ];
+    fn have_contributed(&self, components: [Component; 3]) -> bool {
         let seconds: f64 = components
             .iter()
             .map(|component| self.added.get(*component))

@@ -1,6 +1,7 @@
 //! Each test plants times in the client's and the server's metrics, and checks that the diagnosis recovers them.
 
 mod components;
+mod failures;
 mod impact;
 mod instances;
 mod pressure;
@@ -178,7 +179,10 @@ fn window(servers: &[Server], phases: &[&Phase]) -> Window {
                 is_shared_process: false,
                 gauges: Gauges::default(),
                 counters: if seconds == 0 {
-                    Counters::default()
+                    Counters {
+                        running_seconds: Some(0.0),
+                        ..Counters::default()
+                    }
                 } else {
                     server.0.clone()
                 },

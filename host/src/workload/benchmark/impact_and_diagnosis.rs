@@ -185,6 +185,7 @@ impl Host {
         Load::new(phases.iter().map(|phase| &phase.report), |series| {
             classes.key(series)
         })
+        .with_error_messages(phases.iter().flat_map(|phase| &phase.error_messages))
     }
 
     fn period<'a>(&self, part: &str, phases: &'a [MeasuredPhase]) -> Period<'a> {

@@ -347,30 +347,6 @@ fn expected_403_has_server_time_only_if_admission_denied_it() {
 }
 
 #[test]
-fn names_a_webhook_only_if_its_rejections_explain_the_failures() {
-    for (verb, rejections, is_named) in [
-        ("PUT", 48.0, true),
-        ("PUT", 5.0, false),
-        ("GET", 48.0, false),
-    ] {
-        let mut failed = phase(verb, |_| 5.0, 0.0);
-        failed.series[0].errors.insert("http/500".into(), 50);
-        let mut server = Server::default().serves(verb, REQUESTS, HEALTHY);
-        let webhook = WebhookKey {
-            webhook: "broken".into(),
-            kind: "validating".into(),
-        };
-        server.0.webhook_rejections.insert(webhook, rejections);
-        let outcome = diagnose(&[server], &[&failed]);
-        assert_eq!(
-            outcome.explanation.contains("`broken`"),
-            is_named,
-            "{outcome:?}"
-        );
-    }
-}
-
-#[test]
 fn unmeasured_component_has_saved_no_time() {
     let outcome = diagnose(&[Server::default()], &[&phase("GET", |_| 5.0, 0.0)]);
     assert!(

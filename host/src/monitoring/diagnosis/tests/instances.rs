@@ -162,3 +162,30 @@ fn network_time_names_the_server_that_the_balancer_has_avoided() {
         "the network, or a proxy or load balancer"
     );
 }
+
+#[test]
+fn names_a_paused_instance_only_if_requests_hung() {
+    for (running_seconds, slowest_ms, is_named) in [
+        ([10.0, 5.0], 4000.0, true),
+        ([10.0, 5.0], 200.0, false),
+        ([10.0, 9.0], 4000.0, false),
+        // Aggregated APIs add to the timer, and another version may have a slower one.
+        ([15.0, 10.0], 4000.0, false),
+        ([5.0, 5.0], 4000.0, false),
+    ] {
+        let servers = running_seconds.map(|seconds| {
+            let mut server = Server::default().serves("GET", REQUESTS / 2, HEALTHY);
+            server.0.running_seconds = Some(seconds);
+            server
+        });
+        let hung = phase(
+            "GET",
+            |index| if index < 20 { slowest_ms } else { 5.0 },
+            0.0,
+        );
+        let text = diagnose(&servers, &[&hung]).explanation;
+        let expected = "an API server was paused. Affected API server: server-1";
+        assert_eq!(text == expected, is_named, "{text}");
+        assert_eq!(text.contains("server-"), is_named, "{text}");
+    }
+}

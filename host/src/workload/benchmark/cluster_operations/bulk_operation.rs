@@ -203,11 +203,13 @@ pub(in crate::workload::benchmark) fn to_phase(
     options: &bulk::BulkOptions,
     outcome: &bulk::BulkOutcome,
 ) -> MeasuredPhase {
-    MeasuredPhase::new(
-        &outcome.phase,
-        &phase_settings(options, outcome),
-        &self_check(outcome),
-    )
+    let settings = phase_settings(options, outcome);
+    let mut phase = MeasuredPhase::new(&outcome.phase, &settings, &self_check(outcome));
+    for (key, messages) in &outcome.messages {
+        let messages = messages.iter().map(|text| (key.clone(), text.clone()));
+        phase.error_messages.extend(messages);
+    }
+    phase
 }
 
 fn phase_settings(

@@ -293,6 +293,10 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
                 });
                 phase_findings.cloned().collect()
             },
+            error_messages: {
+                let prefix = is_multi_phase.then(|| format!("{}: ", phase.name));
+                MeasuredPhase::error_messages_from(&merged.findings, &prefix.unwrap_or_default())
+            },
             users: Vec::new(),
             distributions: if is_multi_phase {
                 load_distributions(merged, &phase.name)
