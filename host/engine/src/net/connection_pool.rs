@@ -26,6 +26,8 @@ use crate::{
 
 /// Maximum number of concurrent handshakes per shard. Further handshakes would only compete for the shard's core.
 const MAX_CONCURRENT_DIALS: usize = 16;
+/// A pool without any connection stops dialling after this many failures.
+const MAX_INITIAL_FAILURES: usize = 3;
 
 pub(crate) struct ConnectionPool {
     dialer: Rc<Dialer>,
@@ -80,15 +82,19 @@ impl ConnectionPool {
     }
 
     /// Opens connections concurrently. A load balancer may still route to a server that has just failed, so a failed dial is
-    /// repeated if another has succeeded.
+    /// repeated.
     async fn dial(&self, indices: &[u32]) -> Result<Vec<Duration>, ConnectError> {
         let mut pending = VecDeque::from_iter(indices.iter().copied());
-        let (mut remaining_retries, mut last_error) = (indices.len(), None);
+        let (mut failures, mut last_error) = (0, None);
         let mut running = JoinSet::new();
         let mut connect_times = Vec::with_capacity(indices.len());
         loop {
+            let may_be_reachable = failures < MAX_INITIAL_FAILURES
+                && last_error
+                    .as_ref()
+                    .is_none_or(ConnectError::may_affect_one_server);
             while running.len() < MAX_CONCURRENT_DIALS
-                && (last_error.is_none() || !self.connections.borrow().is_empty())
+                && (may_be_reachable || !self.connections.borrow().is_empty())
                 && let Some(index) = pending.pop_front()
             {
                 let open = Connection::open(Rc::clone(&self.dialer), Rc::clone(&self.counters));
@@ -100,9 +106,11 @@ impl ConnectionPool {
                         .filter(|_| !pending.is_empty())
                         .map_or(Ok(connect_times), Err);
                 }
-                Some(Ok((index, Err(error)))) if remaining_retries > 0 => {
+                Some(Ok((index, Err(error))))
+                    if failures < indices.len().max(MAX_INITIAL_FAILURES) =>
+                {
                     last_error = Some(error);
-                    remaining_retries -= 1;
+                    failures += 1;
                     pending.push_back(index);
                 }
                 Some(Ok((index, opened))) => {

@@ -109,6 +109,17 @@ impl ConnectError {
         matches!(self.failure, ConnectionFailure::Rejected(ConnectStage::Tls))
     }
 
+    /// True if the cause may be one failed or hung server behind a load balancer.
+    pub(crate) fn may_affect_one_server(&self) -> bool {
+        !matches!(
+            self.failure,
+            ConnectionFailure::Rejected(_)
+                | ConnectionFailure::Timeout(
+                    ConnectStage::Resolve | ConnectStage::Dial | ConnectStage::Proxy
+                )
+        )
+    }
+
     /// Creates an error that occurs before the first phase, when no request can fail because of it.
     pub(crate) fn other(
         address: impl fmt::Display,

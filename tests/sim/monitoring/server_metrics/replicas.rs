@@ -134,6 +134,22 @@ fn load_starts_although_the_balancer_still_routes_to_a_dead_server() {
 }
 
 #[test]
+fn single_connection_is_dialled_again_after_a_dead_server() {
+    let cluster = Cluster::start([""; 3]);
+    let dead = TcpServer::start(|_, _| Ok(())).unwrap();
+    let healthy = cluster.servers[0].address().port();
+    // Each rotation makes another of the run's connections fail.
+    for position in 0..3 {
+        let mut ports = vec![healthy; 3];
+        ports[position] = dead.port();
+        let balancer = TcpProxy::start(ports).unwrap();
+        cluster.use_url(&format!("https://127.0.0.1:{}", balancer.port()));
+        let (_, report) = cluster.run(&[lists("pods", 1)], &[], 0);
+        assert_eq!(report["overall"]["failed"], 0);
+    }
+}
+
+#[test]
 fn names_only_the_slow_server() {
     let cluster = Cluster::start(["", "latency=1s", ""]);
     let mut load = lists("pods", 3);
