@@ -128,14 +128,16 @@ fn search_may_create_copies_with_an_irregular_plural() {
 fn search_warns_if_a_step_has_fewer_threads_than_shards() {
     let kperf = kperf!();
     kperf.write("load.yaml", &profile("total: 1"));
-    let warning = Some("less than --shards");
-    for (flag, expected) in [
-        ("--from=20", warning),
-        ("--conns=1", warning),
-        ("--conns=2", None),
-    ] {
-        let command = format!("search load.yaml --shards=2 {flag} --dry-run");
-        assert_warnings(&warnings(&kperf, &command, 0), expected.as_slice());
+    for (flag, count) in [("--from=20", 1), ("--conns=1", 1), ("--conns=2", 0)] {
+        let command = format!("search load.yaml --sim --shards=2 {flag} --dry-run");
+        let text = kperf
+            .run(&Vec::from_iter(command.split(' ')))
+            .assert_exit_code(0)
+            .text();
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        for part in ["less than --shards", "steps at higher rates"] {
+            assert_eq!(text.matches(part).count(), count, "{text}");
+        }
     }
 }
 

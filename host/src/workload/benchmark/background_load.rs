@@ -77,7 +77,10 @@ impl LoadHost for Host {
     async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
         let request = self.parse_load_request(name, profile, runners.max(1))?;
         let (specs, config) = self.loads.prepare(&request)?;
-        if let Some(warning) = shards_warning(config.shards, config.conns, &specs) {
+        if let Some(mut warning) = shards_warning(config.shards, config.conns, &specs) {
+            if self.benchmark.has_user_profile && config.shards > Some(config.conns) {
+                warning.push_str("; without --conns, steps at higher rates have more threads");
+            }
             self.warn_about_load(warning);
         }
         for warning in object_hints::warnings(&specs, false) {

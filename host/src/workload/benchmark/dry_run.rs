@@ -264,7 +264,6 @@ pub(super) fn run(
     let policy =
         Access::for_benchmark(grants.clone(), &run_id, workload.benchmark.is_builtin).policy;
     let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
-    let profile_warnings = Arc::clone(&workload.benchmark.profile_warnings);
 
     let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
     terminal::summary::discard_results();
@@ -272,7 +271,6 @@ pub(super) fn run(
     let Some(declared) = declared.filter(|_| mode == Mode::Preview) else {
         return Ok(DryRun { exit, plan: None });
     };
-    profile_warnings.lock().iter().for_each(terminal::warn);
 
     let Targets {
         cluster,

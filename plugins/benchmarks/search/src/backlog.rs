@@ -51,7 +51,7 @@ impl Backlog {
         }
     }
 
-    fn growth(&self) -> f64 {
+    pub(crate) fn growth(&self) -> f64 {
         (self.pending - self.baseline).max(0.0)
     }
 

@@ -28,6 +28,7 @@ mod condition_wait;
 mod config;
 mod creation_rate;
 mod dimension;
+mod forbidden;
 mod names;
 mod operator_rate_step;
 mod pod_capacity;
@@ -234,7 +235,7 @@ fn search_growth(
         config,
         dimension,
         workload.connection_check(),
-        |_| workload.step_seconds() as f64,
+        |_| workload.total_step_seconds() as f64,
         |_| workload.short_step_warning(),
         |size, name| workload.run_step(size, name),
     )

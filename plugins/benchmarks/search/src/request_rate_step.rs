@@ -12,6 +12,7 @@ use crate::{
     Config, StepResult,
     backlog::{Backlog, STEP_EXPRESSIONS, is_latency_rising},
     bottleneck::{Evidence, Symptom, checkpoint},
+    forbidden::ForbiddenCheck,
     replicas::ConnectionCheck,
     workflow_timing::WorkflowTiming,
 };
@@ -44,8 +45,10 @@ const DEFAULT_WORKFLOW_THRESHOLD: &str = "workflow_error_ratio < 0.1%";
 
 /// With this many Poisson arrivals, two standard deviations of a step's load are 5%.
 const MIN_POISSON_REQUESTS: f64 = 1600.0;
-/// A step has failed because of HTTP 403 if that status explains this fraction of its errors.
-const MIN_FORBIDDEN_RATIO: f64 = 0.9;
+/// A step with Poisson arrivals is extended and repeated only if this many such steps fit into the user's time limit.
+const MIN_REPEATED_STEPS: u64 = 24;
+/// Without a repetition, a backlog must grow by this many standard deviations of the number of requests in flight.
+const MIN_POISSON_SIGMAS: f64 = 2.0;
 
 /// Sends the requests of a profile at the rate of each step.
 pub(crate) struct RequestWorkload {
@@ -64,6 +67,9 @@ pub(crate) struct RequestWorkload {
     max_latency_seconds: f64,
     workflows: Option<WorkflowTiming>,
     is_poisson: bool,
+    /// The maximum duration of a step that the time limit allows to repeat.
+    max_repeated_seconds: u64,
+    forbidden_check: ForbiddenCheck,
     runners: u32,
     is_first_step: Cell<bool>,
     pub(crate) connection_check: ConnectionCheck,
@@ -86,12 +92,6 @@ impl RequestWorkload {
         let workflows = WorkflowTiming::from_spec(spec);
         let on_workflows = workflows.map(|_| DEFAULT_WORKFLOW_THRESHOLD);
         let thresholds = config.thresholds(DEFAULT_THRESHOLDS.into_iter().chain(on_workflows));
-        let is_poisson = spec["arrivals"] == "poisson";
-        let min_arrivals = if is_poisson {
-            MIN_POISSON_REQUESTS
-        } else {
-            0.0
-        };
         Ok(Self {
             profile: profile.clone(),
             min_clients: number("client"),
@@ -102,8 +102,12 @@ impl RequestWorkload {
             max_seconds: config.timeout_seconds.map_or(MAX_STEP_SECONDS, |seconds| {
                 (seconds as f64 / MIN_STEPS).min(MAX_STEP_SECONDS)
             }),
-            min_requests: min_requests(&thresholds).max(min_arrivals),
-            is_poisson,
+            min_requests: min_requests(&thresholds),
+            is_poisson: spec["arrivals"] == "poisson",
+            max_repeated_seconds: config.timeout_seconds.map_or(u64::MAX, |seconds| {
+                (seconds / MIN_REPEATED_STEPS / 2).saturating_sub(WARM_UP_SECONDS)
+            }),
+            forbidden_check: ForbiddenCheck::default(),
             max_latency_seconds: max_latency_seconds(&thresholds),
             thresholds,
             workflows,
@@ -152,8 +156,9 @@ impl RequestWorkload {
     pub(crate) fn declare_highest_step(&self, rate: f64) {
         let seconds = self.step_seconds(rate);
         let mut profile = self.step_profile(rate, seconds, false);
-        // A slower step is extended by whole seconds to reach `min_requests`, and may then send more requests.
-        let max_extended = self.min_requests + (self.min_requests / seconds as f64).min(rate);
+        // A slower step is extended by whole seconds to reach its target, and may then send more requests.
+        let target = self.target_requests();
+        let max_extended = target + (target / seconds as f64).min(rate);
         if (seconds as f64) < self.max_seconds
             && max_extended > rate * seconds as f64
             && let Some(Value::Object(spec)) = profile.pointer_mut("/specs/0")
@@ -179,12 +184,12 @@ impl RequestWorkload {
         let length = if min < max {
             format!(
                 "at least {min} s each, and of up to {max} s to reach {:.0} requests",
-                self.min_requests
+                self.target_requests()
             )
         } else {
             format!("{min} s each")
         };
-        let repetition = match self.is_poisson {
+        let repetition = match self.is_repeated(f64::INFINITY) {
             true => ", and repeats passing steps with uniform arrivals",
             false => "",
         };
@@ -196,12 +201,29 @@ impl RequestWorkload {
 
     /// Returns the duration of a step at `rate`, in seconds.
     pub(crate) fn step_seconds(&self, rate: f64) -> u64 {
-        self.step_seconds_within(rate, self.max_seconds)
+        let seconds = self.step_seconds_within(rate, self.max_seconds);
+        let extended = (self.target_requests() / rate).min(self.max_seconds).ceil() as u64;
+        seconds.max(extended.min(self.max_repeated_seconds))
+    }
+
+    /// Returns the number of requests that a step sends at least, if the limits on its duration allow.
+    fn target_requests(&self) -> f64 {
+        match self.is_repeated(f64::INFINITY) {
+            true => self.min_requests.max(MIN_POISSON_REQUESTS),
+            false => self.min_requests,
+        }
+    }
+
+    /// Returns true if a passing step is repeated with uniform arrivals. Whether a server keeps up depends only on the mean
+    /// rate, but the queues of random arrivals can both hide and mimic an overload of several per cent.
+    fn is_repeated(&self, rate: f64) -> bool {
+        self.is_poisson
+            && self.step_seconds_within(rate, self.max_seconds) <= self.max_repeated_seconds
     }
 
     /// Like [`Self::step_seconds`], but includes the repetition of a step with Poisson arrivals.
     pub(crate) fn total_step_seconds(&self, rate: f64) -> u64 {
-        self.step_seconds(rate) * (1 + u64::from(self.is_poisson))
+        self.step_seconds(rate) * (1 + u64::from(self.is_repeated(rate)))
     }
 
     fn step_seconds_within(&self, rate: f64, max_seconds: f64) -> u64 {
@@ -222,6 +244,13 @@ impl RequestWorkload {
                 needed as f64 * MIN_STEPS
             ));
         }
+        if self.is_poisson && rate > 0.0 && !self.is_repeated(rate) {
+            return Some(format!(
+                "--timeout leaves no time to repeat a step at {rate}/s with uniform arrivals, so Poisson arrivals may \
+                 hide an overload; raise --timeout to {}s",
+                (seconds + WARM_UP_SECONDS) * 2 * MIN_REPEATED_STEPS
+            ));
+        }
         if self.is_poisson && rate > 0.0 && rate * (seconds as f64) < MIN_POISSON_REQUESTS {
             return Some(format!(
                 "with Poisson arrivals, the load of a step at {rate}/s varies by over 5%, which affects its latency; raise --step"
@@ -237,9 +266,25 @@ impl RequestWorkload {
 
     /// Sends requests at `rate`, and evaluates the thresholds.
     pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
-        let seconds = self.step_seconds(rate);
+        let step = self.run_load(rate, name, false)?;
+        if !step.failures.is_empty() || !self.is_repeated(rate) {
+            return Ok(step);
+        }
+        let name = format!("{name}, uniform");
+        run::monitor(&name, &self.thresholds)?;
+        let mut step = self.run_load(rate, &name, true)?;
+        for reason in step.failures.iter_mut().chain(&mut step.inconclusive) {
+            reason.push_str(" with uniform arrivals");
+        }
+        Ok(step)
+    }
+
+    fn run_load(&self, rate: f64, name: &str, is_repetition: bool) -> Result<StepResult, Failure> {
         let is_first = self.is_first_step.replace(false);
-        let profile = self.step_profile(rate, seconds, is_first);
+        let mut profile = self.step_profile(rate, self.step_seconds(rate), is_first);
+        if is_repetition && let Some(arrivals) = profile.pointer_mut("/specs/0/arrivals") {
+            *arrivals = json!("uniform");
+        }
         // `auto` needs no check, and with HTTP/1.1 each client has a connection of its own.
         let is_http1 = profile.pointer("/specs/0/disableHTTP2") == Some(&json!(true));
         let connections = profile.pointer("/specs/0/conns").and_then(Value::as_u64);
@@ -263,12 +308,15 @@ impl RequestWorkload {
         let failed = &evaluation.failed_thresholds;
         // Every other cause of an early end has a reason.
         let was_aborted = outcome.reason.is_empty() && failed.iter().any(|text| has_options(text));
-        if !was_aborted {
-            ensure_completed(name, &outcome)?;
+        if !outcome.is_completed() && !was_aborted {
+            let message = format!(
+                "the load of step {name} ended early ({}): {}",
+                outcome.ended, outcome.reason
+            );
+            return Err(Failure::new("load", message));
         }
-        if evaluation.is_error_failure && !evaluation.is_component_failure() {
-            ensure_permitted(name, &outcome)?;
-        }
+        self.forbidden_check
+            .after_step(name, &outcome, &evaluation)?;
         evaluation.ensure_measured(
             outcome.is_completed() && matches!(evaluation.values.last(), Some(Some(_))),
         )?;
@@ -277,17 +325,12 @@ impl RequestWorkload {
         if failures.is_empty() && self.has_unfinished_iterations(name)? {
             failures.push("workflow iterations did not finish".to_owned());
         }
-        let (mut part, mut values) = (name.to_owned(), evaluation.values);
-        if failures.is_empty() {
-            if self.is_poisson {
-                part = format!("{name}, uniform");
-                values = self.run_uniform_load(rate, &part)?;
-            }
-            failures.extend(self.check_backlog(&values, rate));
+        if failures.is_empty() && (is_repetition || !self.is_repeated(rate)) {
+            failures.extend(self.check_backlog(&evaluation.values, rate));
         }
         Ok(StepResult {
             evidence: Evidence {
-                part,
+                part: name.to_owned(),
                 symptom: match (
                     failures.is_empty() || is_component_failure,
                     evaluation.is_error_failure,
@@ -302,19 +345,6 @@ impl RequestWorkload {
             inconclusive: evaluation.inconclusive,
             is_incomplete: false,
         })
-    }
-
-    /// Returns the values of [`STEP_EXPRESSIONS`]. Whether a server keeps up depends only on the mean rate, but the queues
-    /// of random arrivals can both hide and mimic an overload of several per cent.
-    fn run_uniform_load(&self, rate: f64, name: &str) -> Result<Vec<Option<f64>>, Failure> {
-        let mut profile = self.step_profile(rate, self.step_seconds(rate), false);
-        if let Some(arrivals) = profile.pointer_mut("/specs/0/arrivals") {
-            *arrivals = json!("uniform");
-        }
-        let outcome = load::Phase::start(name, &profile.to_string(), self.runners)?.wait()?;
-        checkpoint()?;
-        ensure_completed(name, &outcome)?;
-        Ok(evaluate(name, &[], &STEP_EXPRESSIONS)?.values)
     }
 
     /// Returns a failure if the server did not keep up. `values` holds the values of [`STEP_EXPRESSIONS`].
@@ -343,6 +373,10 @@ impl RequestWorkload {
         let &[.., Some(arrival), Some(completion), _, Some(p50), Some(p90)] = values else {
             return true;
         };
+        let is_random = self.is_poisson && !self.is_repeated(backlog.rate);
+        if is_random && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
+            return false;
+        }
         // The wait for the last response also shows a queue of a rare request type.
         let late_latency = match self.has_workflows() {
             true => p90,
@@ -406,30 +440,6 @@ impl RequestWorkload {
         }
         profile
     }
-}
-
-fn ensure_completed(step: &str, outcome: &load::Outcome) -> Result<(), Failure> {
-    if outcome.is_completed() {
-        return Ok(());
-    }
-    let message = format!(
-        "the load of step {step} ended early ({}): {}",
-        outcome.ended, outcome.reason
-    );
-    Err(Failure::new("load", message))
-}
-
-/// Ends the search if a quota, a policy or RBAC caused the errors of a step. Such a limit does not depend on the rate.
-fn ensure_permitted(step: &str, outcome: &load::Outcome) -> Result<(), Failure> {
-    let forbidden = evaluate(step, &[], &["status_403"])?.values.pop().flatten();
-    // The count exceeds the errors if the profile expects the status.
-    let ratio = forbidden.unwrap_or(0.0) / outcome.failed as f64;
-    if !(MIN_FORBIDDEN_RATIO..=1.0).contains(&ratio) {
-        return Ok(());
-    }
-    let message = "requests were forbidden (HTTP 403), so the step does not measure a capacity; \
-                   if the cause is a quota, raise it, or delete each object in a workflow";
-    Err(Failure::new("not-measured", message))
 }
 
 /// Returns the number of requests that a step needs so that no threshold is decided by noise.

@@ -132,11 +132,11 @@ impl<'c> GrowthWorkload<'c> {
             .map_or(self.thresholds, RequestWorkload::thresholds)
     }
 
-    /// Returns how long to measure at each size, in seconds.
-    pub(crate) fn step_seconds(&self) -> u64 {
+    /// Returns how long to measure at each size, in seconds, including a repetition of the load.
+    pub(crate) fn total_step_seconds(&self) -> u64 {
         let load = self.load.as_ref();
         load.map_or(self.min_step_seconds, |load| {
-            load.step_seconds(load.profile_rate())
+            load.total_step_seconds(load.profile_rate())
         })
     }
 
@@ -181,13 +181,14 @@ impl<'c> GrowthWorkload<'c> {
                     let phase =
                         start_watches(config, size, MAX_WATCH_SECONDS, &format!("beside {name}"))?;
                     let step = load.run_step(load.profile_rate(), name);
-                    let mut watch_errors = watch_failures(&phase.stop()?, self.step_seconds());
+                    let seconds = load.step_seconds(load.profile_rate());
+                    let mut watch_errors = watch_failures(&phase.stop()?, seconds);
                     let mut step = step?;
                     step.failures.append(&mut watch_errors);
                     return Ok(step);
                 }
                 None => {
-                    let seconds = self.step_seconds();
+                    let seconds = self.min_step_seconds;
                     watch_failures(
                         &start_watches(config, size, seconds, name)?.wait()?,
                         seconds,

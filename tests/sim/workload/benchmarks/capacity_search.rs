@@ -38,25 +38,51 @@ fn finds_capacity_of_rate_limited_server() {
     assert_no_dropped_requests_finding(&report);
 }
 
-#[test]
-fn poisson_arrivals_do_not_hide_an_overload() {
+/// Returns the labels of the first step of a search with one size, and the search's output. The load lists nodes.
+fn first_step(rate: u32, arrivals: &str, flags: &str, threshold: &str) -> (Value, String) {
     let kperf = kperf!();
-    let requests = json!([{"request": {"path": "/api/v1/nodes/node-1"}}]);
-    let spec = json!({"rate": 1, "total": 1, "arrivals": "poisson", "requests": requests});
+    let requests = json!([{"request": {"path": "/api/v1/nodes?limit=1"}}]);
+    let spec = json!({"rate": rate, "total": 1, "arrivals": arrivals, "requests": requests});
     kperf.write(
         "p.yaml",
         &json!({"version": 1, "specs": [spec]}).to_string(),
     );
+    kperf.write("cm.yaml", "{apiVersion: v1, kind: ConfigMap}");
+    let command = format!(
+        "search p.yaml --grow=cm.yaml --from=1 --to=1 --sim --seed=1 -o r.json {flags} --threshold"
+    );
+    let output = kperf.run(&Vec::from_iter(command.split(' ').chain([threshold])));
+    let report = kperf.json("r.json");
+    let mut metrics = report["metrics"].as_array().unwrap().iter();
+    let step = metrics.find(|metric| metric["labels"]["step"] == "1 objects");
+    let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
+    (step.expect(&text)["labels"].clone(), text)
+}
+
+#[test]
+fn poisson_arrivals_do_not_hide_an_overload() {
     // With this seed, the first step has fewer arrivals than the server can serve.
-    for (rate, result) in [(110, "fail"), (5, "pass")] {
-        let command = format!(
-            "search p.yaml --sim --sim-faults=capacity=100 --seed=1 --from={rate} --step=3s --timeout=3s -o r.json"
-        );
-        let threshold = "--threshold=response p50 < 1m";
-        let output = kperf.run(&Vec::from_iter(command.split(' ').chain([threshold])));
-        let step = metric(&kperf.json("r.json"), "search_step", &[("result", result)]);
-        assert!(step.is_some(), "{}", output.text());
+    for (rate, result) in [(110, "fail"), (10, "pass")] {
+        let flags = "--sim-faults=capacity=100 --step=3s --timeout=192s";
+        let (step, text) = first_step(rate, "poisson", flags, "response p50 < 1500ms");
+        assert_eq!(step["result"], result, "{text}");
     }
+}
+
+#[test]
+fn thresholds_apply_to_the_uniform_repetition() {
+    // The repetition is measured from 8 s to 14 s, or later on a busy machine.
+    let flags = "--sim-faults=stall=2s@12s --step=6s --timeout=336s";
+    let (step, text) = first_step(20, "poisson", flags, "response p50 < 500ms over 1s abort");
+    assert!(step["reason"].to_string().contains("threshold"), "{text}");
+}
+
+#[test]
+fn transient_403_does_not_end_a_search() {
+    let flags = "--sim-faults=respond=403:list:nodes:40 --step=2s --timeout=16s";
+    let (step, text) = first_step(20, "uniform", flags, "errors ratio < 1%");
+    assert_eq!(step["result"], "fail", "{text}");
+    assert!(text.contains("passed up to 1 objects"), "{text}");
 }
 
 /// Requests that were dropped in steps above the server's capacity must not be attributed to the load generator.

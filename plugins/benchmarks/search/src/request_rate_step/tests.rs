@@ -61,6 +61,7 @@ fn client_count_scales_with_latency_threshold() {
 #[test]
 fn busy_clients_are_a_backlog_only_if_latency_rose() {
     let uniform = json!({});
+    let poisson = json!({"arrivals": "poisson"});
     let steps = json!([{"path": "/a"}, {"think": "1s"}, {"path": "/b"}]);
     let thinking = json!({"requests": [{"name": "w", "steps": steps}]});
     for (case, spec, [halfway, pending], drain, [p50, p90], is_queued) in [
@@ -82,6 +83,30 @@ fn busy_clients_are_a_backlog_only_if_latency_rose() {
             false,
         ),
         (
+            "random overload",
+            &poisson,
+            [20.0, 40.0],
+            0.8,
+            [0.4, 0.72],
+            true,
+        ),
+        (
+            "random burst",
+            &poisson,
+            [12.0, 30.0],
+            0.4,
+            [0.4, 0.41],
+            false,
+        ),
+        (
+            "random latency",
+            &poisson,
+            [16.0, 24.0],
+            0.55,
+            [0.4, 0.56],
+            false,
+        ),
+        (
             "slow steps",
             &thinking,
             [70.0, 90.0],
@@ -98,7 +123,12 @@ fn busy_clients_are_a_backlog_only_if_latency_rose() {
             false,
         ),
     ] {
-        let load = RequestWorkload::new(&json!({"specs": [spec]}), &Config::default()).unwrap();
+        // This time limit allows no repetition.
+        let config = Config {
+            timeout_seconds: Some(60),
+            ..Config::default()
+        };
+        let load = RequestWorkload::new(&json!({"specs": [spec]}), &config).unwrap();
         let values = [pending, 0.0, halfway, 4.0, 4.0 + drain, 0.0, p50, p90].map(Some);
         let backlog = Backlog::new(&values, 50.0, 4.0);
         assert!(backlog.is_growing(), "{case}");
@@ -137,4 +167,29 @@ fn workflows_get_more_clients_longer_steps_and_a_threshold_on_their_failures() {
     );
     assert_eq!(load.step_seconds(1000.0), 16);
     assert_eq!(load.thresholds()[2], "workflow_error_ratio < 0.1%");
+}
+
+#[test]
+fn poisson_steps_are_extended_and_repeated_only_with_time_to_spare() {
+    let profile = json!({"specs": [{"arrivals": "poisson"}]});
+    for (timeout_seconds, total_seconds, expected) in [
+        (Some(64), 5, "raise --timeout to 288s"),
+        (Some(128), 5, "raise --timeout to 288s"),
+        (Some(288), 10, "raise --step"),
+        (Some(3600), 32, "none"),
+        (None, 32, "none"),
+    ] {
+        let config = Config {
+            limits: vec!["response p50 < 200ms".to_owned()],
+            timeout_seconds,
+            ..Config::default()
+        };
+        let load = RequestWorkload::new(&profile, &config).unwrap();
+        assert_eq!(load.total_step_seconds(100.0), total_seconds);
+        let warning = load.short_step_warning(100.0);
+        assert!(
+            warning.as_deref().unwrap_or("none").ends_with(expected),
+            "{warning:?}"
+        );
+    }
 }
