@@ -25,6 +25,9 @@ use crate::{
     workflow_results,
 };
 
+/// A slower response shows a stall, which may have lowered the rate during a ramp-up.
+const MAX_RAMP_UP_RESPONSE_NS: u64 = 500_000_000;
+
 /// The result of a threshold in one window.
 #[derive(Clone, Debug)]
 pub(super) struct WindowResult {
@@ -114,8 +117,9 @@ pub(super) struct Tracker {
     tolerance: Duration,
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
-    /// True if all intervals of the phase so far were skipped.
-    is_ramping_up: bool,
+    /// The first intervals of a phase, in which a workflow's later steps were not yet due. They are discarded only if the
+    /// ramp-up ends within the phase, and without a disturbance.
+    ramp_up: Vec<Slice>,
     worst: Option<WindowResult>,
 }
 
@@ -138,7 +142,7 @@ impl Tracker {
             waiting: Vec::new(),
             tolerance: Duration::ZERO,
             deferred: None,
-            is_ramping_up: true,
+            ramp_up: Vec::new(),
             worst: None,
         }
     }
@@ -169,6 +173,7 @@ impl Tracker {
         let spec = &self.spec;
         self.waiting = waiting;
         self.tolerance = step.tolerance;
+        let is_undisturbed = self.is_undisturbed(&series, &counters);
         let is_on_counts =
             spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors();
         if is_on_counts && !spec.is_min_throughput() {
@@ -195,13 +200,17 @@ impl Tracker {
             series,
             counters,
         };
-        self.is_ramping_up = (self.is_ramping_up || step.starts_phase)
-            && step.is_ramping_up
-            && self.lacks_only_later_steps(&slice);
-        if self.is_ramping_up {
-            return None;
+        let ramp_up_abort = match step.starts_phase || !is_undisturbed {
+            true => self.add_ramp_up(),
+            false => None,
+        };
+        let is_ramping_up = step.is_ramping_up && (step.starts_phase || !self.ramp_up.is_empty());
+        if is_ramping_up && is_undisturbed && self.is_below_min_request_rate(&slice) {
+            self.ramp_up.push(slice);
+            return ramp_up_abort;
         }
-        match self.deferred.take() {
+        self.ramp_up.clear();
+        let abort = match self.deferred.take() {
             Some(mut deferred) => {
                 deferred.append(&slice);
                 self.add(deferred)
@@ -211,29 +220,42 @@ impl Tracker {
                 None
             }
             None => self.add(slice),
-        }
+        };
+        ramp_up_abort.or(abort)
     }
 
-    /// True if a request rate is below its limit, although no request has failed, stalled or been dropped.
-    fn lacks_only_later_steps(&self, slice: &Slice) -> bool {
-        let spec = &self.spec;
-        let is_min_request_rate =
-            spec.is_rate() && !spec.is_upper_bound() && !spec.is_on(metric::ITERATION_RATE);
-        is_min_request_rate
-            && slice.series.failed == 0
-            && slice
-                .counters
+    /// True if no request has failed, stalled or been dropped.
+    fn is_undisturbed(&self, series: &Series, counters: &Counters) -> bool {
+        series.failed == 0
+            && series.response_time.max() <= MAX_RAMP_UP_RESPONSE_NS
+            && counters
                 .get(counter::DROPPED)
                 .is_none_or(|count| *count == 0)
             && self.waiting.iter().all(|waiting| waiting.age.is_zero())
+    }
+
+    fn is_below_min_request_rate(&self, slice: &Slice) -> bool {
+        let spec = &self.spec;
+        spec.is_rate()
+            && !spec.is_upper_bound()
+            && !spec.is_on(metric::ITERATION_RATE)
             && !spec.evaluate(&self.target.report(slice)).is_within_limit()
     }
 
-    /// Evaluates the last interval, if it was deferred.
+    fn add_ramp_up(&mut self) -> Option<Abort> {
+        let mut abort = None;
+        for slice in std::mem::take(&mut self.ramp_up) {
+            abort = abort.or(self.add(slice));
+        }
+        abort
+    }
+
+    /// Evaluates the last intervals, if they were deferred.
     pub(super) fn flush(&mut self) {
         if let Some(deferred) = self.deferred.take() {
             self.add(deferred);
         }
+        self.add_ramp_up();
     }
 
     fn add(&mut self, slice: Slice) -> Option<Abort> {
