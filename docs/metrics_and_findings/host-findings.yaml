@@ -537,6 +537,9 @@
     - code: merge/threshold
       severity: [warning]
       meaning: "A threshold cannot be evaluated on merged data, so its worst result is used. Or it passes on the merged data, but not in every run."
+    - code: merge/separate-thresholds
+      severity: [warning]
+      meaning: "The runs of a mixed merge have different thresholds, so each threshold keeps the worst result of its own runs."
     - code: merge/intervals
       severity: [info]
       meaning: "Intervals were omitted from the merged report."

@@ -136,9 +136,12 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
             "FAIL",
         ),
     ] {
-        let output = kperf.run(&[&["merge", "good.json"], arguments].concat());
+        let output =
+            kperf.run(&[&["merge", "good.json", "--output=merged.json"], arguments].concat());
         assert!(output.stdout.contains(result), "{arguments:?}: {output:?}");
-        output.assert_exit_code(if result == "PASS" { 0 } else { 3 });
+        let code = if result == "PASS" { 0 } else { 3 };
+        output.assert_exit_code(code);
+        kperf.run(&["merge", "merged.json"]).assert_exit_code(code);
     }
 }
 

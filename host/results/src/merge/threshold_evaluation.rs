@@ -46,11 +46,14 @@ impl Merged {
                     .iter()
                     .all(|spec| spec.expression() != own.expression)
         }));
+        report
+            .findings
+            .retain(|finding| finding.code != code::MERGE_SEPARATE_THRESHOLDS);
         if !separate.is_empty() {
             let message = "the runs have different thresholds, so each threshold keeps the worst result of its own runs; use --threshold to evaluate the merged data";
             report
                 .findings
-                .push(Finding::warning(code::MERGE_THRESHOLD, message));
+                .push(Finding::warning(code::MERGE_SEPARATE_THRESHOLDS, message));
         }
         for threshold in std::mem::take(&mut report.thresholds) {
             match ThresholdSpec::parse(&threshold.expression) {

@@ -6,7 +6,9 @@ use kperf_report::{Finding, Report, Threshold};
 use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::accumulator::MAX_ENTRIES;
-use crate::{ordered_map::OrderedMap, report_builder::ExtraResults, threshold::ThresholdSpec};
+use crate::{
+    names::code, ordered_map::OrderedMap, report_builder::ExtraResults, threshold::ThresholdSpec,
+};
 
 #[derive(Debug, Default)]
 pub(super) struct WorstThresholds {
@@ -15,6 +17,8 @@ pub(super) struct WorstThresholds {
     by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, Finding)>>,
     first_expressions: Option<BTreeSet<String>>,
     pub(super) differ_between_runs: bool,
+    /// True if an input is a merged report whose thresholds were not pooled.
+    pub(super) were_separate: bool,
 }
 
 impl WorstThresholds {
@@ -25,10 +29,17 @@ impl WorstThresholds {
                 .iter()
                 .map(|threshold| threshold.expression.clone()),
         );
-        let first = self
-            .first_expressions
-            .get_or_insert_with(|| expressions.clone());
-        self.differ_between_runs |= *first != expressions;
+        // A run without thresholds is gated by those of the others.
+        if !expressions.is_empty() {
+            let first = self
+                .first_expressions
+                .get_or_insert_with(|| expressions.clone());
+            self.differ_between_runs |= *first != expressions;
+        }
+        self.were_separate |= report
+            .findings
+            .iter()
+            .any(|finding| finding.code == code::MERGE_SEPARATE_THRESHOLDS);
         let mut occurrences: HashMap<String, usize> = HashMap::new();
         for row in ThresholdRow::from_report(report) {
             if let Some(finding) = row.finding {
