@@ -77,6 +77,7 @@ fn new_files_state_why_the_run_did_not_start() {
         "-o",
         "r.html",
         "--output=pushgateway=r.prom",
+        "--output=kube-burner-json=metrics/",
     ];
     let output = kperf
         .command(&command)
@@ -84,7 +85,7 @@ fn new_files_state_why_the_run_did_not_start() {
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(4));
-    for file in ["r.xml", "r.md", "r.html"] {
+    for file in ["r.xml", "r.md", "r.html", "metrics/jobSummary.json"] {
         let text = std::fs::read_to_string(kperf.path(file)).unwrap();
         assert!(text.contains("nowhere"), "{text}");
     }

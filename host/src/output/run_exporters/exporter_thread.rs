@@ -228,16 +228,17 @@ async fn rewrite(
     reports: &Arc<Reports>,
 ) -> anyhow::Result<()> {
     anyhow::ensure!(output.is_rewritable(), "it cannot be written twice");
-    write_once(output, run_id, reports).await
+    write_once(output, run_id, &[], reports).await
 }
 
 /// Uses a new instance of the exporter, because an instance finishes only once.
 pub(super) async fn write_once(
     output: &ExportTarget,
     run_id: &str,
+    labels: &[(String, String)],
     reports: &Arc<Reports>,
 ) -> anyhow::Result<()> {
-    let exporter = OpenExporter::open(output.clone(), run_id, &[]).await?;
+    let exporter = OpenExporter::open(output.clone(), run_id, labels).await?;
     exporter.finish(reports).await.map_err(anyhow::Error::msg)
 }
 

@@ -46,12 +46,13 @@ pub fn write_if_missing(mut outputs: Vec<ExportTarget>, report: Report) {
 
 fn write_all(outputs: &[ExportTarget], report: Report) -> anyhow::Result<()> {
     let run_id = report.run_id.clone();
+    let labels = Vec::from_iter(report.labels.clone());
     let reports = Arc::new(Reports::new(vec![report])?);
     BlockingRuntime::new()?.block_on(async {
         let deadline = tokio::time::Instant::now() + TIMEOUT;
         let mut result = Ok(());
         for output in outputs {
-            let written = write_once(output, &run_id, &reports);
+            let written = write_once(output, &run_id, &labels, &reports);
             let Ok(written) = tokio::time::timeout_at(deadline, written).await else {
                 anyhow::bail!("{} did not accept the result in time", output.destination);
             };

@@ -312,6 +312,22 @@ fn restore_metric_names(report: &report::Report, files: &mut Files) {
     }
 }
 
+/// Returns a job summary if the run ended before it had measured anything.
+pub(crate) fn failed_start(report: &report::Report) -> Option<Value> {
+    let has_succeeded = matches!(
+        report.answer.outcome()?,
+        Outcome::Passed | Outcome::Completed
+    );
+    (report.phases.is_empty() && !has_succeeded).then(|| {
+        json!({
+            "metricName": "jobSummary",
+            "timestamp": timestamp(report, 0),
+            "passed": false,
+            "executionErrors": report.answer.message,
+        })
+    })
+}
+
 /// Fails every job if the run did not pass for a reason that no job shows, such as a timeout or a threshold of the host.
 fn add_run_failure(report: &report::Report, summaries: &mut [Value]) {
     let has_failed_job = summaries.iter().any(|summary| summary["passed"] == false);

@@ -46,7 +46,16 @@ impl Exporter for KubeBurnerJson {
     }
 
     fn finish(self, report: Report) -> Result<(), Failure> {
-        let files = documents::from_report(&report);
+        let mut files = documents::from_report(&report);
+        if files.is_empty()
+            && let Some(summary) = documents::failed_start(&report)
+        {
+            // Only a directory would still show the result of an earlier run.
+            if self.is_url {
+                return Ok(());
+            }
+            files.insert("jobSummary".to_owned(), vec![summary]);
+        }
         if files.is_empty() {
             kperf_sdk::warn!(
                 "kube_burner_json wrote nothing: it exports only kube_burner runs and audits, and omits jobs with `skipIndexing: true`"
