@@ -72,7 +72,7 @@
     - {name: stream_wait_p99, unit: seconds, meaning: "p99 of the stream wait."}
     - {name: stream_wait_max, unit: seconds, meaning: "Maximum stream wait."}
     - {name: stream_wait_mean, unit: seconds, meaning: "Mean stream wait."}
-    - {name: longest_gap, unit: seconds, meaning: "Longest time without a successful response. Excludes the final wait for requests that later requests have overtaken. With several threads, the lowest of their values."}
+    - {name: longest_gap, unit: seconds, meaning: "Longest time without a successful response, including stages at rate 0. Excludes the final wait for requests that later requests have overtaken. With several threads, the lowest of their values."}
     - {name: continued_gap, unit: seconds, meaning: "Time from the last successful response before a phase to the first in it. A threshold on `longest_gap` that covers both phases includes this time."}
 
 - title: Renewed credentials

@@ -63,7 +63,11 @@ impl LoadResult {
         let extended_gap =
             continued_gap.filter(|_| continued_gap > *gap && ends_in_outage(&seconds_during));
         *gap = extended_gap.or(*gap);
-        let unobserved_seconds = unobserved_seconds(&seconds_during);
+        // If the outage is still going on after the pause, its end was observed.
+        let resumes_at_once = seconds_after
+            .first()
+            .is_some_and(|second| second.succeeded > 0);
+        let unobserved_seconds = unobserved_seconds(&seconds_during).filter(|_| resumes_at_once);
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
             let mut stats = run::impact(phase, phase)?.measured;
@@ -274,7 +278,7 @@ impl LoadResult {
             None => "not recovered by the end of the run".to_owned(),
         };
         let period = if self.is_delayed { "after" } else { "during" };
-        let caveat = self.unobserved_seconds.map_or_else(String::new, |pause| format!(" (these times may be up to {pause} s shorter, because the load paused for timeouts; lower --deadline)"));
+        let caveat = self.unobserved_seconds.map(max_pause).map_or_else(String::new, |pause| format!(" (these times may be up to {pause} s shorter, because the load paused for timeouts; lower --deadline)"));
         format!("{name}: degraded {period} the incident: {figures}; {recovery}{caveat}")
     }
 }

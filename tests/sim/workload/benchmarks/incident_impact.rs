@@ -244,7 +244,7 @@ fn outage_across_specs_is_one_gap() {
 }
 
 #[test]
-fn outage_that_outlasts_an_incident_has_bounds() {
+fn outage_that_outlasts_an_incident_is_one_gap() {
     let kperf = kperf!();
     let incident = json!({
         "incident": "hang", "loads": measured_load(&["longest_gap < 1m"]), "disruptions": [{"name": "nothing", "command": ["true"]}],

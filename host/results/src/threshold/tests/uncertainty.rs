@@ -438,3 +438,28 @@ fn rate_that_the_load_generator_limited_does_not_fail() {
         ],
     );
 }
+
+#[test]
+fn pause_of_a_load_bounds_the_gap_of_an_incident() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let report = Report {
+        metrics: vec![
+            metric(
+                "impact_longest_gap",
+                12.0,
+                "seconds",
+                &[("load", "reads"), ("bound", "at-most")],
+            ),
+            metric("impact_pause", 5.0, "seconds", &[("load", "reads")]),
+        ],
+        ..Report::default()
+    };
+    assert_statuses(
+        &report,
+        &[
+            ("impact_longest_gap < 6s", Failed),
+            ("impact_longest_gap < 10s", NotEvaluated),
+            ("impact_longest_gap < 13s", Passed),
+        ],
+    );
+}
