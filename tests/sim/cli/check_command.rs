@@ -84,8 +84,14 @@ fn skips_only_denied_operations() {
 #[test]
 fn writes_if_only_the_ca_certificate_is_protected() {
     const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-    // The first two deletions are those of the CA certificate, which would also block the deletion of a new namespace.
-    for (denials, has_other, writes) in [(2, true, true), (3, true, false), (2, false, false)] {
+    const SELECTED: &str = "--namespace=default";
+    // The first deletion is that of the CA certificate, which would also block the deletion of a new namespace.
+    for (flag, denials, has_other, writes) in [
+        (SELECTED, 1, true, true),
+        (SELECTED, 2, true, false),
+        (SELECTED, 1, false, false),
+        ("--plain", 1, true, false),
+    ] {
         let kperf = kperf!();
         let fault = format!("respond=422:delete:configmaps:{denials}");
         let server = kperf.start_sim(&["--faults", &fault]);
@@ -96,7 +102,13 @@ fn writes_if_only_the_ca_certificate_is_protected() {
         }
         let config_maps = || client.get(MAPS).unwrap().json()["items"].take();
         let before = config_maps();
-        let arguments = ["check", "--dry-run", "--kubeconfig", server.kubeconfig()];
+        let arguments = [
+            "check",
+            flag,
+            "--dry-run",
+            "--kubeconfig",
+            server.kubeconfig(),
+        ];
         let text = kperf.run(&arguments).assert_exit_code(0).text();
         assert_eq!(!text.contains("skipped create"), writes, "{text}");
         assert!(text.contains("s in namespace default;"), "{text}");

@@ -55,11 +55,13 @@ impl Permissions {
                 && creation_denial(cluster, "Namespace", "", &required)
                     .await?
                     .is_none()
-                && ca_denial(cluster, namespace).await.is_none()
             {
+                let write_denial = ca_denial(cluster, namespace).await.map(|failure| {
+                    format!("a dry run of a deletion was denied, so the check could not delete a new namespace: {failure}; select an existing one with --namespace")
+                });
                 return Ok::<_, ApiFailure>(Self {
-                    namespace: None,
-                    write_denial: None,
+                    namespace: write_denial.is_some().then(|| namespace.to_owned()),
+                    write_denial,
                 });
             }
             let mut write_denial =
