@@ -142,17 +142,20 @@ impl Diagnosis<'_> {
         affected
     }
 
+    fn have_requests_hung(&self) -> bool {
+        let mut series = self.measured.load.series.iter();
+        self.measured.client.timeouts > 0.0
+            || series.any(|(_, series)| series.service_time.max_ns as f64 / 1e9 >= MIN_HANG_TIME)
+    }
+
     /// Returns the seconds for which each instance did not run while another did, if requests hung too.
     pub(super) fn pauses(&self) -> BTreeMap<&str, f64> {
-        let mut series = self.measured.load.series.iter();
-        let has_hung = self.measured.client.timeouts > 0.0
-            || series.any(|(_, series)| series.service_time.max_ns as f64 / 1e9 >= MIN_HANG_TIME);
         let untimed = [
             Component::Network,
             Component::ApiServer,
             Component::Unattributed,
         ];
-        if !(has_hung && self.has_grown() && self.have_contributed(untimed)) {
+        if !(self.have_requests_hung() && self.has_grown() && self.have_contributed(untimed)) {
             return BTreeMap::new();
         }
         let lost_seconds = |instance: &InstanceDelta| {
@@ -241,11 +244,11 @@ impl Diagnosis<'_> {
     fn unresponsive_instances(&self) -> BTreeSet<&str> {
         let window = self.measured.window;
         let failed = (window.failures.iter())
-            .filter(|failure| {
-                matches!(
-                    failure.error,
-                    ScrapeError::Timeout(_) | ScrapeError::NotReached
-                )
+            .filter(|failure| match failure.error {
+                ScrapeError::Timeout(_) => true,
+                // A load balancer may also avoid a healthy server that has many connections.
+                ScrapeError::NotReached => self.have_requests_hung(),
+                _ => false,
             })
             .filter(|failure| failure.origin == Origin::Url)
             .map(|failure| &failure.instance);
