@@ -51,6 +51,7 @@ impl TrackingHost for Host {
         let resource = self.authorize_watch(&options).await?;
         let spec = spec::from_options(&options, &resource)?;
         let track_options = TrackOptions::default();
+        let listed_ns = self.session.ns_since_start(std::time::Instant::now());
         let started = Tracker::start(self.target.clone(), &spec, &track_options, self.epoch);
         let started = async { started.await.map_err(to_failure) };
         let tracker = self.unless_stopped(started).await?;
@@ -78,6 +79,7 @@ impl TrackingHost for Host {
         self.progress.add_tracker(&named);
         Ok(Box::new(PluginTracker {
             named,
+            listed_ns,
             earliest_start_capture: options
                 .capture
                 .iter()
@@ -276,6 +278,8 @@ fn to_failure(error: TrackError) -> Failure {
 /// A tracker owned by the plugin. Its progress is shown until the plugin stops or drops it.
 struct PluginTracker {
     named: Arc<NamedTracker>,
+    /// When the initial list was requested.
+    listed_ns: u64,
     /// The index of [`EARLIEST_START_PATH`] among the captures.
     earliest_start_capture: Option<usize>,
     resource: Arc<Resource>,

@@ -183,9 +183,12 @@ impl PluginTracker {
             return Some(created.sent_ns);
         }
         let stamps = object.timestamps.iter().flatten();
-        let seen_ns = stamps.map(|stamp| stamp.received_ns).min()?;
+        let first = stamps.min_by_key(|stamp| stamp.received_ns)?;
         let timings = self.session.timings();
-        timings.owner_sent_ns(&object.namespace, &object.name, seen_ns)
+        let owner_ns = timings.owner_sent_ns(&object.namespace, &object.name, first.received_ns);
+        // An owner that is scaled up may be much older than an object that was not in the initial list.
+        let is_new = self.named.creation_milestone.is_some() && !first.initial;
+        owner_ns.max(is_new.then_some(self.listed_ns))
     }
 
     fn upper_bound_ns(&self, object: &ObjectRecord, to: usize) -> Option<u64> {

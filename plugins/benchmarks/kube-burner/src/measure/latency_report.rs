@@ -71,7 +71,7 @@ impl JobMeasurements {
             finding_subjects::report_unevaluated_threshold(&subject, &message);
         } else if let Some(message) = evaluate(measurement, threshold, &highest, upper_bounds_ns) {
             let message = format!(
-                "at worst, {message}; some objects were not timed exactly, because {}",
+                "at worst, {message}; some objects were not timed exactly, because {}; if a controller creates them, leave a margin of 2 s to the limit",
                 finding_subjects::UNTIMED_REASON
             );
             finding_subjects::report_unevaluated_threshold(&subject, &message);
