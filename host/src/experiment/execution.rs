@@ -131,7 +131,7 @@ impl<'a> Execution<'a> {
         for (done, &index) in pending.iter().enumerate() {
             check_interrupt()?;
             directory.check_exists().or_exit(Exit::Output)?;
-            if let Some(file) = self.validated.inputs.changed_file() {
+            if let Some(file) = self.validated.inputs.changed_input() {
                 return Err(anyhow!(
                     "{file} has changed during the experiment; undo the change"
                 ))

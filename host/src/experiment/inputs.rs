@@ -102,7 +102,7 @@ impl Inputs {
             .collect()
     }
 
-    pub(super) fn changed_file(&self) -> Option<String> {
+    pub(super) fn changed_input(&self) -> Option<String> {
         let files = self.watched.iter().map(|path| digest(path));
         files
             .chain(self.watched_plugins.iter().map(|name| plugin_digest(name)))
