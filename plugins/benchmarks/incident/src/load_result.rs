@@ -63,11 +63,12 @@ impl LoadResult {
         let extended_gap =
             continued_gap.filter(|_| continued_gap > *gap && ends_in_outage(&seconds_during));
         *gap = extended_gap.or(*gap);
-        // If the outage is still going on after the pause, its end was observed.
-        let resumes_at_once = seconds_after
-            .first()
+        // Only failures after the pause show that the outage outlasted it.
+        let may_have_recovered = seconds_after
+            .iter()
+            .find(|second| second.succeeded + second.failed > 0)
             .is_some_and(|second| second.succeeded > 0);
-        let unobserved_seconds = unobserved_seconds(&seconds_during).filter(|_| resumes_at_once);
+        let unobserved_seconds = unobserved_seconds(&seconds_during).filter(|_| may_have_recovered);
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
             let mut stats = run::impact(phase, phase)?.measured;
@@ -278,7 +279,12 @@ impl LoadResult {
             None => "not recovered by the end of the run".to_owned(),
         };
         let period = if self.is_delayed { "after" } else { "during" };
-        let caveat = self.unobserved_seconds.map(max_pause).map_or_else(String::new, |pause| format!(" (these times may be up to {pause} s shorter, because the load paused for timeouts; lower --deadline)"));
+        let caveat = match self.unobserved_seconds {
+            Some(_) => {
+                " (these times may be shorter, because the load paused for timeouts; lower --deadline)"
+            }
+            None => "",
+        };
         format!("{name}: degraded {period} the incident: {figures}; {recovery}{caveat}")
     }
 }
