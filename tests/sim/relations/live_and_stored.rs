@@ -125,11 +125,20 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
             ])
             .assert_exit_code(code);
     }
+    kperf
+        .run(&[
+            "run",
+            "load.yaml",
+            "--sim=nodes=2,pods=0",
+            "--output=ungated.json",
+        ])
+        .assert_exit_code(0);
     let window = "--threshold=errors ratio < 30% over 1m";
     for (arguments, result) in [
         (&["again.json", window][..], "PASS"),
         (&["tolerant.json", "--mixed", window], "FAIL"),
         (&["tolerant.json", "--mixed"], "PASS"),
+        (&["tolerant.json", "ungated.json", "--mixed"], "FAIL"),
         (&["strict.json", "--mixed"], "FAIL  errors ratio < 30%"),
         (
             &["tolerant.json", "--mixed", "--threshold=errors count < 1"],

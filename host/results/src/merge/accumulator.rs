@@ -187,8 +187,9 @@ impl Accumulator {
         metrics.extend(self.breakdown.finish());
         metrics.extend(workflow_results::run_metrics(&merged_phases));
         findings.extend(derived_findings(&overall, &merged_phases));
-        let has_separate_thresholds = self.thresholds.were_separate
-            || (options.mixed && self.groups.len() > 1 && self.thresholds.differ_between_runs);
+        let has_separate_thresholds = self
+            .thresholds
+            .are_separate(options.mixed && self.groups.len() > 1);
         let (mut windows, _) = self.windows.finish();
         windows.retain(|_| reports > 1 && self.periods.count() == reports);
         let (thresholds, own_thresholds) = self.thresholds.finish();

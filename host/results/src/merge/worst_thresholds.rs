@@ -16,12 +16,19 @@ pub(super) struct WorstThresholds {
     /// A benchmark's own thresholds, keyed by name, and by occurrence for thresholds with the same name.
     by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, Finding)>>,
     first_expressions: Option<BTreeSet<String>>,
-    pub(super) differ_between_runs: bool,
+    has_run_without_thresholds: bool,
+    differ_between_runs: bool,
     /// True if an input is a merged report whose thresholds were not pooled.
-    pub(super) were_separate: bool,
+    were_separate: bool,
 }
 
 impl WorstThresholds {
+    /// Returns whether each threshold applies only to its own runs. A run without thresholds is gated by those of the others.
+    pub(super) fn are_separate(&self, is_mixed: bool) -> bool {
+        !self.has_run_without_thresholds
+            && (self.were_separate || (is_mixed && self.differ_between_runs))
+    }
+
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
         let expressions = BTreeSet::from_iter(
             report
@@ -29,13 +36,11 @@ impl WorstThresholds {
                 .iter()
                 .map(|threshold| threshold.expression.clone()),
         );
-        // A run without thresholds is gated by those of the others.
-        if !expressions.is_empty() {
-            let first = self
-                .first_expressions
-                .get_or_insert_with(|| expressions.clone());
-            self.differ_between_runs |= *first != expressions;
-        }
+        self.has_run_without_thresholds |= expressions.is_empty();
+        let first = self
+            .first_expressions
+            .get_or_insert_with(|| expressions.clone());
+        self.differ_between_runs |= *first != expressions;
         self.were_separate |= report
             .findings
             .iter()
