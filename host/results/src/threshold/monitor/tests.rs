@@ -127,7 +127,7 @@ fn ramp_up_of_a_workflow_does_not_lower_the_rate_of_a_window() {
     let [thinking, stalled, steady, slow] = [(20, 20, 0), (10, 0, 0), (60, 60, 20), (30, 30, 10)]
         .map(|(sent, succeeded, iterations)| vec![second(sent, succeeded, iterations); 3]);
     let mut after_stall = steady.clone();
-    after_stall[0].series = vec![series("flow/get", 60, 0, 800)];
+    after_stall[0].series.push(series("flow/put", 1, 0, 800));
     for (start, end, passes) in [
         (&thinking, &steady, true),
         (&thinking, &after_stall, false),

@@ -25,8 +25,8 @@ use crate::{
     workflow_results,
 };
 
-/// A slower response shows a stall, which may have lowered the rate during a ramp-up.
-const MAX_RAMP_UP_RESPONSE_NS: u64 = 500_000_000;
+/// A wider range of service times shows a stall, which may have lowered the rate during a ramp-up.
+const MAX_RAMP_UP_SPREAD_NS: u64 = 500_000_000;
 
 /// The result of a threshold in one window.
 #[derive(Clone, Debug)]
@@ -227,7 +227,11 @@ impl Tracker {
     /// True if no request has failed, stalled or been dropped.
     fn is_undisturbed(&self, series: &Series, counters: &Counters) -> bool {
         series.failed == 0
-            && series.response_time.max() <= MAX_RAMP_UP_RESPONSE_NS
+            && series
+                .service_time
+                .max()
+                .saturating_sub(series.service_time.min())
+                <= MAX_RAMP_UP_SPREAD_NS
             && counters
                 .get(counter::DROPPED)
                 .is_none_or(|count| *count == 0)
