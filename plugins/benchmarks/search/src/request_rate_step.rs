@@ -253,7 +253,7 @@ impl RequestWorkload {
         }
         if self.is_poisson && rate > 0.0 && rate * (seconds as f64) < MIN_POISSON_REQUESTS {
             return Some(format!(
-                "with Poisson arrivals, the load of a step at {rate}/s varies by over 5%, which affects its latency; raise --step"
+                "with Poisson arrivals, the load of a step at {rate}/s varies by over 5%, which affects its latency; raise --step, and --timeout with it"
             ));
         }
         self.uncertain_rates.borrow().contains(&rate).then(|| {

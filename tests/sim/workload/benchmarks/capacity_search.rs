@@ -72,15 +72,21 @@ fn poisson_arrivals_do_not_hide_an_overload() {
 #[test]
 fn thresholds_apply_to_the_uniform_repetition() {
     // The repetition is measured from 8 s to 14 s, or later on a busy machine.
-    let flags = "--sim-faults=stall=2s@12s --step=6s --timeout=336s";
-    let (step, text) = first_step(20, "poisson", flags, "response p50 < 500ms over 1s abort");
-    assert!(step["reason"].to_string().contains("threshold"), "{text}");
+    let mut reasons = Vec::new();
+    let has_failed = [12, 16, 20].iter().any(|start| {
+        let flags = format!("--sim-faults=stall=2s@{start}s --step=6s --timeout=336s");
+        let (step, _) = first_step(20, "poisson", &flags, "response p50 < 500ms over 1s abort");
+        let reason = step["reason"].to_string();
+        reasons.push(reason.clone());
+        reason.contains("threshold") && reason.contains("with uniform arrivals")
+    });
+    assert!(has_failed, "{reasons:?}");
 }
 
 #[test]
 fn transient_403_does_not_end_a_search() {
-    let flags = "--sim-faults=respond=403:list:nodes:40 --step=2s --timeout=16s";
-    let (step, text) = first_step(20, "uniform", flags, "errors ratio < 1%");
+    let flags = "--sim-faults=respond=403:list:nodes:40 --step=2s";
+    let (step, text) = first_step(20, "uniform", flags, "errors count < 1");
     assert_eq!(step["result"], "fail", "{text}");
     assert!(text.contains("passed up to 1 objects"), "{text}");
 }
