@@ -321,6 +321,7 @@ pub(crate) fn failed_start(report: &report::Report) -> Option<Value> {
     (report.phases.is_empty() && !has_succeeded).then(|| {
         json!({
             "metricName": "jobSummary",
+            "uuid": report.run_id,
             "timestamp": timestamp(report, 0),
             "passed": false,
             "executionErrors": report.answer.message,
