@@ -190,7 +190,7 @@ impl MetricSeries {
         let mut levelled = steps
             .chain(drifts)
             .filter(|_| !trend.is_regression())
-            .filter_map(|(runs, kept)| detect(&tested.with_levelled_end(runs, kept)?));
+            .filter_map(|(runs, compared)| detect(&tested.with_levelled_end(runs, compared)?));
         let Some((mut regression, is_masked)) = levelled.find(|(trend, _)| trend.is_regression())
         else {
             return Some((trend, is_masked));
@@ -222,9 +222,9 @@ impl MetricSeries {
     }
 
     /// Runs that keep getting worse look like variance, which would hide their regression. If the last `runs` are all
-    /// worse than those before them, gives the last `kept` the best of their values. Omits the others: the start of a
+    /// worse than those before them, gives the last `compared` the best of their values. Omits the others: the start of a
     /// drift belongs to neither side of the change.
-    fn with_levelled_end(&self, runs: usize, kept: usize) -> Option<Self> {
+    fn with_levelled_end(&self, runs: usize, compared: usize) -> Option<Self> {
         let count = self.values.len();
         let start = count.checked_sub(runs)?;
         let earlier = &self.values[start.checked_sub(RECENT_RUNS)?..start];
@@ -236,10 +236,14 @@ impl MetricSeries {
                 .min_by(|a, b| worsening(a).total_cmp(&worsening(b)))
         };
         let is_worse = worsening(best_of_last(runs)?) > 0.0
-            && self.is_materially_worse(mean, best_of_last(kept.max(MIN_WORSE_RUNS))?.value, None);
-        let best = best_of_last(kept).filter(|_| is_worse)?;
+            && self.is_materially_worse(
+                mean,
+                best_of_last(compared.max(MIN_WORSE_RUNS))?.value,
+                None,
+            );
+        let best = best_of_last(compared).filter(|_| is_worse)?;
         let mut levelled = self.clone();
-        levelled.values.drain(start..count - kept);
+        levelled.values.drain(start..count - compared);
         for sample in &mut levelled.values[start..] {
             *sample = Sample {
                 run: sample.run,
