@@ -50,7 +50,7 @@ fn forbidden_requests_are_no_capacity_and_cause_no_flood() {
     for (input, verb, expected) in [
         ("pod.yaml --from=20", "create", "creates were forbidden"),
         (
-            "--plugin=stale_list --set=resource=pods --from=20 --threshold=failed<1",
+            "--plugin=stale_list --set=resource=pods --from=20 --threshold=response\tp50<1s",
             "list",
             "requests were forbidden",
         ),

@@ -85,8 +85,8 @@ fn thresholds_apply_to_the_uniform_repetition() {
 
 #[test]
 fn transient_403_does_not_end_a_search() {
-    let flags = "--sim-faults=respond=403:list:nodes:40 --step=2s";
-    let (step, text) = first_step(20, "uniform", flags, "errors count < 1");
+    let flags = "--sim-faults=respond=403:list:nodes:40 --step=2s --timeout=16s";
+    let (step, text) = first_step(20, "uniform", flags, "errors ratio < 1%");
     assert_eq!(step["result"], "fail", "{text}");
     assert!(text.contains("passed up to 1 objects"), "{text}");
 }

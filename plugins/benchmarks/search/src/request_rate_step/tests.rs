@@ -175,7 +175,7 @@ fn poisson_steps_are_extended_and_repeated_only_with_time_to_spare() {
     for (timeout_seconds, total_seconds, expected) in [
         (Some(64), 5, "raise --timeout to 288s"),
         (Some(128), 5, "raise --timeout to 288s"),
-        (Some(288), 10, "raise --step"),
+        (Some(288), 10, "raise --step, and --timeout with it"),
         (Some(3600), 32, "none"),
         (None, 32, "none"),
     ] {
