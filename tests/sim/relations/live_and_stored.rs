@@ -133,6 +133,12 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
             "--output=ungated.json",
         ])
         .assert_exit_code(0);
+    let count = kperf.run(&[
+        "merge",
+        "good.json",
+        "--threshold=service count < 5 over 1m",
+    ]);
+    assert_ne!(count.code, Some(0), "stored intervals have no histograms");
     let window = "--threshold=errors ratio < 30% over 1m";
     for (arguments, result) in [
         (&["again.json", window][..], "PASS"),

@@ -142,8 +142,9 @@ impl ThresholdSpec {
 
     /// Explains why the window of the threshold cannot be evaluated on stored intervals.
     pub(crate) fn stored_window_problem(&self) -> Option<&'static str> {
-        let needs_full_intervals =
-            self.is_latency() || self.metric_name().is_some_and(is_workflow_result);
+        let needs_full_intervals = self.is_latency()
+            || matches!(self.subject, Subject::Latency(..))
+            || self.metric_name().is_some_and(is_workflow_result);
         (self.options.window.is_some() && (needs_full_intervals || self.needs_api_calls())).then_some(
             "the intervals of stored reports have no latency histograms and no workflows, so a \
              window works only with `errors`, `achieved_rate` and request counters; remove the window",
