@@ -194,9 +194,9 @@
     spec.total: {value: 8, effect: {more: request load=}}
     spec.duration: {value: 1, change: {length: null}, effect: {more: request load=}}
     spec.arrivals: {value: poisson, given: {spec/arrivals: uniform, spec/rate: 200, spec/duration: 1, length: null}, effect: *poisson}
-    spec.conns: {value: 30, effect: {more: connection}}
-    spec.client: {value: 40, given: {firstSpec/disableHTTP2: true, spec/disableHTTP2: true, spec/client: 2}, effect: {more: connection}}
-    spec.disableHTTP2: {given: {spec/client: 40, spec/conns: 2}, effect: {more: connection}}
+    spec.conns: {value: 100, effect: {more: connection}}
+    spec.client: {value: 100, given: {firstSpec/disableHTTP2: true, spec/disableHTTP2: true, spec/client: 2}, effect: {more: connection}}
+    spec.disableHTTP2: {given: {spec/client: 100, spec/conns: 2}, effect: {more: connection}}
     spec.contentType:
       value: protobuf
       given: {request: {name: type, steps: [{path: /api/v1/nodes/node-0, capture: {type: "header:Content-Type"}}, {path: /version, query: {type: $type}}]}}
