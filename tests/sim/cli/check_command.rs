@@ -19,9 +19,10 @@ const ALL: [&str; 7] = [
 ];
 
 /// Returns the output and the report. The exit code is not checked, because a busy machine may delay a request for a second.
-fn check(flag: &str) -> (String, Value) {
+fn check(flags: &str) -> (String, Value) {
     let kperf = kperf!();
-    let arguments = Vec::from_iter(SHORT.split(' ').chain([flag, "--output=json=r.json"]));
+    let command = format!("{SHORT} {flags} --output=json=r.json");
+    let arguments = Vec::from_iter(command.split(' '));
     (kperf.run(&arguments).text(), kperf.json("r.json"))
 }
 
@@ -64,7 +65,7 @@ fn skips_only_denied_operations() {
         ("403:patch:configmaps", without(&["patch"]), "skipped patch"),
         ("403:watch:configmaps", without(&["watch"]), "skipped watch"),
         (
-            "403:delete:configmaps:1",
+            "403:delete:configmaps:1 --namespace=ns-0",
             without(&["lifecycle/create", "lifecycle/delete"]),
             "skipped create and delete",
         ),
