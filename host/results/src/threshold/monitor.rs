@@ -26,6 +26,7 @@ use crate::{estimate::Decision, names::code};
 mod concurrent_loads;
 mod in_flight;
 mod objects;
+mod ramp_up;
 mod stored_intervals;
 mod target;
 mod timeline;

@@ -195,8 +195,8 @@ fn interval(stored: &report::Interval, report: &Report) -> Interval {
             .map(|(class, count)| (class.clone(), MAX_COUNT.min(*count)))
             .collect(),
         counters: parse_counters(&series.counters),
-        // The windows of a rate need only the extremes.
-        service_time: [series.service_time.min_ns, series.service_time.max_ns]
+        // The windows of a rate need only the minimum.
+        service_time: [series.service_time.min_ns]
             .into_iter()
             .filter(|_| series.service_time.count > 0)
             .collect(),

@@ -180,7 +180,7 @@ pub(super) fn finished(series: &Series) -> u64 {
 }
 
 /// The series of a step is called `WORKFLOW/STEP`.
-fn is_step_of(series: &str, workflow: &str) -> bool {
+pub(super) fn is_step_of(series: &str, workflow: &str) -> bool {
     let step = series.strip_prefix(workflow);
     step.is_some_and(|step| step.starts_with('/'))
 }

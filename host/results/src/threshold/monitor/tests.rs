@@ -13,6 +13,8 @@ use crate::{
     threshold::{ApiCall, Scope},
 };
 
+mod ramp_up;
+
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Requests that were sent and finished within an interval.
@@ -111,37 +113,6 @@ fn wait_for_the_first_response_does_not_lower_the_throughput_of_a_window() {
             seconds(5, 100, 0, latency_ms),
         ];
         assert_eq!(aborted_after(threshold, &load), aborted);
-    }
-}
-
-#[test]
-fn ramp_up_of_a_workflow_does_not_lower_the_rate_of_a_window() {
-    let second = |sent, succeeded, finished_iterations| Interval {
-        workflows: vec![series("flow", finished_iterations, 0, 2000)],
-        in_flight: 40,
-        ..interval(vec![Series {
-            sent,
-            ..series("flow/get", succeeded, 0, 1)
-        }])
-    };
-    let [thinking, stalled, steady, slow] = [(20, 20, 0), (10, 0, 0), (60, 60, 20), (30, 30, 10)]
-        .map(|(sent, succeeded, iterations)| vec![second(sent, succeeded, iterations); 3]);
-    let mut after_stall = steady.clone();
-    after_stall[0].series.push(series("flow/put", 1, 0, 800));
-    for (start, end, passes) in [
-        (&thinking, &steady, true),
-        (&thinking, &after_stall, false),
-        (&thinking, &thinking, false),
-        (&stalled, &steady, false),
-        (&thinking, &slow, false),
-    ] {
-        for rate in ["request_throughput", "achieved_rate"] {
-            let result = result(
-                &format!("{rate} > 55 over 2s"),
-                &[start.clone(), end.clone()],
-            );
-            assert_eq!(result.passed, passes, "{result:?}");
-        }
     }
 }
 
@@ -630,6 +601,8 @@ fn memory_does_not_grow_with_the_window() {
         for second in 0..2000 {
             let slice = Slice {
                 phase_starts: 0,
+                ends_in_pause: false,
+                not_yet_due: 0.0,
                 start: SECOND * second,
                 end: SECOND * (second + 1),
                 length: SECOND,

@@ -4,20 +4,23 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kperf_engine::phase_result::{Counters, Interval, counter};
 
-use super::{
-    in_flight::{InFlight, Waiting},
-    target::finished,
-};
+use super::in_flight::{InFlight, Waiting};
 use crate::estimate::MIN_LAG;
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "concurrent loads can be in all of these states at once"
+)]
 pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
     pub(super) starts_phase: bool,
     /// True while the first iterations of a workflow think, so that its later steps are not yet due.
     pub(super) is_ramping_up: bool,
+    /// True if the phase has stopped starting iterations, but still sends their later steps.
+    pub(super) is_draining_workflows: bool,
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
@@ -51,7 +54,7 @@ struct PhaseState {
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
-    /// The workflows of the first interval that have not finished an iteration.
+    /// The workflows of the first interval, until an iteration succeeds, or most iterations fail.
     starting_workflows: BTreeSet<String>,
     requests: InFlight,
     iterations: InFlight,
@@ -122,7 +125,7 @@ impl Timeline {
         for workflow in interval
             .workflows
             .iter()
-            .filter(|workflow| finished(workflow) > 0)
+            .filter(|workflow| workflow.succeeded > 0 || workflow.failed > workflow.sent / 2)
         {
             phase.starting_workflows.remove(&workflow.name);
         }
@@ -131,6 +134,7 @@ impl Timeline {
             end: self.elapsed,
             starts_phase,
             is_ramping_up,
+            is_draining_workflows: phase.is_draining && count(counter::FOLLOW_UP_STEPS) > 0,
             sending,
             pause,
             ends_in_pause: overrun >= MIN_LAG,

@@ -12,21 +12,19 @@ use kperf_text::Amount;
 use super::{
     Abort,
     in_flight::Waiting,
+    ramp_up::{self, RampUp},
     target::{Target, finished},
     timeline::Step,
     window::{Rounding, Slice, Window},
 };
 use crate::{
     estimate::{Decision, MissingCause, Uncertainty},
-    names::{code, metric},
+    names::code,
     report_builder,
     terminal_summary::number_format,
     threshold::{Evaluation, ThresholdSpec, missing_samples::Failures},
     workflow_results,
 };
-
-/// A wider range of service times shows a stall, which may have lowered the rate during a ramp-up.
-const MAX_RAMP_UP_SPREAD_NS: u64 = 500_000_000;
 
 /// The result of a threshold in one window.
 #[derive(Clone, Debug)]
@@ -117,9 +115,7 @@ pub(super) struct Tracker {
     tolerance: Duration,
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
-    /// The first intervals of a phase, in which a workflow's later steps were not yet due. They are discarded only if the
-    /// ramp-up ends within the phase, and without a disturbance.
-    ramp_up: Vec<Slice>,
+    ramp_up: Option<RampUp>,
     worst: Option<WindowResult>,
 }
 
@@ -142,7 +138,7 @@ impl Tracker {
             waiting: Vec::new(),
             tolerance: Duration::ZERO,
             deferred: None,
-            ramp_up: Vec::new(),
+            ramp_up: RampUp::for_threshold(spec),
             worst: None,
         }
     }
@@ -173,7 +169,7 @@ impl Tracker {
         let spec = &self.spec;
         self.waiting = waiting;
         self.tolerance = step.tolerance;
-        let is_undisturbed = self.is_undisturbed(&series, &counters);
+        let is_disturbed = self.is_disturbed(&series, &counters);
         let is_on_counts =
             spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors();
         if is_on_counts && !spec.is_min_throughput() {
@@ -197,69 +193,49 @@ impl Tracker {
             },
             phase_starts: step.starts_phase.into(),
             pause: step.pause,
+            ends_in_pause: step.ends_in_pause && !includes_drain,
+            not_yet_due: 0.0,
             series,
             counters,
         };
-        let ramp_up_abort = match step.starts_phase || !is_undisturbed {
-            true => self.add_ramp_up(),
-            false => None,
+        let slices = match &mut self.ramp_up {
+            Some(ramp_up) => ramp_up.push(slice, interval, step, is_disturbed),
+            None => vec![slice],
         };
-        let is_ramping_up = step.is_ramping_up && (step.starts_phase || !self.ramp_up.is_empty());
-        if is_ramping_up && is_undisturbed && self.is_below_min_request_rate(&slice) {
-            self.ramp_up.push(slice);
-            return ramp_up_abort;
-        }
-        self.ramp_up.clear();
-        let abort = match self.deferred.take() {
-            Some(mut deferred) => {
-                deferred.append(&slice);
-                self.add(deferred)
-            }
-            None if step.ends_in_pause && !includes_drain => {
-                self.deferred = Some(slice);
-                None
-            }
-            None => self.add(slice),
-        };
-        ramp_up_abort.or(abort)
+        self.add_all(slices)
     }
 
-    /// True if no request has failed, stalled or been dropped.
-    fn is_undisturbed(&self, series: &Series, counters: &Counters) -> bool {
-        series.failed == 0
-            && series
-                .service_time
-                .max()
-                .saturating_sub(series.service_time.min())
-                <= MAX_RAMP_UP_SPREAD_NS
-            && counters
+    /// True if requests have stalled or been dropped, or if most have failed.
+    fn is_disturbed(&self, series: &Series, counters: &Counters) -> bool {
+        series.failed > series.succeeded
+            || counters
                 .get(counter::DROPPED)
-                .is_none_or(|count| *count == 0)
-            && self.waiting.iter().all(|waiting| waiting.age.is_zero())
+                .is_some_and(|count| *count > 0)
+            || self.waiting.iter().any(|waiting| !waiting.age.is_zero())
     }
 
-    fn is_below_min_request_rate(&self, slice: &Slice) -> bool {
-        let spec = &self.spec;
-        spec.is_rate()
-            && !spec.is_upper_bound()
-            && !spec.is_on(metric::ITERATION_RATE)
-            && !spec.evaluate(&self.target.report(slice)).is_within_limit()
-    }
-
-    fn add_ramp_up(&mut self) -> Option<Abort> {
+    fn add_all(&mut self, slices: Vec<Slice>) -> Option<Abort> {
         let mut abort = None;
-        for slice in std::mem::take(&mut self.ramp_up) {
-            abort = abort.or(self.add(slice));
+        for slice in slices {
+            match self.deferred.take() {
+                Some(mut deferred) => {
+                    deferred.append(&slice);
+                    abort = abort.or(self.add(deferred));
+                }
+                None if slice.ends_in_pause => self.deferred = Some(slice),
+                None => abort = abort.or(self.add(slice)),
+            }
         }
         abort
     }
 
     /// Evaluates the last intervals, if they were deferred.
     pub(super) fn flush(&mut self) {
+        let buffered = self.ramp_up.as_mut().map(RampUp::flush);
+        self.add_all(buffered.unwrap_or_default());
         if let Some(deferred) = self.deferred.take() {
             self.add(deferred);
         }
-        self.add_ramp_up();
     }
 
     fn add(&mut self, slice: Slice) -> Option<Abort> {
@@ -348,10 +324,19 @@ impl Tracker {
             };
         }
         let report = self.target.report(&sum);
-        let evaluation = match self.counts_failures_as_slow(&sum) {
+        let mut evaluation = match self.counts_failures_as_slow(&sum) {
             true => self.spec.evaluate_with(&report, Failures::CountAsSlow),
             false => self.spec.evaluate(&report),
         };
+        if sum.not_yet_due > 0.0 && !evaluation.is_within_limit() {
+            let credited = ramp_up::with_credit(self.window.sum()?);
+            let credited = self.spec.evaluate(&self.target.report(&credited));
+            match credited.decision {
+                Decision::Pass => return None,
+                Decision::Inconclusive => evaluation = credited,
+                Decision::Fail => {}
+            }
+        }
         let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
         if evaluation.value().is_none() && !has_only_failures {
             return None;

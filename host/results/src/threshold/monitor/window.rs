@@ -18,6 +18,10 @@ pub(super) struct Slice {
     pub(super) phase_starts: u32,
     /// The longest delay of the load generator.
     pub(super) pause: Duration,
+    /// True if the slice ended during such a delay.
+    pub(super) ends_in_pause: bool,
+    /// The requests or bytes that are missing only because of the ramp-up of a workflow.
+    pub(super) not_yet_due: f64,
     pub(super) series: Series,
     /// The counters of the whole load.
     pub(super) counters: Counters,
@@ -29,6 +33,8 @@ impl Slice {
         self.length = self.length.saturating_add(next.length);
         self.phase_starts += next.phase_starts;
         self.pause = self.pause.max(next.pause);
+        self.ends_in_pause = next.ends_in_pause;
+        self.not_yet_due += next.not_yet_due;
         self.series.merge(&next.series);
         for (name, count) in &next.counters {
             let sum = self.counters.entry(name).or_default();

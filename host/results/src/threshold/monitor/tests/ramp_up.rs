@@ -1,0 +1,94 @@
+//! Windows on a request rate while the first iterations of a workflow think.
+
+use super::*;
+
+const READS: usize = 0;
+const FIRST_STEP: usize = 1;
+const LAST_STEP: usize = 2;
+
+/// 100 reads and 100 iterations per second. An iteration thinks for four seconds between its two steps.
+fn load() -> Vec<Interval> {
+    let second = |last_steps| {
+        let last_step = Series {
+            counters: Counters::from([(counter::FOLLOW_UP_STEPS, last_steps)]),
+            ..series("flow/put", last_steps, 0, 1)
+        };
+        Interval {
+            workflows: vec![Series {
+                sent: 100,
+                ..series("flow", last_steps, 0, 4000)
+            }],
+            in_flight: 400,
+            ..interval(vec![
+                series("get", 100, 0, 1),
+                series("flow/get", 100, 0, 1),
+                last_step,
+            ])
+        }
+    };
+    [vec![second(0); 4], vec![second(100); 8]].concat()
+}
+
+#[track_caller]
+fn assert_passes(expected: bool, change: impl Fn(&mut Vec<Interval>)) {
+    let mut load = load();
+    change(&mut load);
+    for rate in ["request_throughput", "achieved_rate"] {
+        for option in ["", " abort"] {
+            let result = result(&format!("{rate} > 290 over 2s{option}"), &[load.clone()]);
+            assert_eq!(result.passed, expected, "{result:?}");
+        }
+    }
+}
+
+fn fail_first_steps(interval: &mut Interval, failed: u64) {
+    interval.series[FIRST_STEP] = series("flow/get", 100 - failed, failed, 1);
+    interval.workflows[0].failed = failed;
+}
+
+#[test]
+fn healthy_load_passes() {
+    assert_passes(true, |_| {});
+}
+
+#[test]
+fn short_stall_of_a_closed_loop_fails() {
+    for (index, name) in [(READS, "get"), (FIRST_STEP, "flow/get")] {
+        assert_passes(false, |load| load[1].series[index] = series(name, 70, 0, 1));
+    }
+}
+
+#[test]
+fn short_stall_of_an_open_loop_fails() {
+    assert_passes(false, |load| {
+        load[1].series[FIRST_STEP].succeeded -= 30;
+        load[2].series[FIRST_STEP].succeeded += 30;
+    });
+}
+
+#[test]
+fn failures_count_in_proportion() {
+    assert_passes(true, |load| fail_first_steps(&mut load[1], 1));
+    assert_passes(false, |load| fail_first_steps(&mut load[1], 30));
+}
+
+#[test]
+fn rate_that_is_never_reached_fails() {
+    assert_passes(false, |load| load.truncate(4));
+    assert_passes(false, |load| {
+        for interval in load {
+            interval.series.remove(LAST_STEP);
+        }
+    });
+}
+
+#[test]
+fn stall_aborts_before_the_ramp_up_ends() {
+    let mut load = load();
+    load[0].series[READS].succeeded = 50;
+    load[1].series.remove(READS);
+    assert_eq!(
+        aborted_after("request_throughput > 290 over 2s abort", &[load]),
+        Some(2)
+    );
+}
