@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// The resolution of an object's own timestamps.
 pub const API_RESOLUTION_NS: u64 = 1_000_000_000;
-/// For this capture path, the host supplies the start of the upper bounds of an object's latencies, on the clock of
-/// its stamps. The value is absent if no request of the run is known to have led to the object.
-pub const EARLIEST_START_PATH: &str = "/kperf-host.io~1earliest-start";
 const PERCENTILES: [usize; 5] = [50, 90, 95, 99, 100];
 
 /// Returns the highest possible latency of an object. `api_ns` is the difference of its own timestamps.

@@ -23,8 +23,8 @@ use super::{
 };
 use crate::object_tracking::request_timing::fallback_uid;
 
-/// A burst lasts as long as the tracker has a backlog. Sharing an older timestamp would understate a latency.
-const MAX_SHARED_NS: u64 = 100_000_000;
+/// A burst lasts as long as the tracker has a backlog. Events that are read further apart are timed nevertheless.
+const MAX_BURST_NS: u64 = 100_000_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
@@ -310,11 +310,11 @@ impl ObjectStore {
             }
         }
         let timestamps = object.timestamps.iter().flatten();
-        let last_ns = timestamps.map(|timestamp| timestamp.received_ns).max();
-        let shared_from_ns = read_time
+        let last_ns = timestamps.map(|timestamp| timestamp.burst_ns).max();
+        let burst_start_ns = read_time
             .burst_start_ns
-            .max(read_time.at_ns.saturating_sub(MAX_SHARED_NS));
-        let same_burst_ns = last_ns.filter(|last_ns| *last_ns >= shared_from_ns);
+            .max(read_time.at_ns.saturating_sub(MAX_BURST_NS));
+        let same_burst_ns = last_ns.filter(|last_ns| *last_ns >= burst_start_ns);
         object.was_seen_late |= last_ns.is_none() && read_time.is_late;
         let mut ends_latency = false;
         let counters = self.counts.reached.iter_mut().zip(&mut self.counts.current);
@@ -340,9 +340,9 @@ impl ObjectStore {
                     ends_latency |=
                         last_ns.is_some() && same_burst_ns.is_none() && !milestone.deleted;
                     *timestamp = Some(MilestoneTimestamp {
-                        received_ns: same_burst_ns.unwrap_or(read_time.at_ns),
+                        received_ns: read_time.at_ns,
+                        burst_ns: same_burst_ns.unwrap_or(read_time.at_ns),
                         same_burst: same_burst_ns.is_some(),
-                        read_ns: read_time.at_ns,
                         late: false,
                         api_unix_us: api_unix_us(),
                         initial: origin == UpdateSource::Initial,
@@ -473,8 +473,8 @@ fn infer_deletion(object: &mut TrackedObject, plan: &Plan, counts: &mut Counts, 
             *reached += 1;
             *timestamp = Some(MilestoneTimestamp {
                 received_ns,
+                burst_ns: received_ns,
                 same_burst: false,
-                read_ns: received_ns,
                 late: false,
                 api_unix_us: None,
                 initial: false,

@@ -11,11 +11,11 @@ use std::{fmt, sync::Arc};
 pub struct MilestoneTimestamp {
     /// The time at which this host read the event, in nanoseconds since the tracker's epoch.
     pub received_ns: u64,
-    /// The event was read in the same burst as the event of an earlier milestone, and shares its timestamp. The time
-    /// between the two events is unknown.
+    /// The receive time of the object's first milestone in the same burst of events. The time between two milestones of
+    /// one burst is unknown.
+    pub burst_ns: u64,
+    /// The event followed the event of an earlier milestone in its burst.
     pub same_burst: bool,
-    /// Like `received_ns`, but never shared with an earlier event, so the milestone cannot have been reached later.
-    pub read_ns: u64,
     /// The object's first event was read after a pause or during a backlog, so the latency to a later event would be too low.
     pub late: bool,
     /// The time reported by the API, in microseconds since the Unix epoch, if the spec names a field that contains it.
@@ -52,6 +52,15 @@ pub struct ObjectRecord {
 }
 
 impl ObjectRecord {
+    /// Returns when the object reached its first milestone.
+    pub fn first_received_ns(&self) -> Option<u64> {
+        self.timestamps
+            .iter()
+            .flatten()
+            .map(|timestamp| timestamp.received_ns)
+            .min()
+    }
+
     /// Returns the nanoseconds from one milestone to another, or 0 if the second was reached first.
     ///
     /// Returns `None` if a timestamp is not exact ([`MilestoneTimestamp::is_exact`]), the start is late, or both events were read in
@@ -65,15 +74,10 @@ impl ObjectRecord {
             exact_timestamp(from).filter(|start| !start.late)?,
             exact_timestamp(to)?,
         );
-        let first_ns = self
-            .timestamps
-            .iter()
-            .flatten()
-            .map(|timestamp| timestamp.received_ns)
-            .min();
-        let created_in_state =
-            Some(end.received_ns) == first_ns && !start.same_burst && !end.same_burst;
-        (from == to || start.received_ns != end.received_ns || created_in_state)
+        let created_in_state = Some(end.received_ns) == self.first_received_ns()
+            && !start.same_burst
+            && !end.same_burst;
+        (from == to || start.burst_ns != end.burst_ns || created_in_state)
             .then(|| end.received_ns.saturating_sub(start.received_ns))
     }
 }

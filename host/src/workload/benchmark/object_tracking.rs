@@ -17,7 +17,6 @@ use kperf_cluster::{
     object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
     session::stall_diagnosis::Selection,
 };
-use kperf_formats::start_delay::EARLIEST_START_PATH;
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -80,10 +79,7 @@ impl TrackingHost for Host {
         Ok(Box::new(PluginTracker {
             named,
             listed_ns,
-            earliest_start_capture: options
-                .capture
-                .iter()
-                .position(|path| path == EARLIEST_START_PATH),
+            capture_paths: options.capture.clone(),
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
@@ -280,8 +276,7 @@ struct PluginTracker {
     named: Arc<NamedTracker>,
     /// When the initial list was requested.
     listed_ns: u64,
-    /// The index of [`EARLIEST_START_PATH`] among the captures.
-    earliest_start_capture: Option<usize>,
+    capture_paths: Vec<String>,
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,

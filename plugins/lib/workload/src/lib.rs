@@ -21,6 +21,7 @@ mod object_group;
 pub mod planned_objects;
 pub mod pod_security;
 pub mod readiness;
+pub mod receive_time;
 pub mod tracked_objects;
 
 pub use bulk_operations::RateLimit;

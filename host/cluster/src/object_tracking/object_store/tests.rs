@@ -215,8 +215,29 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
         [Some(20), None, Some(0), Some(3_000_000_000), None]
     );
     assert!(records[4].timestamps[1].unwrap().is_exact());
-    let shared = records[1].timestamps[1].unwrap();
-    assert_eq!((shared.received_ns, shared.read_ns), (41, 47));
+}
+
+#[test]
+fn burst_does_not_shorten_the_latency_from_an_earlier_event() {
+    let mut store = new_store();
+    for (kind, ready, at_ns, burst_start_ns) in [
+        ("ADDED", "False", 10, 10),
+        ("MODIFIED", "True", 50, 50),
+        ("DELETED", "True", 90, 50),
+    ] {
+        let read_time = ReadTime {
+            at_ns,
+            burst_start_ns,
+            is_late: false,
+        };
+        let line = event_line(kind, &pod(1, 1, &conditions(ready)));
+        store
+            .apply_line(&line, read_time, &mut |_| UpdateSource::Live)
+            .unwrap();
+    }
+    let record = &store.objects(0..1)[0];
+    let latencies = [(0, 1), (0, 2), (1, 2)].map(|(from, to)| record.latency_ns(from, to));
+    assert_eq!(latencies, [Some(40), Some(80), None]);
 }
 
 #[test]

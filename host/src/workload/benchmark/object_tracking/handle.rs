@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kperf_cluster::object_tracking;
+use kperf_formats::host_captures;
 use kperf_report as report;
 use kperf_results::names::metric;
 use kperf_runtime::{
@@ -78,12 +79,17 @@ impl TrackerHandle for PluginTracker {
         let objects = self.named.page(offset);
         let tracked = objects.iter().map(|object| {
             let created = self.creation_timestamps(object);
-            let captures = object.captures.iter().enumerate().map(|(index, value)| {
-                match Some(index) == self.earliest_start_capture {
-                    true => self.earliest_start_ns(object).map(|ns| ns.to_string()),
-                    false => value.as_deref().map(str::to_owned),
-                }
-            });
+            let captures = self
+                .capture_paths
+                .iter()
+                .zip(&object.captures)
+                .map(|(path, value)| match path.as_str() {
+                    host_captures::EARLIEST_START => {
+                        self.requested_ns(object).map(|ns| ns.to_string())
+                    }
+                    host_captures::BURSTS => bursts(object),
+                    _ => value.as_deref().map(str::to_owned),
+                });
             Tracked {
                 namespace: object.namespace.to_string(),
                 name: object.name.clone(),
@@ -189,8 +195,15 @@ impl TrackerHandle for PluginTracker {
             table.namespaces.push(object.namespace.to_string());
             table.names.push(object.name.clone());
             for (index, milestone) in table.milestones.iter_mut().enumerate() {
-                let stamp = to_plugin_stamp(object.timestamps.get(index).and_then(Option::as_ref));
-                milestone.received_ns.push(stamp.received_ns);
+                let reached = object.timestamps.get(index).and_then(Option::as_ref);
+                let stamp = to_plugin_stamp(reached);
+                // An equal time shows exporters that the latency from the object's first event is unknown.
+                let first_burst_ns = reached
+                    .map(|reached| reached.burst_ns)
+                    .filter(|ns| Some(*ns) == object.first_received_ns());
+                milestone
+                    .received_ns
+                    .push(first_burst_ns.unwrap_or(stamp.received_ns));
                 milestone.api_unix_us.push(stamp.api_unix_us);
             }
         });
@@ -212,6 +225,20 @@ fn to_plugin_write(write: kperf_cluster::Write) -> WriteTiming {
         // The interface promises integers that a double represents exactly.
         generation: write.generation.min((1 << 53) - 1),
     }
+}
+
+/// The value of [`host_captures::BURSTS`].
+fn bursts(object: &object_tracking::ObjectRecord) -> Option<String> {
+    let has_burst = object
+        .timestamps
+        .iter()
+        .flatten()
+        .any(|stamp| stamp.same_burst);
+    let starts_ns = object
+        .timestamps
+        .iter()
+        .map(|stamp| stamp.map_or(0, |stamp| stamp.burst_ns));
+    has_burst.then(|| serde_json::Value::from_iter(starts_ns).to_string())
 }
 
 fn to_plugin_stamp(reached: Option<&object_tracking::MilestoneTimestamp>) -> Stamp {

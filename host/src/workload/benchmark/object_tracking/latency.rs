@@ -178,7 +178,7 @@ impl PluginTracker {
     }
 
     /// No latency of an object starts before the request that created the object or its owner.
-    fn requested_ns(&self, object: &ObjectRecord) -> Option<u64> {
+    pub(super) fn requested_ns(&self, object: &ObjectRecord) -> Option<u64> {
         if let Some(created) = self.creation_timestamps(object) {
             return Some(created.sent_ns);
         }
@@ -193,14 +193,7 @@ impl PluginTracker {
 
     fn upper_bound_ns(&self, object: &ObjectRecord, to: usize) -> Option<u64> {
         let end = object.timestamps.get(to)?.as_ref()?;
-        end.read_ns.checked_sub(self.requested_ns(object)?)
-    }
-
-    /// A plugin sees only the shared timestamp of events that were read together, so this start is earlier by as much.
-    pub(super) fn earliest_start_ns(&self, object: &ObjectRecord) -> Option<u64> {
-        let stamps = object.timestamps.iter().flatten();
-        let shifts_ns = stamps.map(|stamp| stamp.read_ns.saturating_sub(stamp.received_ns));
-        self.requested_ns(object)?.checked_sub(shifts_ns.max()?)
+        end.received_ns.checked_sub(self.requested_ns(object)?)
     }
 
     /// Returns for how long an unfinished object is known to have been in progress.
@@ -275,7 +268,7 @@ fn received_ns(object: &ObjectRecord, milestone: usize) -> Option<u64> {
 fn time_ns(object: &ObjectRecord, milestone: usize, clock: Clock) -> Option<u64> {
     let stamp = object.timestamps.get(milestone)?.as_ref()?;
     if clock == Clock::Received {
-        return stamp.is_exact().then_some(stamp.read_ns);
+        return stamp.is_exact().then_some(stamp.received_ns);
     }
     let micros = u64::try_from(stamp.api_unix_us?).ok()?;
     micros.checked_mul(1000)

@@ -1,6 +1,7 @@
 //! `JobLifecycleLatency`: how long jobs take to start and to complete.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::receive_time::{self, receive_times};
 
 use super::{MINUTE, Selector, milestone_latencies, pod_startup::transition_latencies::Definition};
 use crate::test_config::decode::Fields;
@@ -68,6 +69,7 @@ fn tracker_options(identifier: &str, scope: Scope) -> TrackerOptions {
                 .when(Check::condition("Complete"))
                 .api_time("/status/completionTime"),
         )
+        .capture(receive_time::CAPTURE_PATH)
 }
 
 async fn gather(
@@ -96,20 +98,22 @@ async fn gather(
     let definition = execution.shared.config.definition;
     let definition = definition.unwrap_or(Definition::Api2024);
     let uses_api_timestamps = definition == Definition::Api2024;
-    let mut stamps: Vec<Vec<u64>> = Vec::new();
+    let (mut stamps, mut received) = (Vec::new(), Vec::new());
     jobs.for_each(|job| {
-        let timestamp = match uses_api_timestamps {
-            true => |stamp: &Stamp| stamp.api_unix_us * 1_000,
-            false => milestone_latencies::exact_receive_ns,
-        };
-        stamps.push(job.stamps.iter().map(timestamp).collect());
+        stamps.push(
+            job.stamps
+                .iter()
+                .map(|stamp| stamp.api_unix_us * 1_000)
+                .collect(),
+        );
+        received.push(receive_times(job));
     });
     let labels = execution.distribution_labels("JobLifecycleLatency", identifier);
     let labels = [&labels[..], &[definition.report_label()]].concat();
     for (name, from, to) in TRANSITIONS {
         let times = match uses_api_timestamps {
             true => milestone_latencies::from_api_timestamps(&stamps, from, to),
-            false => milestone_latencies::from_receive_times(&stamps, from, to),
+            false => milestone_latencies::from_receive_times(&received, from, to),
         };
         let mut description = jobs.missing_samples("jobs", execution.shared.context);
         jobs.for_each(|job| {

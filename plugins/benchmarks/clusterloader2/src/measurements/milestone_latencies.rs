@@ -1,30 +1,29 @@
 //! Computes latencies between two milestones of tracked objects.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::receive_time::{ReceiveTime, latency_ns};
 
 /// Returns the latencies of objects that have both receive timestamps. Events that arrived together are skipped,
 /// because the latency between them is unknown.
-pub(super) fn from_receive_times(stamps: &[Vec<u64>], from: usize, to: usize) -> Vec<u64> {
-    let pairs = timestamp_pairs(stamps, from, to).filter(|(from, to)| from != to);
-    pairs.map(|(from, to)| to.saturating_sub(from)).collect()
+pub(super) fn from_receive_times(
+    objects: &[Vec<Option<ReceiveTime>>],
+    from: usize,
+    to: usize,
+) -> Vec<u64> {
+    objects
+        .iter()
+        .filter_map(|times| latency_ns(times, from, to))
+        .collect()
 }
 
 /// Returns the latencies of objects that have both API timestamps. These have a resolution of one second and are often
 /// equal.
 pub(super) fn from_api_timestamps(stamps: &[Vec<u64>], from: usize, to: usize) -> Vec<u64> {
-    let pairs = timestamp_pairs(stamps, from, to);
-    pairs.map(|(from, to)| to.saturating_sub(from)).collect()
-}
-
-fn timestamp_pairs(
-    stamps: &[Vec<u64>],
-    from: usize,
-    to: usize,
-) -> impl Iterator<Item = (u64, u64)> {
     let timestamp = |stamps: &[u64], index: usize| stamps.get(index).copied().filter(|ns| *ns > 0);
     stamps
         .iter()
-        .filter_map(move |stamps| Some((timestamp(stamps, from)?, timestamp(stamps, to)?)))
+        .filter_map(|stamps| Some(timestamp(stamps, to)?.saturating_sub(timestamp(stamps, from)?)))
+        .collect()
 }
 
 /// Returns the receive time of a stamp's event. Returns 0 if the watch had been interrupted, because the receive time
@@ -40,7 +39,7 @@ mod tests {
     #[test]
     fn skips_objects_with_missing_timestamps() {
         let stamps = [vec![5, 9, 20], vec![5, 0, 20], vec![7]];
-        assert_eq!(from_receive_times(&stamps, 0, 1), [4]);
-        assert_eq!(from_receive_times(&stamps, 0, 2), [15, 15]);
+        assert_eq!(from_api_timestamps(&stamps, 0, 1), [4]);
+        assert_eq!(from_api_timestamps(&stamps, 0, 2), [15, 15]);
     }
 }

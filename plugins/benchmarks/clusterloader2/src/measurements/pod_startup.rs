@@ -166,7 +166,9 @@ fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> Tr
         .capture("/spec/volumes");
     match definition {
         Definition::Api2024 => options.capture("/status/containerStatuses"),
-        Definition::Watch2026 => options.capture("/status/conditions/[type=ContainersReady]"),
+        Definition::Watch2026 => options
+            .capture("/status/conditions/[type=ContainersReady]")
+            .capture(workload::receive_time::CAPTURE_PATH),
     }
 }
 

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, tracked_objects::pending_age_ns};
+use workload::{
+    MissingSamples,
+    receive_time::{self, receive_times},
+    tracked_objects::pending_age_ns,
+};
 
 use super::{
-    MINUTE, Selector,
-    milestone_latencies::{exact_receive_ns, from_receive_times},
-    pod_startup::transition_latencies::Latencies,
-    thresholds::Thresholds,
+    MINUTE, Selector, milestone_latencies::from_receive_times,
+    pod_startup::transition_latencies::Latencies, thresholds::Thresholds,
 };
 use crate::test_config::decode::Fields;
 use crate::{
@@ -66,6 +68,7 @@ impl Task {
                     .milestone(Milestone::new("create"))
                     .milestone(Milestone::new("allocate").when(Check::exists("/status/allocation")))
                     .capture("/metadata/ownerReferences/[kind=Pod]/uid")
+                    .capture(receive_time::CAPTURE_PATH)
             })?;
             let pods = execute::TrackerSet::start(selector, namespaces, |scope| {
                 TrackerOptions::new(identifier, Kind::new("v1", "Pod"), scope)
@@ -92,7 +95,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     state.pods.for_each(|pod| {
         pods.insert(
             pod.uid.clone(),
-            pod.stamps.first().map_or(0, exact_receive_ns),
+            receive_times(pod).first().copied().flatten(),
         );
     });
     // Timestamps of each claim: pod creation, claim creation, allocation.
@@ -113,8 +116,12 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
             .and_then(|uid| serde_json::from_str(uid).ok());
         pod_owned_count += usize::from(owner.is_some());
         let pod = owner.and_then(|uid| pods.get(&uid).copied());
-        let claim_stamps = claim.stamps.iter().map(exact_receive_ns);
-        stamps.push([pod.unwrap_or(0)].into_iter().chain(claim_stamps).collect());
+        stamps.push(
+            [pod.flatten()]
+                .into_iter()
+                .chain(receive_times(claim))
+                .collect(),
+        );
     });
     let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
     let allocation = from_receive_times(&stamps, 1, 2);

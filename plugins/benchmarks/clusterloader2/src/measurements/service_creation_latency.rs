@@ -3,7 +3,10 @@
 mod prober;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::tracked_objects::capture;
+use workload::{
+    receive_time::{self, ReceiveTime},
+    tracked_objects::capture,
+};
 
 use self::prober::ServiceProber;
 pub(super) use self::prober::declare_prober;
@@ -175,20 +178,35 @@ impl ServiceTracker {
         self.prober = Some(prober);
     }
 
-    /// Returns the timestamps of each object of a type. A timestamp is 0 if the milestone was not reached.
-    fn timestamps(&self, wanted_type: &str, to_ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
-        let mut timestamps = Vec::new();
+    /// Converts each measured object of a type, together with the time at which it became reachable.
+    fn map_objects<T>(&self, wanted_type: &str, convert: fn(&Tracked, Option<u64>) -> T) -> Vec<T> {
+        let mut converted = Vec::new();
         self.for_each(|service_type, object| {
             if service_type == wanted_type
                 && (self.prober.is_some() || is_assigned_later(service_type))
             {
                 let prober = self.prober.as_ref();
                 let available = prober.and_then(|prober| prober.available_ns.get(&object.uid));
-                let stamps = object.stamps.iter().map(to_ns);
-                timestamps.push(stamps.chain([available.copied().unwrap_or(0)]).collect());
+                converted.push(convert(object, available.copied()));
             }
         });
-        timestamps
+        converted
+    }
+
+    /// Returns the timestamps of each object of a type. A timestamp is 0 if the milestone was not reached.
+    fn timestamps(&self, service_type: &str) -> Vec<Vec<u64>> {
+        self.map_objects(service_type, |object, available_ns| {
+            let stamps = object.stamps.iter().map(|stamp| stamp.received_ns);
+            stamps.chain([available_ns.unwrap_or(0)]).collect()
+        })
+    }
+
+    fn receive_times(&self, service_type: &str) -> Vec<Vec<Option<ReceiveTime>>> {
+        self.map_objects(service_type, |object, available_ns| {
+            let mut times = receive_time::receive_times(object);
+            times.push(available_ns.map(ReceiveTime::new));
+            times
+        })
     }
 
     fn poll_progress(&mut self, milestone: usize) -> Option<WaitProgress> {
@@ -201,7 +219,7 @@ impl ServiceTracker {
             _ => (milestone, "are deleted".to_owned()),
         };
         let services = TYPES
-            .map(|service_type| self.timestamps(service_type, |stamp| stamp.received_ns))
+            .map(|service_type| self.timestamps(service_type))
             .concat();
         // A deleted object no longer needs an address.
         let done = services
@@ -224,8 +242,8 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         .for_each(ServiceProber::collect_results);
     let mut has_services = false;
     for service_type in TYPES {
-        let exact = tracker.timestamps(service_type, milestone_latencies::exact_receive_ns);
-        let received = tracker.timestamps(service_type, |stamp| stamp.received_ns);
+        let exact = tracker.receive_times(service_type);
+        let received = tracker.timestamps(service_type);
         has_services |= !received.is_empty();
         let count = if is_assigned_later(service_type) {
             4
@@ -271,6 +289,7 @@ fn tracker_options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions
         .capture("/spec/clusterIPs")
         .capture("/spec/ports/0")
         .capture("/status/loadBalancer/ingress")
+        .capture(receive_time::CAPTURE_PATH)
 }
 
 /// Returns the `host:port` addresses to probe, using the first port. `node` is the host for a NodePort.

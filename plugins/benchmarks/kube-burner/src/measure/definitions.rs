@@ -107,6 +107,7 @@ impl MeasurementDefinition {
             self.includes_changed_objects()
                 .then_some(RESOURCE_VERSION_PATH),
         );
+        captures.push(workload::receive_time::CAPTURE_PATH);
         let name = format!("{} of {}", self.name, job.name);
         let options = TrackerOptions::new(name, kind, scope)
             .milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH));
@@ -188,7 +189,13 @@ impl MeasurementDefinition {
 
 /// Returns an object's resource version. Requires [`MeasurementDefinition::includes_changed_objects`].
 pub(super) fn resource_version(object: &Tracked) -> String {
-    object.captures.last().cloned().unwrap_or_default()
+    // Only the capture of the receive times follows.
+    object
+        .captures
+        .iter()
+        .nth_back(1)
+        .cloned()
+        .unwrap_or_default()
 }
 
 /// Phases in the order in which objects pass through them.

@@ -4,7 +4,8 @@ use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
-    JobMeasurements, MeasurementTracker, latency_evaluation::elapsed_ns,
+    JobMeasurements, MeasurementTracker,
+    latency_evaluation::{elapsed_ns, start_for},
     vm_creation::VmCreationTimes,
 };
 use crate::execute::Execution;
@@ -17,7 +18,7 @@ pub(super) const CAPTURES: [&str; 4] = [
     "/spec/nodeName",
     "/metadata/labels/kube-burner.io~1job-iteration",
     "/metadata/labels/kube-burner.io~1replica",
-    kperf_formats::start_delay::EARLIEST_START_PATH,
+    kperf_formats::host_captures::EARLIEST_START,
 ];
 
 /// kube-burner's names for a document and its fields.
@@ -73,8 +74,12 @@ pub(super) fn report(
     tracked.for_each(|object, is_preexisting| {
         let start = vms.start_time(object, definition.vm_name(object));
         let latency = |condition: &str| {
-            let reached = object.stamps.get(milestone_index(condition)?)?;
-            elapsed_ns(&start?, reached, is_preexisting)
+            let milestone = milestone_index(condition)?;
+            elapsed_ns(
+                &start_for(object, milestone, start?),
+                object.stamps.get(milestone)?,
+                is_preexisting,
+            )
         };
         if latency(schema.required).is_none() {
             return;

@@ -6,6 +6,7 @@ use kperf_formats::{
 };
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
+use workload::receive_time::{latency_ns, receive_times};
 
 use super::{MeasurementTracker, vm_creation::VmCreationTimes};
 use crate::config_file::Threshold;
@@ -62,6 +63,18 @@ fn is_observed(created: &Stamp, reached: &Stamp) -> bool {
     created.exact && created.received_ns != reached.received_ns
 }
 
+/// An object's first event is no exact start for a milestone whose event arrived together with it.
+pub(super) fn start_for(object: &Tracked, milestone: usize, mut start: Stamp) -> Stamp {
+    let is_own_creation = object
+        .stamps
+        .first()
+        .is_some_and(|created| created.received_ns == start.received_ns);
+    if is_own_creation {
+        start.exact = latency_ns(&receive_times(object), 0, milestone).is_some();
+    }
+    start
+}
+
 pub(super) fn samples(
     tracked: &MeasurementTracker,
     condition: &str,
@@ -74,10 +87,17 @@ pub(super) fn samples(
         .position(|milestone| milestone.name == condition);
     let mut samples = Samples::default();
     tracked.for_each(|object, is_preexisting| {
-        let reached = index.and_then(|index| object.stamps.get(index));
-        let start = vms.start_and_request(object, definition.vm_name(object));
-        if let Some(((start, sent_ns), reached)) = start.zip(reached) {
-            samples.add(sent_ns, &start, reached, is_preexisting);
+        if let Some(index) = index
+            && let Some(reached) = object.stamps.get(index)
+            && let Some((start, sent_ns)) =
+                vms.start_and_request(object, definition.vm_name(object))
+        {
+            samples.add(
+                sent_ns,
+                &start_for(object, index, start),
+                reached,
+                is_preexisting,
+            );
         }
     });
     samples

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
+use workload::{receive_time, tracked_objects};
 
 use super::latency_evaluation;
 use crate::{
@@ -59,7 +60,8 @@ impl PvcResize {
             let kind = Kind::new("v1", &*object.kind);
             let scope = watch_scope::for_kind(&kind).labels(object.selector());
             let name = format!("growth of claims of {}", job.name);
-            let options = TrackerOptions::new(name, kind, scope);
+            let options =
+                TrackerOptions::new(name, kind, scope).capture(receive_time::CAPTURE_PATH);
             let sizes = sizes.into_iter().take(MAX_SIZES);
             let options = sizes.fold(options, |options, size| {
                 let reached = |name: &str, path: &str| {
@@ -84,16 +86,15 @@ impl PvcResize {
         let (mut samples_ns, mut total) = (Vec::new(), 0);
         for tracker in &self.claims {
             tracker.stop();
-            for claim in workload::tracked_objects::objects(tracker) {
-                let pairs = claim.stamps.chunks_exact(2);
-                let requested = pairs.clone().filter_map(<[Stamp]>::first);
+            for (claim, writes) in
+                tracked_objects::objects(tracker).zip(tracked_objects::writes(tracker))
+            {
+                let requested = claim.stamps.iter().step_by(2);
                 total += requested.filter(|requested| requested.exact).count() as u64;
-                samples_ns.extend(pairs.filter_map(|pair| match pair {
-                    [requested, resized] if requested.exact && resized.exact => {
-                        resized.received_ns.checked_sub(requested.received_ns)
-                    }
-                    _ => None,
-                }));
+                let patched_ns = writes.updated.map(|write| write.sent_ns);
+                let requests = (0..claim.stamps.len()).step_by(2);
+                samples_ns
+                    .extend(requests.filter_map(|request| resize_ns(&claim, request, patched_ns)));
             }
         }
         if total > 0 {
@@ -111,6 +112,18 @@ impl PvcResize {
     }
 }
 
+/// Returns the time from the milestone `request` to the next. If their events arrived together, the latency starts at the
+/// last patch of the claim, unless that patch came later.
+fn resize_ns(claim: &Tracked, request: usize, patched_ns: Option<u64>) -> Option<u64> {
+    let [requested, resized] = claim.stamps.get(request..)?.first_chunk()?;
+    if !(requested.exact && resized.exact && requested.received_ns <= resized.received_ns) {
+        return None;
+    }
+    let start_ns = patched_ns.unwrap_or(u64::MAX).min(requested.received_ns);
+    receive_time::latency_ns(&receive_time::receive_times(claim), request, request + 1)
+        .or(Some(resized.received_ns - start_ns))
+}
+
 /// Returns the size that a merge patch or a JSON patch requests.
 fn requested_size(patch: &Value) -> Option<String> {
     let mut operations = patch.as_array().into_iter().flatten();
@@ -125,6 +138,27 @@ fn requested_size(patch: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn resize_starts_at_the_patch_if_its_events_arrive_together() {
+        let stamp = |received_ns| Stamp {
+            received_ns,
+            api_unix_us: 0,
+            exact: true,
+        };
+        for (bursts, expected) in [("", 2), ("[50,50]", 42)] {
+            let claim = Tracked {
+                namespace: String::new(),
+                name: String::new(),
+                uid: String::new(),
+                sent_ns: 0,
+                answered_ns: 0,
+                stamps: vec![stamp(50), stamp(52)],
+                captures: vec![bursts.to_owned()],
+            };
+            assert_eq!(resize_ns(&claim, 0, Some(10)), Some(expected));
+        }
+    }
 
     #[test]
     fn reads_requested_pvc_size_from_merge_and_json_patches() {

@@ -4,8 +4,12 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::Group;
 use crate::{
-    MissingSamples, catch_up, describe_missing_samples, label, names::metric, readiness::Milestone,
-    report_latencies, tracked_objects::objects,
+    MissingSamples, catch_up, describe_missing_samples, label,
+    names::metric,
+    readiness::Milestone,
+    receive_time::{latency_ns, receive_times},
+    report_latencies,
+    tracked_objects::objects,
 };
 
 impl Group {
@@ -55,12 +59,10 @@ impl Group {
         }
         // The tracker cannot count the objects that its watch never delivered.
         let latencies_ns: Vec<u64> = objects(&self.tracker)
-            .filter_map(|object| {
-                let start_ns = match origin {
-                    "sent" => Some(object.sent_ns).filter(|ns| *ns > 0),
-                    _ => exact_ns(&object, 0),
-                };
-                exact_ns(&object, index)?.checked_sub(start_ns?)
+            .filter_map(|object| match origin {
+                "sent" if object.sent_ns == 0 => None,
+                "sent" => exact_ns(&object, index)?.checked_sub(object.sent_ns),
+                _ => latency_ns(&receive_times(&object), 0, index),
             })
             .collect();
         let missing = (self.created as usize).saturating_sub(latencies_ns.len());

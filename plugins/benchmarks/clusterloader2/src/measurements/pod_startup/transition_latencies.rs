@@ -27,6 +27,7 @@ use kperf_sdk::benchmark::{prelude::Label, run, tracking::Tracked};
 use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::Value;
+use workload::receive_time::{self, ReceiveTime, receive_times};
 
 use crate::names::metric;
 
@@ -93,6 +94,17 @@ pub enum StartupStage {
     Watch,
 }
 
+impl StartupStage {
+    /// The milestone whose watch event shows the stage.
+    fn milestone(self) -> usize {
+        match self {
+            Self::Create => CREATE,
+            Self::Schedule => SCHEDULE,
+            Self::Run | Self::Watch => RUN,
+        }
+    }
+}
+
 /// A named latency between two startup stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transition {
@@ -140,16 +152,15 @@ const fn transition(
     Transition { name, from, to }
 }
 
-/// The timestamps of one pod, in nanoseconds since the Unix epoch or since the start of the run.
+/// The timestamps of one pod, in nanoseconds since the Unix epoch, or its watch events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PodTimestamps {
     create: Option<i64>,
     schedule: Option<i64>,
     run: Option<i64>,
     watch: Option<i64>,
-    /// True if all timestamps are receive times of watch events. The latency between two events that arrived together
-    /// is then unknown.
-    are_receive_times: bool,
+    /// The events of the milestones up to [`RUN`], if the definition uses only receive times.
+    events: Option<[Option<ReceiveTime>; 3]>,
     /// Upper bound on the startup latency, for pods whose start was not observed.
     startup_upper_bound_ns: Option<u64>,
 }
@@ -166,13 +177,13 @@ impl PodTimestamps {
 
     /// Duration of a transition; 0 if negative, as in ClusterLoader2. `None` if it is unknown.
     fn latency_ns(&self, transition: &Transition) -> Option<u64> {
-        let (from, to) = (self.get(transition.from)?, self.get(transition.to)?);
-        // `Run` and `Watch` come from the same event here, so 0 is correct.
-        let is_same_event =
-            (transition.from, transition.to) == (StartupStage::Run, StartupStage::Watch);
-        if self.are_receive_times && from == to && !is_same_event {
-            return None;
+        if let Some(events) = &self.events {
+            return match (transition.from.milestone(), transition.to.milestone()) {
+                (RUN, RUN) => events[RUN].map(|_| 0),
+                (from, to) => receive_time::latency_ns(events, from, to),
+            };
         }
+        let (from, to) = (self.get(transition.from)?, self.get(transition.to)?);
         Some(u64::try_from(to.saturating_sub(from)).unwrap_or(0))
     }
 }
@@ -198,18 +209,21 @@ impl TimestampExtractor<'_> {
             (stamp.received_ns > 0 && stamp.exact).then_some(stamp.received_ns as i64)
         };
         match self.definition {
-            Definition::Watch2026 => PodTimestamps {
-                create: received(CREATE),
-                schedule: received(SCHEDULE),
-                run: received(RUN),
-                watch: received(RUN),
-                are_receive_times: true,
-                startup_upper_bound_ns: startup_upper_bound_ns(pod).or_else(|| {
+            Definition::Watch2026 => {
+                let times = receive_times(pod);
+                let since_creation_ns =
+                    |milestone| receive_time::latency_ns(&times, CREATE, milestone);
+                let lacks_only_start = received(RUN).is_some() && since_creation_ns(RUN).is_none();
+                let ready_bound_ns = lacks_only_start
+                    .then(|| startup_upper_bound_ns(pod))
+                    .flatten();
+                PodTimestamps {
+                    events: times.first_chunk().copied(),
                     // A pod must have started before it succeeded.
-                    let elapsed_ns = received(SUCCEED)? - received(CREATE)?;
-                    u64::try_from(elapsed_ns).ok().filter(|ns| *ns > 0)
-                }),
-            },
+                    startup_upper_bound_ns: ready_bound_ns.or_else(|| since_creation_ns(SUCCEED)),
+                    ..PodTimestamps::default()
+                }
+            }
             Definition::Api2024 => {
                 let start_ns = (self.start_unix_us as i64).saturating_mul(1_000);
                 let unix_ns = |received_ns: i64| start_ns + received_ns;
@@ -248,11 +262,8 @@ pub fn is_preexisting(pod: &Tracked, listed_ns: u64) -> bool {
 /// may have come any time later.
 fn startup_upper_bound_ns(pod: &Tracked) -> Option<u64> {
     const SECOND_NS: u64 = 1_000_000_000;
-    let (created, running) = (pod.stamps.get(CREATE)?, pod.stamps.get(RUN)?);
-    let lacks_only_start =
-        running.exact && (!created.exact || created.received_ns == running.received_ns);
     let condition: Value = serde_json::from_str(pod.captures.get(CONTAINERS_READY)?).ok()?;
-    if !lacks_only_start || condition.get("status")? != "True" {
+    if condition.get("status")? != "True" {
         return None;
     }
     let ready_us = parse_unix_us(condition.get("lastTransitionTime")?.as_str()?)?;

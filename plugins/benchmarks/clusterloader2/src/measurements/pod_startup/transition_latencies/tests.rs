@@ -336,3 +336,26 @@ fn pods_in_initial_list_are_preexisting() {
     // Observed after the initial list, following a watch interruption.
     assert!(!is_preexisting(&pod, SEC / 4));
 }
+
+#[test]
+fn burst_hides_only_the_latency_between_its_own_events() {
+    let extractor = TimestampExtractor {
+        definition: Definition::Watch2026,
+        scheduled_at: &ScheduleTimes::new(),
+        start_unix_us: START_US,
+    };
+    let [to_schedule, from_schedule, .., startup, _] = &TRANSITIONS;
+    for (bursts, expected) in [
+        ("", [Some(40), Some(30), Some(70)]),
+        ("[10,10,80]", [None, Some(30), Some(70)]),
+        ("[10,50,50]", [Some(40), None, Some(70)]),
+        ("[10,10,10]", [None; 3]),
+    ] {
+        let mut pod = pod("a", [10, 50, 80].map(|ns| stamp(ns, 0)), ["", ""]);
+        pod.captures.push(bursts.to_owned());
+        let timestamps = extractor.extract(&pod);
+        let latencies = [to_schedule, from_schedule, startup]
+            .map(|transition| timestamps.latency_ns(transition));
+        assert_eq!(latencies, expected, "{bursts}");
+    }
+}
