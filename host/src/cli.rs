@@ -234,6 +234,7 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         Command::Completions(args) => completions_and_man::completions(&args),
         Command::Man(args) => completions_and_man::man(&args),
     };
+    signals::allow_exit();
     match &result {
         Ok(Exit::Interrupted)
         | Err(ExitError {

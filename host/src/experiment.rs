@@ -59,7 +59,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
-    run::{self, earlier_reports},
+    run::{self, earlier_reports, signals},
 };
 
 const DEFAULT_COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
@@ -216,6 +216,7 @@ impl<'a> Experiment<'a> {
                     .chain(&self.outputs_of_new_runs(&run_outputs)),
             );
         }
+        signals::allow_exit();
         // A part of a split number, such as `000`, may be the invalid value.
         let mut validated = self
             .validate(&mut |warning| live.warn(warning))

@@ -58,7 +58,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{FinishedRun, earlier_reports, job::Job, setup::Setup},
+    run::{FinishedRun, earlier_reports, job::Job, setup::Setup, signals},
     workload::{benchmark::Benchmark, threshold_validation::threshold_warnings},
 };
 
@@ -69,7 +69,10 @@ pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
     let kind = resolver.detect_input()?;
     match multiple_runs::split(request, kind.as_ref())? {
         Some(runs) => multiple_runs::run(runs, &live),
-        None => Ok(resolver.resolve(kind)?.run(live)?.exit),
+        None => {
+            signals::allow_exit();
+            Ok(resolver.resolve(kind)?.run(live)?.exit)
+        }
     }
 }
 

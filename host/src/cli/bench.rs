@@ -31,11 +31,12 @@ use crate::{
     plan::{Input, Mode, Resolver, RunRequest, Warning, Workload},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::earlier_reports,
+    run::{earlier_reports, signals},
     workload::benchmark::{KperfResult, PoolPlacement},
 };
 
 pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
+    signals::defer_exit();
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let manifest = plugins
@@ -65,6 +66,7 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     flags.common.target.treat_empty_kubeconfig_as_in_cluster();
     let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
     let request = to_request(name, &flags, &overrides, &warnings)?;
+    super::experiment_flags::track_request(&request);
     let command_line = CommandLine {
         args: &flags,
         target: |flags| &flags.common.target,
@@ -120,6 +122,7 @@ fn run_scenario(
     if request.mode == Mode::Execute {
         earlier_reports::track_result_file(flags.result.as_deref());
     }
+    signals::allow_exit();
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     if let Workload::Benchmark(benchmark) = &mut plan.workload {

@@ -19,7 +19,7 @@ use crate::{
     output::live_progress::LiveView,
     plan::{self, Mode, RunRequest},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::earlier_reports,
+    run::{earlier_reports, signals},
 };
 
 #[derive(Clone, Debug, Args)]
@@ -146,18 +146,28 @@ pub(super) struct CommandLine<'a, A> {
 impl<A: Args + Clone> CommandLine<'_, A> {
     /// Runs the experiment that the flags or the file define, or else an ordinary run.
     pub(super) fn run(&self, flags: &ExperimentArgs, live: LiveView) -> Result<Exit, ExitError> {
+        signals::defer_exit();
         let request = (self.to_request)(self.args)?;
-        earlier_reports::set_labels(&request.labels);
-        // With several files, each run has other output files.
-        let has_one_run =
-            !matches!(&request.input, plan::Input::Files { paths, .. } if paths.len() > 1);
-        if request.mode == plan::Mode::Execute && has_one_run {
-            earlier_reports::track_selection(&request.outputs, request.protected_files());
-        }
+        track_request(&request);
         match Experiment::detect(self, &request, flags.to_request())? {
             Some(experiment) => experiment.run(&live),
             None => plan::run(&request, live),
         }
+    }
+}
+
+/// Tracks the outputs as those of one run, until the input turns out to be an experiment or a suite.
+pub(super) fn track_request(request: &RunRequest) {
+    earlier_reports::set_labels(&request.labels);
+    let has_outputs = request.mode == Mode::Execute && !request.outputs.outputs.is_empty();
+    let has_several_files =
+        matches!(&request.input, plan::Input::Files { paths, .. } if paths.len() > 1);
+    if has_outputs && !has_several_files {
+        earlier_reports::track_selection(&request.outputs, request.protected_files());
+    }
+    // A pipe holds one run, and reading it may block.
+    if !has_outputs || request.input.file().is_some_and(|file| !file.is_file()) {
+        signals::allow_exit();
     }
 }
 

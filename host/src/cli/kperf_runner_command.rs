@@ -18,6 +18,7 @@ use crate::{
     plan::{Input, Resolver, Warning},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run::signals,
     workload::runner_group::runner_process,
 };
 
@@ -26,6 +27,9 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         RunnerCommand::Run(args) => *args,
         RunnerCommand::Pod(args) => return run_pod(*args, live),
     };
+    if args.result.is_some() {
+        signals::defer_exit();
+    }
     args.target.treat_empty_kubeconfig_as_in_cluster();
     let common = CommonArgs {
         parameters: args.parameters,

@@ -20,10 +20,11 @@ use crate::{
     output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{self, earlier_reports, run_id},
+    run::{self, earlier_reports, run_id, signals},
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
+    signals::defer_exit();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let source = args
         .prometheus
@@ -48,6 +49,7 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     };
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     earlier_reports::track(&outputs);
+    signals::allow_exit();
     let query_results = source
         .query_window(&window)
         .map_err(ClientError::into_failed)?;

@@ -68,6 +68,12 @@ impl ExportTarget {
             && matches!(&self.destination, Destination::File(path) if is_replaceable(path))
     }
 
+    /// The facts distinguish the runs of a command.
+    pub fn is_same_output(&self, other: &Self) -> bool {
+        (&self.name, &self.destination, &self.facts)
+            == (&other.name, &other.destination, &other.facts)
+    }
+
     pub fn is_builtin_url_or_directory(&self) -> bool {
         self.is_builtin
             && matches!(

@@ -14,7 +14,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
-    run::earlier_reports,
+    run::{earlier_reports, signals},
 };
 
 /// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
@@ -25,11 +25,11 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
     if has_siblings {
         number_outputs(&mut runs);
         let empty_logs = remove_empty_logs(&mut runs);
-        let checked = check_all(&runs[1..]);
-        earlier_reports::keep();
-        checked?;
-        replace_earlier_reports(&empty_logs)?;
-        replace_earlier_reports(&runs)?;
+        track_outputs(&empty_logs)?;
+        track_outputs(&runs)?;
+        signals::allow_exit();
+        check_all(&runs[1..])?;
+        earlier_reports::replace();
         if runs
             .iter()
             .filter(|(_, request)| is_audit_log(request))
@@ -125,16 +125,17 @@ fn is_audit_log(request: &RunRequest) -> bool {
 }
 
 /// A run that is skipped must not keep the report of an earlier command.
-fn replace_earlier_reports(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
+fn track_outputs(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
     for (_, request) in runs.iter().filter(|(_, run)| run.mode == Mode::Execute) {
         match detect_input(request).and_then(|kind| split(request, kind.as_ref())) {
             Ok(Some(mut suite)) if suite.len() > 1 => {
                 number_outputs(&mut suite);
-                replace_earlier_reports(&suite)?;
+                track_outputs(&suite)?;
             }
             _ => {
-                earlier_reports::track(&request.outputs.prepare(&mut request.new_plugins()?)?);
-                earlier_reports::replace();
+                let outputs = request.outputs.prepare(&mut request.new_plugins()?)?;
+                request.protect_inputs(&outputs)?;
+                earlier_reports::track(&outputs);
             }
         }
     }

@@ -19,7 +19,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::{earlier_reports, job::Job, setup::Setup},
+    run::{earlier_reports, job::Job, setup::Setup, signals},
     workload::{
         load::{object_hints, required_grants},
         runner_group::{
@@ -47,6 +47,11 @@ impl GroupRequest {
         launcher: Launcher,
         live: &LiveView,
     ) -> Result<Exit, ExitError> {
+        let writes_outputs =
+            launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached;
+        if writes_outputs && !self.outputs.outputs.is_empty() {
+            signals::defer_exit();
+        }
         self.check_destinations(uris.len())?;
         let overrides = self.run.parameters.to_overrides().or_exit(Exit::Usage)?;
         let is_local = matches!(launcher.site, Site::Local(_));
@@ -111,9 +116,10 @@ impl GroupRequest {
             job.input_warnings.extend(messages.take());
             inputs.push((uri, name, file, job));
         }
-        if launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached {
+        if writes_outputs {
             earlier_reports::track(inputs.iter().flat_map(|(_, _, _, job)| &job.outputs));
         }
+        signals::allow_exit();
         let launch_id = launcher.launch_id(&target);
         let mut groups = Vec::with_capacity(inputs.len());
         for (uri, name, file, mut job) in inputs {

@@ -48,18 +48,18 @@ pub fn track_selection(selection: &OutputSelection, inputs: Vec<PathBuf>) {
     *SELECTED.lock() = Some((selection.clone(), inputs));
 }
 
-/// Sets the outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
+/// Adds outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
 pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
+    let mut tracked = TRACKED.lock();
     SELECTED.lock().take();
-    let outputs = outputs.into_iter();
-    *TRACKED.lock() = outputs
-        .filter(|output| {
-            output.supports_checkpoints()
-                || output.writes_job_summary()
-                || output.is_builtin_url_or_directory()
-        })
-        .cloned()
-        .collect();
+    for output in outputs {
+        let accepts_empty_report = output.supports_checkpoints()
+            || output.writes_job_summary()
+            || output.is_builtin_url_or_directory();
+        if accepts_empty_report && !tracked.iter().any(|other| other.is_same_output(output)) {
+            tracked.push(output.clone());
+        }
+    }
 }
 
 /// Sets a file that [`replace`] deletes, because its format cannot mark a result as provisional.
@@ -69,7 +69,7 @@ pub fn track_result_file(file: Option<&Path>) {
 
 /// Leaves the tracked files unchanged.
 pub fn keep() {
-    track([]);
+    TRACKED.lock().clear();
     track_result_file(None);
 }
 
@@ -137,8 +137,7 @@ fn record_in_files(result: Answer) {
         && let Ok(outputs) = selection.prepare(&mut plugins)
         && protect_inputs(&outputs, &inputs).is_ok()
     {
-        // The input may be an experiment or a suite, whose runs have their own groups in a Pushgateway.
-        track(outputs.iter().filter(|output| !output.receives_each_run()));
+        track(&outputs);
     }
     replace();
     let mut replaced = REPLACED.lock();

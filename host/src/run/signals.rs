@@ -27,6 +27,7 @@ use crate::{
 
 /// The stop signals of the current runs. Empty only before the first run.
 static STOPS: Mutex<Vec<StopSignal>> = Mutex::new(Vec::new());
+static IS_EXIT_DEFERRED: AtomicBool = AtomicBool::new(false);
 static EXITS_EARLY: AtomicBool = AtomicBool::new(false);
 static MAY_EXIT_EARLY: AtomicBool = AtomicBool::new(true);
 /// The `cleanup` commands of the runs whose objects are not deleted yet, by run ID.
@@ -38,6 +39,21 @@ type Conclusion = Box<dyn FnOnce() + Send>;
 
 /// How long the start of a run may take to stop by itself after a signal.
 const START_GRACE: Duration = Duration::from_secs(3);
+
+/// How long a command may take after a signal to determine its outputs.
+const LOADING_GRACE: Duration = Duration::from_secs(10);
+
+/// Makes a signal wait for [`allow_exit`]. The outputs must record the signal, but their file names and Pushgateway
+/// groups depend on the input.
+pub fn defer_exit() {
+    IS_EXIT_DEFERRED.store(true, Ordering::SeqCst);
+}
+
+/// Call this function once the outputs are tracked. Never returns if a signal has been waiting.
+pub fn allow_exit() {
+    IS_EXIT_DEFERRED.store(false, Ordering::SeqCst);
+    drop(STOPS.lock());
+}
 
 /// Until a run starts to measure or to change the cluster, there is nothing to save or clean up. While this guard
 /// exists, a signal therefore ends the process even if it is waiting for a server or an exec credential plugin.
@@ -111,6 +127,7 @@ pub(super) fn discard_forced_conclusion(run_id: &str) {
 
 /// Creates a [`StopSignal`] that signals trigger from now on, instead of those of earlier runs.
 pub fn new_stop() -> StopSignal {
+    allow_exit();
     let stop = StopSignal::new();
     *STOPS.lock() = vec![stop.clone()];
     connect(&stop);
@@ -131,7 +148,7 @@ fn connect(stop: &StopSignal) {
     start_listener();
 }
 
-/// Handles signals until the process ends. Before the first [`new_stop`] or [`install`], a signal ends the process at once.
+/// Handles signals until the process ends. Before the first [`new_stop`] or [`install`], a signal ends the process.
 pub fn start_listener() {
     static START: Once = Once::new();
     START.call_once(|| {
@@ -158,7 +175,7 @@ fn listen(registered: mpsc::Sender<()>) {
             return std::future::pending().await;
         };
         signals.next().await;
-        exit_if_nothing_runs();
+        exit_if_nothing_runs(&mut signals).await;
         shutdown::signal().stop();
         STOPS.lock().iter().for_each(StopSignal::stop);
         tokio::spawn(exit_if_start_hangs());
@@ -183,13 +200,32 @@ fn listen(registered: mpsc::Sender<()>) {
     });
 }
 
-fn exit_if_nothing_runs() {
-    // The lock keeps a run from starting meanwhile.
+#[expect(
+    clippy::await_holding_lock,
+    reason = "the lock keeps a run from starting, and this thread has no other task"
+)]
+async fn exit_if_nothing_runs(signals: &mut Signals) {
     let stops = STOPS.lock();
-    if stops.is_empty() {
-        print_message("interrupted");
-        exit();
+    if !stops.is_empty() {
+        return;
     }
+    let is_deferred = || IS_EXIT_DEFERRED.load(Ordering::SeqCst);
+    print_message(match is_deferred() {
+        true => {
+            "interrupted: reading the input to determine the outputs; interrupt again to stop waiting"
+        }
+        false => "interrupted",
+    });
+    let outputs_tracked = async {
+        while is_deferred() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        _ = tokio::time::timeout(LOADING_GRACE, outputs_tracked) => {}
+        () = signals.next() => {}
+    }
+    exit();
 }
 
 async fn exit_if_start_hangs() {

@@ -1,6 +1,6 @@
 //! A command that ends without a report must not leave the report of an earlier command in its outputs.
 
-use std::net::TcpListener;
+use std::{fs::File, io::Write as _, net::TcpListener, process::Command, thread};
 
 use kperf_tests::{
     Kperf, kperf,
@@ -251,5 +251,77 @@ fn signal_before_the_load_starts_is_recorded_in_new_and_in_existing_files() {
         assert_is_interrupted(&kperf);
         assert!(read("r.xml").contains("interrupted before it had any results"));
         let _ = kperf.run(&["report", "r.json"]).assert_exit_code(130);
+    }
+}
+
+#[test]
+fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
+    let group = format!("count: 1\nloadProfile:\n  {}", LOAD.replace('\n', "\n  "));
+    let files = ["/input_name/1-a", "/input_name/2-a"];
+    let repetitions = ["/experiment_repetition/1", "/experiment_repetition/2"];
+    for (command, input, report, groups) in [
+        ("run a.yaml --sim --variables", "{}", "r.json", &[""][..]),
+        (
+            "run a.yaml a.yaml --sim --variables",
+            "{}",
+            "r-2-a.json",
+            &files,
+        ),
+        (
+            "run a.yaml --sim --repeat=2 --variables",
+            "{}",
+            "r.json",
+            &repetitions,
+        ),
+        ("search a.yaml --sim --variables", "{}", "r.json", &[""]),
+        (
+            "bench node10_job1_pod100 --sim --config",
+            "{}",
+            "r.json",
+            &[""],
+        ),
+        (
+            "rg run --sim --local --runnergroup",
+            &group,
+            "r.json",
+            &[""],
+        ),
+        (
+            "audit --last=1h --prometheus=URL --queries",
+            QUERIES,
+            "r.json",
+            &[""],
+        ),
+    ] {
+        let kperf = kperf!();
+        let gateway = MetricsEndpoint::start(|_| Response::new(200, ""));
+        let url = format!("http://127.0.0.1:{}", gateway.port());
+        let path = kperf.path("pipe");
+        assert!(
+            Command::new("mkfifo")
+                .arg(&path)
+                .status()
+                .unwrap()
+                .success()
+        );
+        let command = format!("{command}=pipe -o pushgateway=URL").replace("URL", &url);
+        let mut run = kperf.start(&prepare(&kperf, &command));
+        let opening = thread::spawn(|| File::create(path).unwrap());
+        run.wait_until("a reader of the pipe", || {
+            opening.is_finished().then_some(()).ok_or_else(String::new)
+        });
+        let mut pipe = opening.join().unwrap();
+        send_signal(run.id(), "TERM");
+        run.wait_for_stderr("interrupted");
+        // A command that already knows its outputs has exited.
+        pipe.write_all(input.as_bytes()).ok();
+        drop(pipe);
+        let _ = run.wait().assert_exit_code(130);
+        assert_eq!(kperf.json(report)["answer"]["outcome"], "interrupted");
+        let requests = gateway.requests();
+        let pushed = requests
+            .iter()
+            .map(|request| request.path.trim_start_matches("/metrics/job/kperf"));
+        assert_eq!(Vec::from_iter(pushed), groups, "{command}");
     }
 }

@@ -47,6 +47,7 @@ mod launch_spec;
 mod progress_and_results;
 
 pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    signals::defer_exit();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     let paths = launch_spec::resolve_paths(&mut measurement, args.deployment.host_network)
@@ -65,6 +66,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         check_writable(&args.output_directory).or_exit(Exit::Usage)?;
         earlier_reports::track(&outputs);
     }
+    signals::allow_exit();
     if args.target.sim.is_some() {
         bail_usage!(
             "--sim is not supported: the simulator does not run pods; use `kperf-host net run` to measure on this machine"

@@ -33,6 +33,7 @@ use crate::{
 };
 
 pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    signals::defer_exit();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     if measurement.pairs.paths.is_empty() {
