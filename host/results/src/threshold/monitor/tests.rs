@@ -13,7 +13,10 @@ use crate::{
     threshold::{ApiCall, Scope},
 };
 
+mod aborts;
+mod concurrent_loads;
 mod ramp_up;
+mod stored_intervals;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -117,42 +120,6 @@ fn wait_for_the_first_response_does_not_lower_the_throughput_of_a_window() {
 }
 
 #[test]
-fn failures_count_as_slow_unless_an_error_threshold_limits_them() {
-    let latency = "response p99 < 1s over 1s abort";
-    for (failed, expressions, aborts) in [
-        (0, &[latency][..], false),
-        (30, &[latency], true),
-        (30, &[latency, "errors ratio < 5%"], false),
-        (30, &[latency, "\"get\" errors ratio < 5%"], false),
-        (30, &[latency, "\"list\" errors ratio < 5%"], true),
-        (30, &["response p99 < 1s abort"], true),
-        (30, &["response mean < 1s abort"], true),
-        (30, &["response p50 < 1s abort"], false),
-        (30, &["response p99 < 1s abort", "errors ratio < 5%"], false),
-        // These failures exceed 1% at first, but not significantly.
-        (6, &["response p99 < 1s abort"], false),
-    ] {
-        let specs = Vec::from_iter(
-            expressions
-                .iter()
-                .flat_map(|text| ThresholdSpec::parse(text)),
-        );
-        let mut monitor = Monitor::new(&specs, SECOND);
-        let load = [healthy(3), seconds(1, 100 - failed, failed, 10), healthy(3)].concat();
-        let has_aborted = load
-            .iter()
-            .any(|interval| monitor.observe(interval, &kind_of, true));
-        assert_eq!(has_aborted, aborts, "{failed} {expressions:?}");
-    }
-}
-
-#[test]
-fn latency_threshold_aborts_if_every_request_fails() {
-    let load = [seconds(5, 0, 50, 0)];
-    assert_eq!(aborted_after("response p99 < 1s abort", &load), Some(1));
-}
-
-#[test]
 fn reports_the_worst_window() {
     let load = [
         healthy(20),
@@ -175,74 +142,6 @@ fn reports_the_worst_window() {
 
     let (report, _) = run("errors ratio < 1% over 10s", &[healthy(30)]);
     assert!(report.thresholds[0].passed && report.findings.is_empty());
-}
-
-#[test]
-fn window_aborts_as_soon_as_it_fails() {
-    let load = [healthy(20), seconds(50, 96, 4, 10)];
-    let (report, aborted) = run("errors ratio < 1% over 10s abort", &load);
-    assert_eq!(aborted, Some(23));
-    assert_eq!(report.findings[0].code, "threshold/aborted");
-    assert_eq!(report.thresholds[0].measured, Some(0.012));
-    assert_eq!(
-        aborted_after("errors ratio < 1% over 10s abort after 40s", &load),
-        Some(40)
-    );
-}
-
-#[test]
-fn delayed_abort_reports_the_worst_window() {
-    let load = [seconds(1, 0, 100, 10), seconds(5, 92, 8, 10)];
-    let (report, aborted) = run("errors ratio < 1% over 1s abort after 2s", &load);
-    assert_eq!(aborted, Some(2));
-    assert_eq!(report.thresholds[0].measured, Some(1.0));
-    assert!(report.findings[0].message.contains("the run after 2"));
-}
-
-#[test]
-fn partial_window_aborts_only_on_a_count() {
-    let load = [seconds(1, 0, 3, 10), healthy(30)];
-    assert_eq!(
-        aborted_after("errors ratio < 1% over 10s abort", &load),
-        None
-    );
-    assert!(result("errors ratio < 1% over 10s", &load).passed);
-    assert_eq!(
-        aborted_after("errors count < 3 over 10s abort", &load),
-        Some(1)
-    );
-    assert_eq!(aborted_after("sent >= 900 over 10s abort", &load), None);
-}
-
-#[test]
-fn whole_run_aborts_only_on_a_significant_failure() {
-    let unlucky_start = [seconds(1, 0, 3, 10), healthy(30)];
-    assert_eq!(
-        aborted_after("errors ratio < 1% abort", &unlucky_start),
-        None
-    );
-    assert_eq!(
-        aborted_after("errors count == 0 abort", &unlucky_start),
-        Some(1)
-    );
-    assert_eq!(aborted_after("sent == 3003 abort", &unlucky_start), None);
-    assert_eq!(
-        aborted_after("errors ratio < 1% abort", &[seconds(30, 80, 20, 10)]),
-        Some(1)
-    );
-    let slow_start = [seconds(1, 3, 0, 900), healthy(30)];
-    assert_eq!(
-        aborted_after("response p99 < 100ms abort", &slow_start),
-        None
-    );
-    assert_eq!(
-        aborted_after("response p99 < 5ms abort", &[healthy(30)]),
-        Some(1)
-    );
-    assert_eq!(
-        aborted_after("achieved_rate > 200 abort", &[healthy(30)]),
-        Some(10)
-    );
 }
 
 #[test]
@@ -390,16 +289,6 @@ fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
 }
 
 #[test]
-fn earlier_pause_does_not_prevent_an_abort_without_a_window() {
-    let mut paused = seconds(1, 100, 0, 450);
-    paused[0].max_send_lag = Duration::from_millis(400);
-    let start = [healthy(3), paused, healthy(5)];
-    let threshold = "response p99 < 100ms abort";
-    assert_eq!(aborted_after(threshold, &start), None);
-    assert!(aborted_after(threshold, &[start.concat(), seconds(3, 100, 0, 300)]).is_some());
-}
-
-#[test]
 fn interval_that_ends_in_a_pause_is_evaluated_with_the_next() {
     let mut paused = [seconds(1, 5, 0, 10), seconds(1, 195, 0, 10)].concat();
     paused[0].length = Duration::from_millis(1100);
@@ -516,85 +405,6 @@ fn preset_has_one_result_per_api_call() {
 }
 
 #[test]
-fn stored_intervals_have_windows_for_counts() {
-    let load = [healthy(5), seconds(1, 50, 50, 10), healthy(5)].concat();
-    let mut report = Report {
-        intervals: load.iter().map(report_builder::interval).collect(),
-        ..Report::default()
-    };
-    let mut evaluate = |expression| {
-        evaluate_stored_intervals(&mut report, &ThresholdSpec::parse(expression).unwrap()).measured
-    };
-    assert_eq!(evaluate("errors ratio < 1% over 2s"), Some(0.25));
-    assert_eq!(evaluate("status_500 < 1 over 2s"), Some(50.0));
-    assert_eq!(evaluate("errors ratio < 1% over 500ms"), None);
-    assert_eq!(evaluate("response p99 < 1s over 2s"), None);
-}
-
-#[test]
-fn stored_intervals_of_concurrent_loads_are_summed() {
-    let mut report = Report::default();
-    for (name, length) in [("long", 30), ("short", 20)] {
-        report.phases.push(kperf_report::Phase {
-            name: name.to_owned(),
-            settings: kperf_report::labels([(run_result::rates::CONCURRENT, "true")]),
-            ..Default::default()
-        });
-        for (second, interval) in (0..).zip(healthy(length)) {
-            report.intervals.push(report_builder::interval(&Interval {
-                phase: name.to_owned(),
-                start: UNIX_EPOCH + SECOND * second,
-                ..interval
-            }));
-        }
-    }
-    for (expression, worst) in [
-        ("sent < 300 over 2s", 400.0),
-        ("achieved_rate > 150 over 2s", 100.0),
-    ] {
-        let spec = ThresholdSpec::parse(expression).unwrap();
-        assert_eq!(
-            evaluate_stored_intervals(&mut report, &spec).measured,
-            Some(worst)
-        );
-    }
-    for downsampled in &mut report.intervals[30..] {
-        downsampled.length_ns *= 2;
-    }
-    let spec = ThresholdSpec::parse("sent < 900 over 4s").unwrap();
-    assert_eq!(evaluate_stored_intervals(&mut report, &spec).measured, None);
-}
-
-#[test]
-fn stored_intervals_of_overlapping_phases_are_summed() {
-    // The second phase overlaps for many intervals, or for only one.
-    for (trigger_start, trigger_length) in [(20, 10), (39, 10), (0, 1)] {
-        let mut report = Report::default();
-        report.plugins.push(kperf_report::Plugin {
-            world: "benchmark".to_owned(),
-            ..Default::default()
-        });
-        for (name, start, length) in [
-            ("trigger", trigger_start, trigger_length),
-            ("bystander", 0, 40),
-        ] {
-            for (second, interval) in (start..).zip(healthy(length)) {
-                report.intervals.push(report_builder::interval(&Interval {
-                    phase: name.to_owned(),
-                    start: UNIX_EPOCH + SECOND * second,
-                    ..interval
-                }));
-            }
-        }
-        let spec = ThresholdSpec::parse("sent < 150 over 1s").unwrap();
-        assert_eq!(
-            evaluate_stored_intervals(&mut report, &spec).measured,
-            Some(200.0)
-        );
-    }
-}
-
-#[test]
 fn memory_does_not_grow_with_the_window() {
     for (length, max_slices) in [(None, 1), (Some(SECOND * 600), 61)] {
         let mut window = Window::new(length, Rounding::Up);
@@ -649,146 +459,6 @@ fn options_round_trip_through_the_expression() {
     ] {
         assert!(ThresholdSpec::parse(invalid).is_err(), "{invalid}");
     }
-}
-
-/// Runs loads, each with its name and its start in milliseconds, and delivers their intervals in the order of their ends.
-fn run_concurrently(expression: &str, loads: &[(&str, u64, Vec<Interval>)]) -> Threshold {
-    let mut monitor = Monitor::new(&[ThresholdSpec::parse(expression).unwrap()], SECOND);
-    let mut events = Vec::new();
-    for (name, start_ms, intervals) in loads {
-        let id = monitor.start_load();
-        let mut start = UNIX_EPOCH + Duration::from_millis(*start_ms);
-        for (index, interval) in intervals.iter().enumerate() {
-            let jitter = Duration::from_millis(index as u64 % 2 * *start_ms / 100);
-            let interval = Interval {
-                phase: (*name).to_owned(),
-                start: start + jitter,
-                ..interval.clone()
-            };
-            start += interval.length;
-            events.push((start, id, Some(interval)));
-        }
-        events.push((start, id, None));
-    }
-    events.sort_by_key(|(time, ..)| *time);
-    for (_, id, interval) in events {
-        match interval {
-            Some(interval) => monitor.observe_load(id, &interval, &kind_of, false),
-            None => monitor.end_load(id, &kind_of, false),
-        };
-    }
-    let mut report = Report::default();
-    monitor.finish(&mut report);
-    report.thresholds.remove(0)
-}
-
-#[test]
-fn rates_of_unaligned_loads_add_up_in_every_window() {
-    let fragment = Interval {
-        length: SECOND / 100,
-        ..interval(Vec::new())
-    };
-    let two_phases = [healthy(5), vec![fragment], healthy(5)].concat();
-    for start_ms in [0, 200, 499] {
-        let loads = [("a", 0, two_phases.clone()), ("b", start_ms, healthy(10))];
-        for expression in [
-            "achieved_rate >= 200 over 1s",
-            "achieved_rate <= 200 over 1s",
-        ] {
-            assert_eq!(
-                run_concurrently(expression, &loads).measured,
-                Some(200.0),
-                "{start_ms}"
-            );
-        }
-    }
-}
-
-#[test]
-fn window_covers_all_loads_unless_it_names_one() {
-    let loads = [("a", 0, healthy(30)), ("b", 20_300, seconds(3, 0, 100, 10))];
-    for (suffix, ratio) in [("", 0.5), (r#" in "a""#, 0.0), (r#" in "b""#, 1.0)] {
-        let result = run_concurrently(&format!("errors ratio < 1% over 2s{suffix}"), &loads);
-        assert_eq!(result.measured, Some(ratio), "{suffix}");
-    }
-}
-
-#[test]
-fn drops_count_only_against_the_series_and_workflows_of_their_load() {
-    let mut flood = healthy(4);
-    flood[3].counters.insert(counter::DROPPED, 200);
-    let mut good = interval(vec![series("wf/a", 10, 0, 10)]);
-    good.workflows.push(series("wf", 10, 0, 10));
-    let loads = [("flood", 0, flood), ("good", 0, vec![good; 4])];
-    for (subject, passes) in [
-        (r#"errors{name="wf/a"} ratio"#, true),
-        (r#"workflow_error_ratio{name="wf"}"#, true),
-        (r#"errors{name="get"} ratio"#, false),
-        ("errors ratio", false),
-    ] {
-        let result = run_concurrently(&format!("{subject} < 1% over 2s"), &loads);
-        assert_eq!(result.passed, passes, "{result:?}");
-    }
-}
-
-#[test]
-fn silent_load_delays_an_abort_only_for_a_while() {
-    let mut monitor = Monitor::new(
-        &[ThresholdSpec::parse("failed == 0 abort").unwrap()],
-        SECOND,
-    );
-    let (_silent, failing) = (monitor.start_load(), monitor.start_load());
-    let aborted = seconds(60, 0, 1, 10)
-        .iter()
-        .position(|interval| monitor.observe_load(failing, interval, &kind_of, true));
-    assert_eq!(aborted, Some(11));
-}
-
-#[test]
-fn objects_abort_once_the_failure_is_certain_or_significant() {
-    for (expression, slow, fast, planned, aborts) in [
-        ("ready p99 < 1s abort", 1, 0, 99, true),
-        ("ready p99 < 1s abort", 1, 0, 100, false),
-        ("ready p99 < 1s abort", 10, 10, 100_000, true),
-        ("ready p99 < 1s abort after 1m", 10, 0, 10, false),
-        ("ready p50 < 1s abort", 10, 11, 21, false),
-        ("ready max < 1s abort", 1, 50, 1000, true),
-        ("ready mean < 1s abort", 4, 0, 10, false),
-        ("ready mean < 1s abort", 6, 0, 10, true),
-        ("gone max < 1s abort", 1, 0, 1, false),
-    ] {
-        let mut monitor = Monitor::new(&[ThresholdSpec::parse(expression).unwrap()], SECOND);
-        let values_ns = [vec![2_000_000_000; slow], vec![1_000_000; fast]].concat();
-        let progress = ObjectProgress {
-            name: "ready",
-            values_ns,
-            planned,
-            pause: Duration::ZERO,
-        };
-        assert_eq!(
-            monitor.observe_objects(&progress, SECOND),
-            aborts,
-            "{expression}: {progress:?}"
-        );
-    }
-}
-
-#[test]
-fn responses_of_another_series_or_load_do_not_hide_a_stall() {
-    let mut mixed = stall("create", 20);
-    for interval in &mut mixed {
-        interval.series.push(series("get", 100, 0, 10));
-    }
-    assert_eq!(
-        aborted_after("response max < 1500ms abort", &[mixed]),
-        Some(3)
-    );
-    let loads = [("a", 0, healthy(9)), ("b", 0, stall("get", 9))];
-    let stalled = run_concurrently("response p99 < 1s over 5s", &loads);
-    assert!(
-        stalled.reason.contains("measured at least 8"),
-        "{stalled:?}"
-    );
 }
 
 #[test]
