@@ -4,12 +4,7 @@
 //! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
 //! changes too, so that their grants are checked in time.
 
-use std::{
-    collections::BTreeSet,
-    rc::Rc,
-    sync::{Arc, atomic::Ordering::Relaxed},
-    time::Duration,
-};
+use std::{collections::BTreeSet, rc::Rc, sync::atomic::Ordering::Relaxed};
 
 use kperf_cluster::{
     Operation, RunId,
@@ -24,31 +19,26 @@ use kperf_cluster::{
     run_preview::Intents,
 };
 use kperf_results::threshold::ThresholdSpec;
-use kperf_runtime::{
-    Failure,
-    benchmark::{BenchmarkHost, Kind},
-};
+use kperf_runtime::{Failure, benchmark::Kind};
 use serde_json::Value;
-use tracing::subscriber::NoSubscriber;
 
+use self::silent::silent_dry_run;
+pub use self::silent::validate_silently;
+pub(super) use self::silent::writes;
 use super::{
-    Benchmark, grant_preflight,
-    host_state::Host,
-    measurement::BenchmarkWorkload,
-    plugin_execution::{self, PluginOutcome},
+    Benchmark, grant_preflight, host_state::Host, measurement::BenchmarkWorkload,
     virtual_nodes::eks,
 };
 use crate::{
     input::common_keys::substitute_run_scope,
     monitoring::server_metrics::ServerMetrics,
     output::{live_progress::LiveView, sink::Destination},
-    plugins::Plugins,
     process::{
-        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+        exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
     run::{
-        Run, driver,
+        driver,
         job::{Job, Mode},
         preview::{DryRun, Plan, dry_run_cluster, inspect},
         run_id,
@@ -61,14 +51,14 @@ use crate::{
         load::{
             self,
             kind_discovery::{self, UnknownKind},
-            phases::{PreparedPhase, planned_seconds},
+            phases::PreparedPhase,
         },
         runner_group::{Placement, service_account_grants},
     },
 };
 
-/// Timeout for the plugin's dry run when the user did not request the preview.
-const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
+mod silent;
+
 pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
 const MAX_LOADS: usize = 32;
 /// Bounds the memory that such findings use.
@@ -156,69 +146,6 @@ impl Host {
         declared.can_abort = self.thresholds.can_abort.load(Relaxed);
         declared
     }
-}
-
-/// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
-pub(super) fn writes(
-    job: &Job,
-    benchmark: &Benchmark,
-    target: &RunTarget,
-    live: &LiveView,
-) -> Result<Intents, ExitError> {
-    let declared = silent_dry_run(job, benchmark, target, live)?;
-    let mut intents = declared.intents;
-    for (_, specs) in &declared.loads {
-        discover_kinds(specs, target, &job.setup);
-        intents.merge(&load::preview::writes(specs, 1));
-    }
-    if benchmark.pools.removes_eks_tolerations {
-        eks::add_intents(&mut intents);
-    }
-    Ok(intents)
-}
-
-/// Makes the checks of a dry run on the simulator. Returns the planned seconds of the longest load, and the digest
-/// of the rendered templates if the plugin reports one.
-pub fn validate_silently(
-    mut job: Job,
-    benchmark: &Benchmark,
-    warn: &mut dyn FnMut(String),
-) -> Result<(f64, Option<Value>), ExitError> {
-    let live = &LiveView::silent();
-    super::check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
-    grant_preflight::check(&job, benchmark, live)?;
-    let own_target = job.target.clone();
-    let mut dry_run = |choice| {
-        job.target = choice;
-        silent_dry_run(&job, benchmark, &target::resolve(&job.target)?, live)
-    };
-    let mut declared = dry_run(TargetChoice::Sim(Box::default()).with_simulator_addons())?;
-    // A template may be valid only for the run's own target, for example with its number of nodes.
-    if declared.config_error.is_some() && benchmark.mode == Mode::Execute {
-        declared = dry_run(own_target).unwrap_or(declared);
-    }
-    if let Some(error) = declared.config_error {
-        bail_usage!("{error}");
-    }
-    for warning in benchmark.profile_warnings.lock().iter() {
-        warn(warning.clone());
-    }
-    // A run or its preview prints these warnings itself, for its own target.
-    if benchmark.mode == Mode::Validate {
-        declared.warnings.into_iter().for_each(&mut *warn);
-    }
-    // The benchmark may need objects that only the real target has. It need not support dry runs.
-    if !declared.has_passed && !declared.has_ended_at_write {
-        for caveat in declared.intents.caveats() {
-            warn(format!("on the simulator, {caveat}"));
-        }
-    }
-    let seconds = declared
-        .loads
-        .iter()
-        .map(|(_, phases)| planned_seconds(phases))
-        .fold(0.0, f64::max);
-    Ok((seconds, declared.rendered_digest))
 }
 
 /// Runs the plugin with all its writes denied, and returns what it has declared.
@@ -433,84 +360,4 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
         }
     }
     intents.add_caveat(caveat);
-}
-
-/// Runs a silent dry run in a separate plugin instance, with its own run ID and no outputs.
-fn silent_dry_run(
-    job: &Job,
-    benchmark: &Benchmark,
-    target: &RunTarget,
-    live: &LiveView,
-) -> Result<Declarations, ExitError> {
-    let (access, load) = (job.access.clone(), job.load.clone());
-    let job = Job {
-        labels: job.labels.clone(),
-        setup: job.setup.clone(),
-        ..Job::new(job.target.clone(), access, load, job.seed)
-    };
-    let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
-    let dry_run_benchmark = Benchmark {
-        mode: if benchmark.is_dry_run() {
-            benchmark.mode
-        } else {
-            Mode::Preview
-        },
-        allowed_programs: benchmark.allowed_programs.clone(),
-        allowed_urls: benchmark.allowed_urls.clone(),
-        allowed_tokens: benchmark.allowed_tokens.clone(),
-        runners: benchmark.runners.clone(),
-        has_user_profile: benchmark.has_user_profile,
-        profile_warnings: Arc::clone(&benchmark.profile_warnings),
-        ..Benchmark::new(
-            plugin,
-            config,
-            benchmark.files.clone(),
-            benchmark.is_builtin,
-        )
-    };
-    let mut target = target.clone();
-    target.warnings.clear();
-    let run = Run::start(job, target, live)?;
-    let plugins = Plugins::new()
-        .or_exit(Exit::Failure)?
-        .sending_load(!benchmark.is_dry_run());
-    let (runtime, stop) = (run.runtime()?, &run.job.stop);
-    let host = Arc::new(Host::new(&run, dry_run_benchmark, plugins, live)?);
-    let plugin_run = benchmark.plugin.run_benchmark(
-        plugin_execution::run_context(&run, true),
-        &benchmark.config,
-        Arc::clone(&host) as Arc<dyn BenchmarkHost>,
-    );
-    let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
-        runtime.block_on(async {
-            tokio::select! {
-                result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
-                () = stop.stopped() => PluginOutcome::Interrupted,
-                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => PluginOutcome::TimedOut(SILENT_DRY_RUN_TIMEOUT),
-            }
-        })
-    });
-    let reason = match &outcome {
-        // The run itself reports an invalid configuration.
-        PluginOutcome::Failed(error) if !outcome.is_invalid_config() => Some(error.to_string()),
-        PluginOutcome::TimedOut(timeout) => Some(format!(
-            "the benchmark timed out after {} s",
-            timeout.as_secs()
-        )),
-        _ => None,
-    };
-    let mut declared = host.take_declared();
-    declared.has_passed = outcome.is_pass();
-    if let PluginOutcome::Failed(error) = &outcome {
-        let is_denial = error.details().plugin_code.as_deref() == Some("denied");
-        declared.has_ended_at_write = is_denial && declared.has_attempted_write;
-    }
-    if let (PluginOutcome::Failed(error), true) = (&outcome, outcome.is_invalid_config()) {
-        declared.config_error = Some(plugin_execution::describe_error(error, benchmark));
-    }
-    if let Some(reason) = reason {
-        let reason = format!("the preview is incomplete: {reason}");
-        declared.intents.add_failure(reason);
-    }
-    Ok(declared)
 }
