@@ -130,8 +130,7 @@ impl ConcurrentLoads {
             step.phases.extend(other.phases);
             step.sending = step.sending.max(other.sending);
             step.pause = step.pause.max(other.pause);
-            step.is_ramping_up |= other.is_ramping_up;
-            step.is_draining_workflows |= other.is_draining_workflows;
+            step.ramping_up.extend(other.ramping_up);
             step.ends_in_pause |= other.ends_in_pause;
             step.waiting_requests.extend(other.waiting_requests);
             step.waiting_iterations.extend(other.waiting_iterations);

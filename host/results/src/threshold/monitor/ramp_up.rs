@@ -1,27 +1,91 @@
 //! Estimates how much a request rate lacks at the start of a phase, because the later steps of a workflow are not yet due.
 //!
-//! Each iteration that starts during the ramp-up is credited with the requests of a whole iteration, as measured after
-//! the ramp-up. Other requests and delayed or failed iterations get no credit, so a stall still lowers the rate.
+//! During its ramp-up, a workflow is credited with the rate that it reaches afterwards, in a reference period. Failures and
+//! delays beyond those of that period reduce the credit, and other requests get none. A stall therefore still lowers the rate.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use kperf_engine::phase_result::{Interval, Series, counter};
+use kperf_engine::phase_result::{Interval, Series};
 
-use super::{target::is_step_of, timeline::Step, window::Slice};
+use super::{
+    target::{finished, is_step_of},
+    timeline::Step,
+    window::Slice,
+};
 use crate::{names::metric, threshold::ThresholdSpec};
 
-/// The intervals after the ramp-up are measured for one window, or for this time. An abort may wait as long.
-const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(10);
+/// The reference period is one window, up to this length. An abort may wait as long.
+const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(60);
+const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
 
-/// The work of all workflows in some intervals.
+/// The requests of one workflow in one or more intervals.
 #[derive(Clone, Copy, Debug, Default)]
 struct Work {
-    /// The iterations that started, less those that a slow response has held up.
-    iterations: f64,
-    /// The requests that failed.
-    failed: f64,
+    seconds: f64,
     /// Requests or bytes, whichever the rate counts.
     amount: f64,
+    sent: f64,
+    succeeded: f64,
+    failed: f64,
+    /// The sum of the service times.
+    service_seconds: f64,
+    /// The requests without a response at the end.
+    in_flight: f64,
+}
+
+impl Work {
+    fn append(&mut self, next: &Self) {
+        self.seconds += next.seconds;
+        self.amount += next.amount;
+        self.sent += next.sent;
+        self.succeeded += next.succeeded;
+        self.failed += next.failed;
+        self.service_seconds += next.service_seconds;
+        self.in_flight = next.in_flight;
+    }
+
+    /// The share of the rate that was lost to failures, and to clients that waited for slow responses.
+    fn lost_share(&self, reference: &Self, clients: u64) -> f64 {
+        let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
+        let usual_latency = reference.service_seconds / reference.succeeded.max(1.0);
+        let lost_seconds = (self.service_seconds - self.succeeded * usual_latency).max(0.0);
+        lost_seconds / (clients as f64 * self.seconds)
+            + (error_ratio(self) - error_ratio(reference)).max(0.0)
+    }
+
+    /// The share of the requests that a stall has moved into the next interval.
+    fn delayed_share(&self, reference: &Self) -> f64 {
+        // Little's law, plus two standard deviations of a Poisson count.
+        let mean_in_flight = reference.service_seconds / reference.seconds;
+        let usual = (mean_in_flight + 2.0 * mean_in_flight.sqrt()).ceil();
+        ((self.in_flight - usual) / self.sent.max(1.0)).clamp(0.0, 1.0)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Workflow {
+    /// For each interval of the ramp-up: its index in the buffer, the work, and the number of busy clients.
+    ramp_up: Vec<(usize, Work, u64)>,
+    reference: Option<Work>,
+}
+
+impl Workflow {
+    fn add_credit(&self, slices: &mut [Slice]) {
+        // If the phase ends first, the workflow is known to reach only its latest rate.
+        let latest = self.ramp_up.last().map(|(_, work, _)| work);
+        let Some(reference) = self.reference.as_ref().or(latest) else {
+            return;
+        };
+        for (index, work, clients) in &self.ramp_up {
+            let expected = reference.amount / reference.seconds * work.seconds;
+            let lost = expected * work.lost_share(reference, *clients);
+            let delayed = expected * work.delayed_share(reference);
+            let credits = [expected - lost - delayed - work.amount, delayed];
+            for (slice, credit) in slices.iter_mut().skip(*index).zip(credits) {
+                slice.not_yet_due += credit;
+            }
+        }
+    }
 }
 
 /// Buffers the intervals of a ramp-up until their credit is known.
@@ -29,15 +93,11 @@ struct Work {
 pub(super) struct RampUp {
     /// Selects the count that the rate is computed from.
     amount: fn(&Series) -> u64,
+    is_throughput: bool,
     can_abort: bool,
     min_reference_length: Duration,
-    workflows: BTreeSet<String>,
-    /// The iterations that were waiting for a slow response at the end of the last interval.
-    delayed: f64,
-    /// The intervals of the reference period have no work to credit.
-    buffered: Vec<(Slice, Work)>,
-    reference: Work,
-    reference_length: Duration,
+    workflows: BTreeMap<String, Workflow>,
+    buffered: Vec<Slice>,
 }
 
 impl RampUp {
@@ -52,16 +112,17 @@ impl RampUp {
         } else {
             return None;
         };
-        let window = spec.options.window.unwrap_or(Duration::MAX);
+        let window = spec
+            .options
+            .window
+            .unwrap_or(REFERENCE_LENGTH_WITHOUT_WINDOW);
         (!spec.is_upper_bound()).then(|| Self {
             amount,
+            is_throughput: spec.is_min_throughput(),
             can_abort: spec.options.abort_after.is_some(),
             min_reference_length: window.min(MAX_REFERENCE_LENGTH),
-            workflows: BTreeSet::new(),
-            delayed: 0.0,
+            workflows: BTreeMap::new(),
             buffered: Vec::new(),
-            reference: Work::default(),
-            reference_length: Duration::ZERO,
         })
     }
 
@@ -69,93 +130,102 @@ impl RampUp {
     /// delay an abort.
     pub(super) fn push(
         &mut self,
-        slice: Slice,
+        mut slice: Slice,
         interval: &Interval,
         step: &Step,
         is_disturbed: bool,
     ) -> Vec<Slice> {
-        let work = self.measure(interval, step);
-        // Another phase has other requests per iteration, and so does the drain period.
-        let mut ready = match step.starts_phase || step.is_draining_workflows {
-            true => self.flush(),
-            false => Vec::new(),
-        };
-        if step.is_ramping_up {
-            self.buffered.push((slice, work));
-        } else if self.buffered.is_empty() {
-            ready.push(slice);
+        let mut ready = if step.starts_phase {
+            self.flush()
         } else {
-            self.reference.iterations += work.iterations;
-            self.reference.failed += work.failed;
-            self.reference.amount += work.amount;
-            self.reference_length = self.reference_length.saturating_add(slice.length);
-            self.buffered.push((slice, Work::default()));
+            Vec::new()
+        };
+        for (name, _) in &step.ramping_up {
+            self.workflows.entry(name.clone()).or_default();
         }
-        let has_reference =
-            self.reference_length.saturating_add(step.tolerance) >= self.min_reference_length;
-        if has_reference || self.can_abort && is_disturbed {
+        for (name, workflow) in &mut self.workflows {
+            let work = measure(name, self.amount, interval, step);
+            match step.ramping_up.iter().find(|(other, _)| other == name) {
+                Some((_, clients)) => {
+                    workflow.ramp_up.push((self.buffered.len(), work, *clients));
+                    workflow.reference = None;
+                }
+                None => workflow.reference.get_or_insert_default().append(&work),
+            }
+        }
+        if self.is_throughput && step.starts_phase && !step.ramping_up.is_empty() {
+            slice.not_yet_due += first_responses_not_yet_due(interval, step);
+        }
+        self.buffered.push(slice);
+        let min_seconds = self
+            .min_reference_length
+            .saturating_sub(step.tolerance)
+            .as_secs_f64();
+        self.workflows.retain(|_, workflow| {
+            let has_reference = workflow
+                .reference
+                .is_some_and(|reference| reference.seconds >= min_seconds);
+            if has_reference {
+                workflow.add_credit(&mut self.buffered);
+            }
+            !has_reference
+        });
+        if self.workflows.is_empty() || self.can_abort && is_disturbed {
             ready.extend(self.flush());
         }
         ready
     }
 
-    /// Returns the buffered intervals. They get no credit if no iteration has started after the ramp-up.
+    /// Returns the buffered intervals, with the credit that is known so far.
     pub(super) fn flush(&mut self) -> Vec<Slice> {
-        let reference = std::mem::take(&mut self.reference);
-        self.reference_length = Duration::ZERO;
-        self.buffered
-            .drain(..)
-            .map(|(mut slice, work)| {
-                if reference.iterations >= 1.0 {
-                    let per_iteration = reference.amount / reference.iterations;
-                    let usual_failures =
-                        work.iterations.max(0.0) * reference.failed / reference.iterations;
-                    let extra_failures = (work.failed - usual_failures).max(0.0);
-                    slice.not_yet_due =
-                        (work.iterations - extra_failures) * per_iteration - work.amount;
-                }
-                slice
-            })
-            .collect()
+        for workflow in std::mem::take(&mut self.workflows).into_values() {
+            workflow.add_credit(&mut self.buffered);
+        }
+        std::mem::take(&mut self.buffered)
     }
+}
 
-    fn measure(&mut self, interval: &Interval, step: &Step) -> Work {
-        self.workflows.extend(
-            interval
-                .workflows
-                .iter()
-                .map(|workflow| workflow.name.clone()),
-        );
-        let is_step = |name: &str| {
-            self.workflows
-                .iter()
-                .any(|workflow| is_step_of(name, workflow))
-        };
-        let mut work = Work::default();
-        let mut min_busy_ns = 0.0;
-        for series in interval
+/// At the start of a phase, the other requests get no response before their shortest latency has passed.
+fn first_responses_not_yet_due(interval: &Interval, step: &Step) -> f64 {
+    let is_ramping_up = |series: &Series| {
+        step.ramping_up
+            .iter()
+            .any(|(workflow, _)| is_step_of(&series.name, workflow))
+    };
+    let others = interval
+        .series
+        .iter()
+        .filter(|series| !is_ramping_up(series));
+    others
+        .map(|series| {
+            let share = series.service_time.min() as f64 / interval.length.as_nanos() as f64;
+            (series.sent as f64 * share).min(series.sent.saturating_sub(finished(series)) as f64)
+        })
+        .sum()
+}
+
+fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step: &Step) -> Work {
+    let sum = |value: &dyn Fn(&Series) -> f64| {
+        interval
             .series
             .iter()
-            .filter(|series| is_step(&series.name))
-        {
-            let follow_ups = series.counters.get(counter::FOLLOW_UP_STEPS).copied();
-            let started = series.sent.saturating_sub(follow_ups.unwrap_or(0));
-            work.iterations += started as f64;
-            work.failed += series.failed as f64;
-            work.amount += (self.amount)(series) as f64;
-            min_busy_ns += series.sent as f64 * series.service_time.min() as f64;
-        }
-        let waiting = step
-            .waiting_requests
-            .iter()
-            .filter(|waiting| is_step(&waiting.name));
-        let in_flight: f64 = waiting.map(|waiting| waiting.count as f64).sum();
-        // By Little's law, this many requests are in flight even at the lowest latency.
-        let usual = (min_busy_ns / interval.length.as_nanos() as f64).ceil();
-        let delayed = (in_flight - usual).max(0.0);
-        work.iterations -= delayed - self.delayed;
-        self.delayed = delayed;
-        work
+            .filter(|series| is_step_of(&series.name, workflow))
+            .map(value)
+            .sum()
+    };
+    let waiting = step
+        .waiting_requests
+        .iter()
+        .filter(|waiting| is_step_of(&waiting.name, workflow));
+    Work {
+        // Later steps are also sent in the drain period.
+        seconds: interval.length.as_secs_f64(),
+        amount: sum(&|series| amount(series) as f64),
+        sent: sum(&|series| series.sent as f64),
+        succeeded: sum(&|series| series.succeeded as f64),
+        failed: sum(&|series| series.failed as f64),
+        service_seconds: sum(&|series| series.succeeded as f64 * series.service_time.mean() / 1e9),
+        in_flight: waiting.map(|waiting| waiting.count as f64).sum(),
     }
 }
 

@@ -6,7 +6,10 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use kperf_engine::phase_result::{Counters, Interval, Series, counter};
+use kperf_engine::{
+    histogram::TimeHistogram,
+    phase_result::{Counters, Interval, Series, counter},
+};
 use kperf_report::{self as report, Report, Threshold};
 use run_result::{
     names::metric,
@@ -195,11 +198,7 @@ fn interval(stored: &report::Interval, report: &Report) -> Interval {
             .map(|(class, count)| (class.clone(), MAX_COUNT.min(*count)))
             .collect(),
         counters: parse_counters(&series.counters),
-        // The windows of a rate need only the minimum.
-        service_time: [series.service_time.min_ns]
-            .into_iter()
-            .filter(|_| series.service_time.count > 0)
-            .collect(),
+        service_time: with_min_and_mean(&series.service_time),
         ..Series::empty(&series.name)
     });
     Interval {
@@ -213,6 +212,15 @@ fn interval(stored: &report::Interval, report: &Report) -> Interval {
         in_flight: stored.counters.get("in_flight").copied().unwrap_or(0),
         max_send_lag: Duration::ZERO,
     }
+}
+
+/// The windows of a rate need only these two statistics.
+fn with_min_and_mean(times: &report::Histogram) -> TimeHistogram {
+    let mirrored_ns = (2.0 * times.mean_ns - times.min_ns as f64) as u64;
+    [times.min_ns, mirrored_ns]
+        .into_iter()
+        .filter(|_| times.count > 0)
+        .collect()
 }
 
 /// Converts stored counters to those of the engine. Drops unknown names.

@@ -9,18 +9,13 @@ use crate::estimate::MIN_LAG;
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Debug)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "concurrent loads can be in all of these states at once"
-)]
 pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
     pub(super) starts_phase: bool,
-    /// True while the first iterations of a workflow think, so that its later steps are not yet due.
-    pub(super) is_ramping_up: bool,
-    /// True if the phase has stopped starting iterations, but still sends their later steps.
-    pub(super) is_draining_workflows: bool,
+    /// The workflows whose first iterations think, so that their later steps are not yet due. Each has the number of busy
+    /// clients of its load.
+    pub(super) ramping_up: Vec<(String, u64)>,
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
@@ -121,7 +116,12 @@ impl Timeline {
         let waiting_requests = phase.requests.update(&interval.series, self.elapsed);
         let counts = waiting_requests.iter().map(|waiting| waiting.count);
         let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
-        let is_ramping_up = is_thinking && !phase.starting_workflows.is_empty();
+        let ramping_up = phase
+            .starting_workflows
+            .iter()
+            .filter(|_| is_thinking)
+            .map(|name| (name.clone(), interval.in_flight))
+            .collect();
         for workflow in interval
             .workflows
             .iter()
@@ -133,8 +133,7 @@ impl Timeline {
             start,
             end: self.elapsed,
             starts_phase,
-            is_ramping_up,
-            is_draining_workflows: phase.is_draining && count(counter::FOLLOW_UP_STEPS) > 0,
+            ramping_up,
             sending,
             pause,
             ends_in_pause: overrun >= MIN_LAG,

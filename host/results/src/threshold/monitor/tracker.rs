@@ -34,6 +34,7 @@ pub(super) struct WindowResult {
     end: Duration,
     /// The number of requests that count although they have no response yet.
     stalled: u64,
+    includes_ramp_up: bool,
     /// True if another window has a different value.
     is_distinct: bool,
 }
@@ -44,6 +45,12 @@ impl WindowResult {
     }
 
     pub(super) fn is_worse(&self, other: &Self) -> bool {
+        // The value of a ramp-up is low anyway, and must not hide the window of a later stall.
+        if self.includes_ramp_up != other.includes_ramp_up
+            && self.evaluation.decision == other.evaluation.decision
+        {
+            return other.includes_ramp_up;
+        }
         let (own, other) = (&self.evaluation, &other.evaluation);
         match own.value().zip(other.value()) {
             Some((value, other_value)) if own.decision == other.decision => {
@@ -98,6 +105,10 @@ impl WindowResult {
             parts.push(format!(
                 "the value includes {requests} still waiting for a response"
             ));
+        }
+        if self.includes_ramp_up {
+            parts
+                .push("the ramp-up of a workflow explains only a part of the shortfall".to_owned());
         }
         parts.extend(Some(threshold.reason).filter(|reason| !reason.is_empty()));
         threshold.reason = parts.join("; ");
@@ -288,7 +299,8 @@ impl Tracker {
     }
 
     pub(super) fn has_full_window(&self) -> bool {
-        self.window.is_full()
+        let is_only_ramp_up = self.ramp_up.is_some() && self.worst.is_none();
+        self.window.is_full() && !is_only_ramp_up
     }
 
     /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.
@@ -346,6 +358,7 @@ impl Tracker {
             start: sum.start,
             end: sum.end,
             stalled,
+            includes_ramp_up: sum.not_yet_due > 0.0,
             is_distinct: false,
         };
         Some((result, sum))

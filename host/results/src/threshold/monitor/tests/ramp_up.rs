@@ -8,23 +8,17 @@ const LAST_STEP: usize = 2;
 
 /// 100 reads and 100 iterations per second. An iteration thinks for four seconds between its two steps.
 fn load() -> Vec<Interval> {
-    let second = |last_steps| {
-        let last_step = Series {
-            counters: Counters::from([(counter::FOLLOW_UP_STEPS, last_steps)]),
-            ..series("flow/put", last_steps, 0, 1)
-        };
-        Interval {
-            workflows: vec![Series {
-                sent: 100,
-                ..series("flow", last_steps, 0, 4000)
-            }],
-            in_flight: 400,
-            ..interval(vec![
-                series("get", 100, 0, 1),
-                series("flow/get", 100, 0, 1),
-                last_step,
-            ])
-        }
+    let second = |last_steps| Interval {
+        workflows: vec![Series {
+            sent: 100,
+            ..series("flow", last_steps, 0, 4000)
+        }],
+        in_flight: 400,
+        ..interval(vec![
+            series("get", 100, 0, 1),
+            series("flow/get", 100, 0, 1),
+            series("flow/put", last_steps, 0, 1),
+        ])
     };
     [vec![second(0); 4], vec![second(100); 8]].concat()
 }
@@ -49,13 +43,33 @@ fn fail_first_steps(interval: &mut Interval, failed: u64) {
 #[test]
 fn healthy_load_passes() {
     assert_passes(true, |_| {});
+    assert_passes(true, |load| load.truncate(6));
+}
+
+#[test]
+fn constant_latency_is_no_stall() {
+    assert_passes(true, |load| {
+        for interval in load.iter_mut() {
+            for step in &mut interval.series {
+                *step = series(&step.name, step.sent, 0, 400);
+            }
+        }
+        load[0].series[READS].succeeded -= 40;
+        load[0].series[FIRST_STEP].succeeded -= 40;
+        load[4].series[LAST_STEP].succeeded -= 40;
+    });
 }
 
 #[test]
 fn short_stall_of_a_closed_loop_fails() {
-    for (index, name) in [(READS, "get"), (FIRST_STEP, "flow/get")] {
-        assert_passes(false, |load| load[1].series[index] = series(name, 70, 0, 1));
-    }
+    assert_passes(false, |load| {
+        load[1].series[READS] = series("get", 70, 0, 1)
+    });
+    // Each client of the workflow waits for 0.3 s.
+    assert_passes(false, |load| {
+        load[1].in_flight = 70;
+        load[1].series[FIRST_STEP] = series("flow/get", 70, 0, 300);
+    });
 }
 
 #[test]
