@@ -58,7 +58,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{FinishedRun, earlier_reports, job::Job, setup::Setup, signals},
+    run::{FinishedRun, earlier_reports, job::Job, setup::Setup},
     workload::{benchmark::Benchmark, threshold_validation::threshold_warnings},
 };
 
@@ -70,7 +70,7 @@ pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
     match multiple_runs::split(request, kind.as_ref())? {
         Some(runs) => multiple_runs::run(runs, &live),
         None => {
-            signals::allow_exit();
+            earlier_reports::confirm_single_run();
             Ok(resolver.resolve(kind)?.run(live)?.exit)
         }
     }

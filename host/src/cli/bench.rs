@@ -122,7 +122,7 @@ fn run_scenario(
     if request.mode == Mode::Execute {
         earlier_reports::track_result_file(flags.result.as_deref());
     }
-    signals::allow_exit();
+    earlier_reports::confirm_single_run();
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     if let Workload::Benchmark(benchmark) = &mut plan.workload {

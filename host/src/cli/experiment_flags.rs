@@ -165,8 +165,7 @@ pub(super) fn track_request(request: &RunRequest) {
     if has_outputs && !has_several_files {
         earlier_reports::track_selection(&request.outputs, request.protected_files());
     }
-    // A pipe holds one run, and reading it may block.
-    if !has_outputs || request.input.file().is_some_and(|file| !file.is_file()) {
+    if !has_outputs {
         signals::allow_exit();
     }
 }

@@ -6,6 +6,7 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
     time::SystemTime,
 };
 
@@ -14,7 +15,7 @@ use kperf_report::{Answer, Outcome, Report};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
 use parking_lot::Mutex;
 
-use super::{conclusion::to_provisional, run_id};
+use super::{conclusion::to_provisional, run_id, signals};
 use crate::{
     output::{
         run_exporters::{ExportTarget, Exporters, FileVersion, write_if_missing},
@@ -29,6 +30,7 @@ const MAX_ERROR_BYTES: usize = 1000;
 
 /// The outputs as written and the input files, until [`track`] is called.
 static SELECTED: Mutex<Option<(OutputSelection, Vec<PathBuf>)>> = Mutex::new(None);
+static IS_SINGLE_RUN: AtomicBool = AtomicBool::new(false);
 static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
 /// The files after [`replace`], by destination. A file that still has this version has received no report.
 static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
@@ -46,6 +48,12 @@ pub fn set_labels(labels: &[(String, String)]) {
 /// Like [`track`], for the seconds in which a command loads its input and its plugins.
 pub fn track_selection(selection: &OutputSelection, inputs: Vec<PathBuf>) {
     *SELECTED.lock() = Some((selection.clone(), inputs));
+}
+
+/// Confirms that the outputs of [`track_selection`] are final, so that a signal need not wait any longer.
+pub fn confirm_single_run() {
+    IS_SINGLE_RUN.store(true, Ordering::SeqCst);
+    signals::allow_exit();
 }
 
 /// Adds outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
@@ -137,7 +145,13 @@ fn record_in_files(result: Answer) {
         && let Ok(outputs) = selection.prepare(&mut plugins)
         && protect_inputs(&outputs, &inputs).is_ok()
     {
-        track(&outputs);
+        // An experiment or a suite must not replace the Pushgateway group of a single run.
+        let is_single_run = IS_SINGLE_RUN.load(Ordering::SeqCst);
+        track(
+            outputs
+                .iter()
+                .filter(|output| is_single_run || !output.receives_each_run()),
+        );
     }
     replace();
     let mut replaced = REPLACED.lock();
