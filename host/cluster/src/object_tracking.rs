@@ -18,7 +18,7 @@
 //!   object.
 //! - A milestone is reached once and stays reached. [`Counts::current`] counts the objects that currently satisfy it.
 //! - An object is missed only if it is both created *and* deleted while the watch is disconnected.
-//! - An object's events that are read together share one timestamp, because the time between them is unknown.
+//! - An object's events that are read together form a burst, and the time between them is unknown.
 //! - A timestamp that is not the time of the event is flagged: [`MilestoneTimestamp::initial`] (reached before tracking
 //!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist), [`MilestoneTimestamp::resumed`] (read right
 //!   after a gap) or [`MilestoneTimestamp::late`] (a first event that waited for the tracker).

@@ -5,5 +5,6 @@
 pub const EARLIEST_START: &str = "/kperf-host.io~1earliest-start";
 
 /// A list with one number for each milestone: the receive time of the first of the events that arrived together with
-/// its event. Absent if all events arrived separately.
+/// its event. Absent if all events arrived separately. With this capture, each stamp has the time of its own event.
+/// Without it, the stamps of a burst are equal.
 pub const BURSTS: &str = "/kperf-host.io~1bursts";

@@ -134,7 +134,7 @@ pub struct Milestone {
     /// Name of the milestone.
     pub name: String,
     /// When the host observed that each object had reached the milestone, in nanoseconds since the start of the run. 0
-    /// means never. Events that arrived together with the object's first event have the time of that event.
+    /// means never. An object's events that arrived together have equal times.
     pub received_ns: Vec<u64>,
     /// When each object reached the milestone according to its own fields, in microseconds since the Unix epoch. 0
     /// means unknown.

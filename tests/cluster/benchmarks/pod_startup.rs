@@ -209,8 +209,8 @@ fn pod_startup_percentiles_match_independent_recording() {
             .iter()
             .any(|distribution| distribution["missing"] != 0);
         for (metric, values) in &reported {
-            // The table shows only the bursts that include a pod's first event.
-            if has_burst && definition == "watch-2026" && metric.starts_with("schedule_") {
+            // In the table, a scheduling event has the time of the event with which it arrived.
+            if has_burst && definition == "watch-2026" && metric.contains("schedule") {
                 continue;
             }
             let recomputed = percentiles(&host, &host, timestamps_fn, metric);

@@ -53,12 +53,34 @@ pub struct ObjectRecord {
 
 impl ObjectRecord {
     /// Returns when the object reached its first milestone.
-    pub fn first_received_ns(&self) -> Option<u64> {
+    fn first_received_ns(&self) -> Option<u64> {
         self.timestamps
             .iter()
             .flatten()
             .map(|timestamp| timestamp.received_ns)
             .min()
+    }
+
+    /// Gives the milestones of each burst equal receive times, for readers that have no other sign of a burst. The first
+    /// burst gets its earliest time and the others their latest, so that no latency from the first event is shortened.
+    pub fn timestamps_by_burst(&self) -> Vec<Option<MilestoneTimestamp>> {
+        let first_ns = self.first_received_ns();
+        let mut timestamps = self.timestamps.clone();
+        for timestamp in timestamps.iter_mut().flatten() {
+            let burst_ns = timestamp.burst_ns;
+            let burst = self
+                .timestamps
+                .iter()
+                .flatten()
+                .filter(|other| other.burst_ns == burst_ns);
+            timestamp.received_ns = match Some(burst_ns) == first_ns {
+                true => burst_ns,
+                false => burst
+                    .map(|other| other.received_ns)
+                    .fold(burst_ns, u64::max),
+            };
+        }
+        timestamps
     }
 
     /// Returns the nanoseconds from one milestone to another, or 0 if the second was reached first.

@@ -1,7 +1,11 @@
 //! Jobs on virtual nodes.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, tracked_objects};
+use workload::{
+    MissingSamples,
+    receive_time::{self, receive_times},
+    tracked_objects,
+};
 
 use crate::{
     names::metric,
@@ -76,7 +80,8 @@ pub fn track(namespace: &str) -> Result<Tracker, Failure> {
                     .when(Check::condition("Complete"))
                     .api_time("/status/completionTime"),
             )
-            .milestone(Milestone::new("failed").when(Check::condition("Failed"))),
+            .milestone(Milestone::new("failed").when(Check::condition("Failed")))
+            .capture(receive_time::CAPTURE_PATH),
     )
 }
 
@@ -118,16 +123,11 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
 pub fn report_completion(tracker: &Tracker) {
     let (mut latencies_ns, mut ages_ns, mut untimed) = (Vec::new(), Vec::new(), 0);
     for job in tracked_objects::objects(tracker) {
-        let exact_ns = |index: usize| {
-            let stamp = job.stamps.get(index).filter(|stamp| stamp.exact);
-            stamp.map(|stamp| stamp.received_ns)
-        };
         if let Some(age_ns) = tracked_objects::pending_age_ns(&job, COMPLETE, run::now_ns()) {
             ages_ns.push(age_ns);
-        } else if let Some((start_ns, end_ns)) = exact_ns(0).zip(exact_ns(COMPLETE))
-            && start_ns < end_ns
+        } else if let Some(latency_ns) = receive_time::latency_ns(&receive_times(&job), 0, COMPLETE)
         {
-            latencies_ns.push(end_ns - start_ns);
+            latencies_ns.push(latency_ns);
         } else {
             untimed += 1;
         }

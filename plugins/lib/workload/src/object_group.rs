@@ -392,9 +392,12 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
         ""
     };
     let scope = Scope::namespace(namespace).labels(options.selector);
-    let tracker_options = TrackerOptions::new(options.name, kind.clone(), scope)
+    let tracker_options = TrackerOptions::new(options.name, kind.clone(), scope);
+    let tracker_options = options
+        .readiness
+        .add_to_tracker(tracker_options)
         .capture(crate::receive_time::CAPTURE_PATH);
-    match Tracker::start(&options.readiness.add_to_tracker(tracker_options)) {
+    match Tracker::start(&tracker_options) {
         Ok(tracker) => Ok((tracker, namespace.to_owned())),
         // The host names only the verb of the first request.
         Err(failure) if failure.code == "denied" => {

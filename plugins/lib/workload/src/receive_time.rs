@@ -6,7 +6,7 @@
 use kperf_formats::host_captures;
 use kperf_sdk::benchmark::prelude::*;
 
-/// A tracker must capture this path last, or all its events count as having arrived separately.
+/// [`receive_times`] expects this path as the last capture of the tracker.
 pub const CAPTURE_PATH: &str = host_captures::BURSTS;
 
 /// The instant of an event, in nanoseconds from the start of the run.

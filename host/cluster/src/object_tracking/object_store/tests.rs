@@ -215,6 +215,7 @@ fn no_latency_is_measured_between_events_read_in_one_burst() {
         [Some(20), None, Some(0), Some(3_000_000_000), None]
     );
     assert!(records[4].timestamps[1].unwrap().is_exact());
+    assert_eq!(records[1].timestamps_by_burst()[1].unwrap().received_ns, 41);
 }
 
 #[test]
@@ -238,6 +239,11 @@ fn burst_does_not_shorten_the_latency_from_an_earlier_event() {
     let record = &store.objects(0..1)[0];
     let latencies = [(0, 1), (0, 2), (1, 2)].map(|(from, to)| record.latency_ns(from, to));
     assert_eq!(latencies, [Some(40), Some(80), None]);
+    let by_burst = record.timestamps_by_burst().into_iter().flatten();
+    assert_eq!(
+        Vec::from_iter(by_burst.map(|timestamp| timestamp.received_ns)),
+        [10, 90, 90]
+    );
 }
 
 #[test]

@@ -77,7 +77,15 @@ impl TrackerHandle for PluginTracker {
     fn objects(&self, offset: u64) -> Vec<Tracked> {
         self.record_read();
         let objects = self.named.page(offset);
+        let captures_bursts = self
+            .capture_paths
+            .iter()
+            .any(|path| path == host_captures::BURSTS);
         let tracked = objects.iter().map(|object| {
+            let timestamps = match captures_bursts {
+                true => &object.timestamps,
+                false => &object.timestamps_by_burst(),
+            };
             let created = self.creation_timestamps(object);
             let captures = self
                 .capture_paths
@@ -96,8 +104,7 @@ impl TrackerHandle for PluginTracker {
                 uid: object.uid.clone(),
                 sent_ns: created.map_or(0, |stamp| stamp.sent_ns),
                 answered_ns: created.map_or(0, |stamp| stamp.response_ns),
-                stamps: object
-                    .timestamps
+                stamps: timestamps
                     .iter()
                     .map(Option::as_ref)
                     .map(to_plugin_stamp)
@@ -194,16 +201,13 @@ impl TrackerHandle for PluginTracker {
         self.named.for_each(|object| {
             table.namespaces.push(object.namespace.to_string());
             table.names.push(object.name.clone());
-            for (index, milestone) in table.milestones.iter_mut().enumerate() {
-                let reached = object.timestamps.get(index).and_then(Option::as_ref);
-                let stamp = to_plugin_stamp(reached);
-                // An equal time shows exporters that the latency from the object's first event is unknown.
-                let first_burst_ns = reached
-                    .map(|reached| reached.burst_ns)
-                    .filter(|ns| Some(*ns) == object.first_received_ns());
-                milestone
-                    .received_ns
-                    .push(first_burst_ns.unwrap_or(stamp.received_ns));
+            for (milestone, reached) in table
+                .milestones
+                .iter_mut()
+                .zip(object.timestamps_by_burst())
+            {
+                let stamp = to_plugin_stamp(reached.as_ref());
+                milestone.received_ns.push(stamp.received_ns);
                 milestone.api_unix_us.push(stamp.api_unix_us);
             }
         });

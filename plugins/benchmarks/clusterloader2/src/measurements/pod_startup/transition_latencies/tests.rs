@@ -244,7 +244,14 @@ fn startup_upper_bound_is_estimated_only_for_pods_first_seen_running() {
     let upper_bound = |created, running, status: &str| {
         let ready =
             format!(r#"{{"status":"{status}","lastTransitionTime":"2024-07-29T19:29:50Z"}}"#);
-        startup_upper_bound_ns(&pod("a", [created, created, running], ["", &ready]))
+        let extractor = TimestampExtractor {
+            definition: Definition::Watch2026,
+            scheduled_at: &ScheduleTimes::new(),
+            start_unix_us: START_US,
+        };
+        extractor
+            .extract(&pod("a", [created, created, running], ["", &ready]))
+            .startup_upper_bound_ns
     };
     let event = received_at(7, true);
     assert_eq!(upper_bound(event, event, "True"), Some(5 * SEC));
