@@ -1,5 +1,7 @@
 //! Compares the exit code and the report of a run with the audit log and the final state of the cluster.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Result, ensure};
 use kperf_tests::gadget_operator::PASSWORD;
 use serde_json::Value;
@@ -46,6 +48,15 @@ pub(super) fn describe(results: Vec<(&str, Result<()>)>) -> Vec<String> {
         .collect()
 }
 
+/// True if the URI names an object that the initial state of the cluster would have listed, but did not.
+fn is_new_object(uri: &str, before: &BTreeSet<String>) -> bool {
+    let mut segments = uri.split('?').next().unwrap_or(uri).rsplit('/');
+    let [name, resource] = [segments.next(), segments.next()]
+        .map(|segment| format!("/{} ", segment.unwrap_or_default()));
+    let listed = Vec::from_iter(before.iter().filter(|object| object.contains(&resource)));
+    !listed.is_empty() && !listed.iter().any(|object| object.contains(&name))
+}
+
 fn no_harm(observed: &Observed) -> Result<()> {
     let Observed {
         before,
@@ -55,7 +66,11 @@ fn no_harm(observed: &Observed) -> Result<()> {
     } = observed;
     let deleted: Vec<_> = before.difference(after).collect();
     ensure!(deleted.is_empty(), "deleted existing objects: {deleted:?}");
-    let modified = &observed.log.writes_to_existing_objects;
+    let mut modified = observed.log.writes_to_existing_objects.clone();
+    // The simulator does not log a delayed creation if its client is killed before the response.
+    if observed.signalled_at.is_some() {
+        modified.retain(|uri| !is_new_object(uri, before));
+    }
     ensure!(
         modified.is_empty(),
         "modified existing objects: {modified:?}"
