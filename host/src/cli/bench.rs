@@ -66,6 +66,9 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     flags.common.target.treat_empty_kubeconfig_as_in_cluster();
     let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
     let request = to_request(name, &flags, &overrides, &warnings)?;
+    if request.mode == Mode::Execute {
+        earlier_reports::track_result_file(flags.result.as_deref());
+    }
     super::experiment_flags::track_request(&request);
     let command_line = CommandLine {
         args: &flags,
@@ -119,9 +122,6 @@ fn run_scenario(
 ) -> Result<Exit, ExitError> {
     // kperf's result format lists every error.
     request.engine.failures = true;
-    if request.mode == Mode::Execute {
-        earlier_reports::track_result_file(flags.result.as_deref());
-    }
     earlier_reports::confirm_single_run();
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
