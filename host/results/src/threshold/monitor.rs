@@ -269,8 +269,12 @@ impl Monitor {
         {
             trackers.values_mut().for_each(Tracker::flush);
             if spec.options.window.is_some() && !trackers.values().any(Tracker::has_full_window) {
+                let period = match trackers.values().any(Tracker::has_only_ramp_up) {
+                    true => " after the ramp-up of a workflow; lengthen the spec",
+                    false => "",
+                };
                 let message = format!(
-                    "threshold `{}` was evaluated on the whole run, because its requests did not fill a window",
+                    "threshold `{}` was evaluated on the whole run, because its requests did not fill a window{period}",
                     spec.expression
                 );
                 let has_result = results

@@ -8,15 +8,17 @@ use std::{collections::BTreeMap, time::Duration};
 use kperf_engine::phase_result::{Interval, Series};
 
 use super::{
-    target::{finished, is_step_of},
+    target::{finished, is_step_of, started_iterations},
     timeline::Step,
     window::Slice,
 };
 use crate::{names::metric, threshold::ThresholdSpec};
 
-/// The reference period is one window, up to this length. An abort may wait as long.
+/// The reference period is one window, up to this length.
 const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(60);
 const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
+/// A longer stall also distorts the reference period, so the ramp-up gets no credit.
+const MAX_DELAYED_SHARE: f64 = 0.5;
 
 /// The requests of one workflow in one or more intervals.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,6 +26,9 @@ struct Work {
     seconds: f64,
     /// Requests or bytes, whichever the rate counts.
     amount: f64,
+    started_iterations: f64,
+    /// The number of different steps that were sent in one interval.
+    steps: f64,
     sent: f64,
     succeeded: f64,
     failed: f64,
@@ -37,6 +42,8 @@ impl Work {
     fn append(&mut self, next: &Self) {
         self.seconds += next.seconds;
         self.amount += next.amount;
+        self.started_iterations += next.started_iterations;
+        self.steps = self.steps.max(next.steps);
         self.sent += next.sent;
         self.succeeded += next.succeeded;
         self.failed += next.failed;
@@ -44,40 +51,68 @@ impl Work {
         self.in_flight = next.in_flight;
     }
 
+    /// The rate of the reference period, unless clearly fewer iterations have started, as in a rising stage.
+    fn expected_rate(&self, reference: &Self) -> f64 {
+        let rate = reference.amount / reference.seconds;
+        if reference.started_iterations == 0.0 {
+            return rate;
+        }
+        let requests_per_iteration =
+            (reference.sent / reference.started_iterations).max(reference.steps);
+        let max_requests = with_poisson_margin(self.started_iterations) * requests_per_iteration;
+        rate.min(max_requests * reference.amount / reference.sent / self.seconds)
+    }
+
     /// The share of the rate that was lost to failures, and to clients that waited for slow responses.
-    fn lost_share(&self, reference: &Self, clients: u64) -> f64 {
+    fn lost_share(&self, reference: &Self, clients: f64) -> f64 {
         let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
         let usual_latency = reference.service_seconds / reference.succeeded.max(1.0);
         let lost_seconds = (self.service_seconds - self.succeeded * usual_latency).max(0.0);
-        lost_seconds / (clients as f64 * self.seconds)
+        lost_seconds / (clients * self.seconds)
             + (error_ratio(self) - error_ratio(reference)).max(0.0)
     }
 
     /// The share of the requests that a stall has moved into the next interval.
     fn delayed_share(&self, reference: &Self) -> f64 {
-        // Little's law, plus two standard deviations of a Poisson count.
-        let mean_in_flight = reference.service_seconds / reference.seconds;
-        let usual = (mean_in_flight + 2.0 * mean_in_flight.sqrt()).ceil();
+        // Little's law.
+        let usual = with_poisson_margin(reference.service_seconds / reference.seconds).ceil();
         ((self.in_flight - usual) / self.sent.max(1.0)).clamp(0.0, 1.0)
     }
+}
+
+/// Adds two standard deviations to a random count.
+fn with_poisson_margin(count: f64) -> f64 {
+    count + 2.0 * count.sqrt()
 }
 
 #[derive(Clone, Debug, Default)]
 struct Workflow {
     /// For each interval of the ramp-up: its index in the buffer, the work, and the number of busy clients.
-    ramp_up: Vec<(usize, Work, u64)>,
+    ramp_up: Vec<(usize, Work, f64)>,
     reference: Option<Work>,
 }
 
 impl Workflow {
-    fn add_credit(&self, slices: &mut [Slice]) {
+    fn add_credit(&self, slices: &mut [Slice], meets_limit: impl Fn(&Slice) -> bool) {
         // If the phase ends first, the workflow is known to reach only its latest rate.
         let latest = self.ramp_up.last().map(|(_, work, _)| work);
         let Some(reference) = self.reference.as_ref().or(latest) else {
             return;
         };
+        let mut intervals = self.ramp_up.iter().map(|(_, work, _)| work);
+        let has_responses = intervals.clone().any(|work| work.succeeded > 0.0);
+        if !has_responses || intervals.any(|work| work.delayed_share(reference) > MAX_DELAYED_SHARE)
+        {
+            return;
+        }
+        let mut so_far = Work::default();
         for (index, work, clients) in &self.ramp_up {
-            let expected = reference.amount / reference.seconds * work.seconds;
+            // A rate rises during the ramp-up, so a later shortfall has another cause.
+            if slices.get(*index).is_some_and(&meets_limit) {
+                break;
+            }
+            so_far.append(work);
+            let expected = so_far.expected_rate(reference) * work.seconds;
             let lost = expected * work.lost_share(reference, *clients);
             let delayed = expected * work.delayed_share(reference);
             let credits = [expected - lost - delayed - work.amount, delayed];
@@ -93,6 +128,7 @@ impl Workflow {
 pub(super) struct RampUp {
     /// Selects the count that the rate is computed from.
     amount: fn(&Series) -> u64,
+    limit: f64,
     is_throughput: bool,
     can_abort: bool,
     min_reference_length: Duration,
@@ -118,6 +154,7 @@ impl RampUp {
             .unwrap_or(REFERENCE_LENGTH_WITHOUT_WINDOW);
         (!spec.is_upper_bound()).then(|| Self {
             amount,
+            limit: spec.limit,
             is_throughput: spec.is_min_throughput(),
             can_abort: spec.options.abort_after.is_some(),
             min_reference_length: window.min(MAX_REFERENCE_LENGTH),
@@ -150,6 +187,8 @@ impl RampUp {
                     workflow.ramp_up.push((self.buffered.len(), work, *clients));
                     workflow.reference = None;
                 }
+                // The first steps are missing in the drain period.
+                None if step.sending.saturating_add(step.tolerance) < interval.length => {}
                 None => workflow.reference.get_or_insert_default().append(&work),
             }
         }
@@ -161,12 +200,13 @@ impl RampUp {
             .min_reference_length
             .saturating_sub(step.tolerance)
             .as_secs_f64();
+        let meets_limit = self.meets_limit();
         self.workflows.retain(|_, workflow| {
             let has_reference = workflow
                 .reference
                 .is_some_and(|reference| reference.seconds >= min_seconds);
             if has_reference {
-                workflow.add_credit(&mut self.buffered);
+                workflow.add_credit(&mut self.buffered, &meets_limit);
             }
             !has_reference
         });
@@ -176,10 +216,19 @@ impl RampUp {
         ready
     }
 
+    fn meets_limit(&self) -> impl Fn(&Slice) -> bool + use<> {
+        let (amount, limit) = (self.amount, self.limit);
+        // The boundaries of an interval may add one request.
+        move |slice| {
+            amount(&slice.series).saturating_sub(1) as f64 > limit * slice.length.as_secs_f64()
+        }
+    }
+
     /// Returns the buffered intervals, with the credit that is known so far.
     pub(super) fn flush(&mut self) -> Vec<Slice> {
+        let meets_limit = self.meets_limit();
         for workflow in std::mem::take(&mut self.workflows).into_values() {
-            workflow.add_credit(&mut self.buffered);
+            workflow.add_credit(&mut self.buffered, &meets_limit);
         }
         std::mem::take(&mut self.buffered)
     }
@@ -218,9 +267,10 @@ fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step
         .iter()
         .filter(|waiting| is_step_of(&waiting.name, workflow));
     Work {
-        // Later steps are also sent in the drain period.
         seconds: interval.length.as_secs_f64(),
         amount: sum(&|series| amount(series) as f64),
+        started_iterations: sum(&|series| started_iterations(series) as f64),
+        steps: sum(&|series| f64::from(series.sent > 0)),
         sent: sum(&|series| series.sent as f64),
         succeeded: sum(&|series| series.succeeded as f64),
         failed: sum(&|series| series.failed as f64),

@@ -17,7 +17,7 @@ use run_result::{
     workflow::NAME_LABEL,
 };
 
-use super::Monitor;
+use super::{Monitor, target::is_step_of};
 use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
 
 /// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
@@ -179,9 +179,22 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
         .distributions
         .iter()
         .filter(|latency| latency.name == metric::WORKFLOW)
-        .map(|latency| Series {
-            succeeded: (elapsed >= Duration::from_nanos(latency.times.min_ns)).into(),
-            ..Series::empty(latency.label(NAME_LABEL).unwrap_or_default())
+        .filter_map(|latency| {
+            // Another phase may have a faster workflow with the same name.
+            let name = latency.label(NAME_LABEL)?;
+            let last_step = phase
+                .series
+                .iter()
+                .rfind(|series| series.sent > 0 && is_step_of(&series.name, name))?;
+            let has_last_step = stored.series.iter().any(|series| {
+                series.name == last_step.name && (series.succeeded > 0 || series.failed > 0)
+            });
+            let has_finished =
+                has_last_step && elapsed >= Duration::from_nanos(latency.times.min_ns);
+            Some(Series {
+                succeeded: has_finished.into(),
+                ..Series::empty(name)
+            })
         })
         .collect()
 }

@@ -179,6 +179,12 @@ pub(super) fn finished(series: &Series) -> u64 {
     series.succeeded.saturating_add(series.failed)
 }
 
+/// The iterations that start with a request of this series.
+pub(super) fn started_iterations(series: &Series) -> u64 {
+    let follow_ups = series.counters.get(counter::FOLLOW_UP_STEPS);
+    series.sent.saturating_sub(follow_ups.copied().unwrap_or(0))
+}
+
 /// The series of a step is called `WORKFLOW/STEP`.
 pub(super) fn is_step_of(series: &str, workflow: &str) -> bool {
     let step = series.strip_prefix(workflow);

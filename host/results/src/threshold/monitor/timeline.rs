@@ -1,10 +1,16 @@
 //! Places each interval in time: how long the load sent requests in it, and how long the load generator was paused.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kperf_engine::phase_result::{Counters, Interval, counter};
 
-use super::in_flight::{InFlight, Waiting};
+use super::{
+    in_flight::{InFlight, Waiting},
+    target::{finished, is_step_of, started_iterations},
+};
 use crate::estimate::MIN_LAG;
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
@@ -13,9 +19,9 @@ pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
     pub(super) starts_phase: bool,
-    /// The workflows whose first iterations think, so that their later steps are not yet due. Each has the number of busy
-    /// clients of its load.
-    pub(super) ramping_up: Vec<(String, u64)>,
+    /// The workflows whose first iterations think, so that their later steps are not yet due. Each has its share of the
+    /// busy clients.
+    pub(super) ramping_up: Vec<(String, f64)>,
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
@@ -50,9 +56,43 @@ struct PhaseState {
     carried_pause: Duration,
     series_names: BTreeSet<String>,
     /// The workflows of the first interval, until an iteration succeeds, or most iterations fail.
-    starting_workflows: BTreeSet<String>,
+    /// Each has the number of iterations so far.
+    starting_workflows: BTreeMap<String, f64>,
     requests: InFlight,
     iterations: InFlight,
+}
+
+impl PhaseState {
+    /// Returns [`Step::ramping_up`].
+    fn advance_ramp_up(&mut self, interval: &Interval, requests: &[Waiting]) -> Vec<(String, f64)> {
+        for (workflow, started) in &mut self.starting_workflows {
+            let steps = interval
+                .series
+                .iter()
+                .filter(|series| is_step_of(&series.name, workflow));
+            *started += steps
+                .map(|series| started_iterations(series) as f64)
+                .sum::<f64>();
+        }
+        let counts = requests.iter().map(|waiting| waiting.count);
+        let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
+        // No iteration can think before its first response.
+        let may_think = is_thinking || interval.series.iter().all(|series| finished(series) == 0);
+        let total: f64 = self.starting_workflows.values().sum();
+        let unfinished_share = (interval.in_flight as f64 / total).min(1.0);
+        let ramping_up = self
+            .starting_workflows
+            .iter()
+            .filter(|(_, started)| may_think && **started * unfinished_share > 0.0)
+            .map(|(workflow, started)| (workflow.clone(), started * unfinished_share))
+            .collect();
+        for workflow in &interval.workflows {
+            if workflow.succeeded > 0 || workflow.failed > workflow.sent / 2 {
+                self.starting_workflows.remove(&workflow.name);
+            }
+        }
+        ramping_up
+    }
 }
 
 impl Timeline {
@@ -72,7 +112,7 @@ impl Timeline {
                 starting_workflows: interval
                     .workflows
                     .iter()
-                    .map(|workflow| workflow.name.clone())
+                    .map(|workflow| (workflow.name.clone(), 0.0))
                     .collect(),
                 ..PhaseState::default()
             };
@@ -114,21 +154,7 @@ impl Timeline {
         let start = self.elapsed;
         self.elapsed = start.saturating_add(interval.length);
         let waiting_requests = phase.requests.update(&interval.series, self.elapsed);
-        let counts = waiting_requests.iter().map(|waiting| waiting.count);
-        let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
-        let ramping_up = phase
-            .starting_workflows
-            .iter()
-            .filter(|_| is_thinking)
-            .map(|name| (name.clone(), interval.in_flight))
-            .collect();
-        for workflow in interval
-            .workflows
-            .iter()
-            .filter(|workflow| workflow.succeeded > 0 || workflow.failed > workflow.sent / 2)
-        {
-            phase.starting_workflows.remove(&workflow.name);
-        }
+        let ramping_up = phase.advance_ramp_up(interval, &waiting_requests);
         Step {
             start,
             end: self.elapsed,

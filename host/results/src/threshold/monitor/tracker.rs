@@ -213,19 +213,20 @@ impl Tracker {
             Some(ramp_up) => ramp_up.push(slice, interval, step, is_disturbed),
             None => vec![slice],
         };
-        self.add_all(slices)
+        let failure = self.add_all(slices)?;
+        Some((failure, step.end))
     }
 
-    /// True if requests have stalled or been dropped, or if most have failed.
+    /// True if requests have stalled or been dropped, or if over a tenth have failed.
     fn is_disturbed(&self, series: &Series, counters: &Counters) -> bool {
-        series.failed > series.succeeded
+        series.failed > finished(series) / 10
             || counters
                 .get(counter::DROPPED)
                 .is_some_and(|count| *count > 0)
             || self.waiting.iter().any(|waiting| !waiting.age.is_zero())
     }
 
-    fn add_all(&mut self, slices: Vec<Slice>) -> Option<Abort> {
+    fn add_all(&mut self, slices: Vec<Slice>) -> Option<Threshold> {
         let mut abort = None;
         for slice in slices {
             match self.deferred.take() {
@@ -249,7 +250,7 @@ impl Tracker {
         }
     }
 
-    fn add(&mut self, slice: Slice) -> Option<Abort> {
+    fn add(&mut self, slice: Slice) -> Option<Threshold> {
         let spec = &self.spec;
         // A pause never leaves the window of a whole run, so it must excuse only the latencies of its own interval.
         if spec.options.window.is_none() && spec.is_latency() {
@@ -288,7 +289,7 @@ impl Tracker {
         (may_abort && result.evaluation.decision == Decision::Fail).then(|| {
             // A window may have been worse during the delay of the abort.
             let worst = self.worst.clone().unwrap_or(result);
-            (worst.into_result().0, sum.end)
+            worst.into_result().0
         })
     }
 
@@ -299,8 +300,12 @@ impl Tracker {
     }
 
     pub(super) fn has_full_window(&self) -> bool {
-        let is_only_ramp_up = self.ramp_up.is_some() && self.worst.is_none();
-        self.window.is_full() && !is_only_ramp_up
+        self.window.is_full() && !self.has_only_ramp_up()
+    }
+
+    /// True if every window was skipped because of the ramp-up of a workflow.
+    pub(super) fn has_only_ramp_up(&self) -> bool {
+        self.worst.is_none() && self.window.sum().is_some_and(|sum| sum.not_yet_due > 0.0)
     }
 
     /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.

@@ -17,7 +17,10 @@ fn load() -> Vec<Interval> {
         ..interval(vec![
             series("get", 100, 0, 1),
             series("flow/get", 100, 0, 1),
-            series("flow/put", last_steps, 0, 1),
+            Series {
+                counters: Counters::from([(counter::FOLLOW_UP_STEPS, last_steps)]),
+                ..series("flow/put", last_steps, 0, 1)
+            },
         ])
     };
     [vec![second(0); 4], vec![second(100); 8]].concat()
@@ -51,7 +54,7 @@ fn constant_latency_is_no_stall() {
     assert_passes(true, |load| {
         for interval in load.iter_mut() {
             for step in &mut interval.series {
-                *step = series(&step.name, step.sent, 0, 400);
+                step.service_time = series("", step.sent, 0, 400).service_time;
             }
         }
         load[0].series[READS].succeeded -= 40;
@@ -105,4 +108,38 @@ fn stall_aborts_before_the_ramp_up_ends() {
         aborted_after("request_throughput > 290 over 2s abort", &[load]),
         Some(2)
     );
+}
+
+#[test]
+fn later_rise_of_the_arrivals_is_not_credited() {
+    assert_passes(false, |load| {
+        for interval in &mut load[..4] {
+            interval.series[FIRST_STEP] = series("flow/get", 30, 0, 1);
+        }
+    });
+}
+
+#[test]
+fn credit_ends_once_the_limit_is_met() {
+    let mut load = load();
+    load[2].series[READS] = series("get", 50, 0, 1);
+    assert!(!result("achieved_rate > 190 over 2s", &[load]).passed);
+}
+
+#[test]
+fn drain_period_does_not_lower_the_credit() {
+    let mut load = load();
+    load.truncate(8);
+    let last = &mut load[7];
+    last.series[FIRST_STEP] = series("flow/get", 20, 0, 1);
+    last.counters = Counters::from([(counter::SCHEDULED, 60), (counter::IN_FLIGHT_AT_END, 400)]);
+    assert!(result("achieved_rate > 290 over 3s", &[load]).passed);
+}
+
+#[test]
+fn long_stall_cancels_the_credit() {
+    let mut load = load();
+    load[1].series[FIRST_STEP].succeeded -= 60;
+    load[2].series[FIRST_STEP].succeeded += 60;
+    assert!(!result("request_throughput > 210 over 2s", &[load]).passed);
 }
