@@ -134,7 +134,7 @@ pub struct Milestone {
     /// Name of the milestone.
     pub name: String,
     /// When the host observed that each object had reached the milestone, in nanoseconds since the start of the run. 0
-    /// means never. An object's events that arrived together have equal times.
+    /// means never.
     pub received_ns: Vec<u64>,
     /// When each object reached the milestone according to its own fields, in microseconds since the Unix epoch. 0
     /// means unknown.
