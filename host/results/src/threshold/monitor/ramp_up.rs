@@ -26,6 +26,8 @@ struct Work {
     seconds: f64,
     /// Requests or bytes, whichever the rate counts.
     amount: f64,
+    /// The amount of all other requests.
+    other_amount: f64,
     started_iterations: f64,
     /// The number of different steps that were sent in one interval.
     steps: f64,
@@ -42,6 +44,7 @@ impl Work {
     fn append(&mut self, next: &Self) {
         self.seconds += next.seconds;
         self.amount += next.amount;
+        self.other_amount += next.other_amount;
         self.started_iterations += next.started_iterations;
         self.steps = self.steps.max(next.steps);
         self.sent += next.sent;
@@ -61,6 +64,20 @@ impl Work {
             (reference.sent / reference.started_iterations).max(reference.steps);
         let max_requests = with_poisson_margin(self.started_iterations) * requests_per_iteration;
         rate.min(max_requests * reference.amount / reference.sent / self.seconds)
+    }
+
+    /// The rate of all requests, without the load that has ended or decreased by the reference period.
+    fn sustained_rate(&self, reference: &Self) -> f64 {
+        let scale = self.seconds / reference.seconds;
+        let later_starts = reference.started_iterations * scale;
+        // A closed loop may start no iteration in a whole period.
+        let own = match later_starts > 0.0 && later_starts < self.started_iterations {
+            true => self.amount * later_starts / self.started_iterations,
+            false => self.amount,
+        };
+        let others = self.other_amount.min(reference.other_amount * scale);
+        // The boundaries of an interval may add one request.
+        (own + others - 1.0) / self.seconds
     }
 
     /// The share of the rate that was lost to failures, and to clients that waited for slow responses.
@@ -93,7 +110,7 @@ struct Workflow {
 }
 
 impl Workflow {
-    fn add_credit(&self, slices: &mut [Slice], meets_limit: impl Fn(&Slice) -> bool) {
+    fn add_credit(&self, slices: &mut [Slice], limit: f64) {
         // If the phase ends first, the workflow is known to reach only its latest rate.
         let latest = self.ramp_up.last().map(|(_, work, _)| work);
         let Some(reference) = self.reference.as_ref().or(latest) else {
@@ -107,8 +124,8 @@ impl Workflow {
         }
         let mut so_far = Work::default();
         for (index, work, clients) in &self.ramp_up {
-            // A rate rises during the ramp-up, so a later shortfall has another cause.
-            if slices.get(*index).is_some_and(&meets_limit) {
+            // A sustained rate rises during the ramp-up, so a later shortfall has another cause.
+            if work.sustained_rate(reference) > limit {
                 break;
             }
             so_far.append(work);
@@ -200,13 +217,12 @@ impl RampUp {
             .min_reference_length
             .saturating_sub(step.tolerance)
             .as_secs_f64();
-        let meets_limit = self.meets_limit();
         self.workflows.retain(|_, workflow| {
             let has_reference = workflow
                 .reference
                 .is_some_and(|reference| reference.seconds >= min_seconds);
             if has_reference {
-                workflow.add_credit(&mut self.buffered, &meets_limit);
+                workflow.add_credit(&mut self.buffered, self.limit);
             }
             !has_reference
         });
@@ -216,19 +232,10 @@ impl RampUp {
         ready
     }
 
-    fn meets_limit(&self) -> impl Fn(&Slice) -> bool + use<> {
-        let (amount, limit) = (self.amount, self.limit);
-        // The boundaries of an interval may add one request.
-        move |slice| {
-            amount(&slice.series).saturating_sub(1) as f64 > limit * slice.length.as_secs_f64()
-        }
-    }
-
     /// Returns the buffered intervals, with the credit that is known so far.
     pub(super) fn flush(&mut self) -> Vec<Slice> {
-        let meets_limit = self.meets_limit();
         for workflow in std::mem::take(&mut self.workflows).into_values() {
-            workflow.add_credit(&mut self.buffered, &meets_limit);
+            workflow.add_credit(&mut self.buffered, self.limit);
         }
         std::mem::take(&mut self.buffered)
     }
@@ -266,9 +273,14 @@ fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step
         .waiting_requests
         .iter()
         .filter(|waiting| is_step_of(&waiting.name, workflow));
+    let others = interval
+        .series
+        .iter()
+        .filter(|series| !is_step_of(&series.name, workflow));
     Work {
         seconds: interval.length.as_secs_f64(),
         amount: sum(&|series| amount(series) as f64),
+        other_amount: others.map(|series| amount(series) as f64).sum(),
         started_iterations: sum(&|series| started_iterations(series) as f64),
         steps: sum(&|series| f64::from(series.sent > 0)),
         sent: sum(&|series| series.sent as f64),

@@ -143,3 +143,24 @@ fn long_stall_cancels_the_credit() {
     load[2].series[FIRST_STEP].succeeded += 60;
     assert!(!result("request_throughput > 210 over 2s", &[load]).passed);
 }
+
+#[test]
+fn other_load_that_ends_or_decreases_does_not_end_the_credit() {
+    for later_reads in [0, 20] {
+        let mut load = load();
+        for interval in &mut load[2..] {
+            interval.series[READS] = series("get", later_reads, 0, 1);
+        }
+        let threshold = "request_throughput > 190 over 2s";
+        assert!(result(threshold, &[load.clone()]).passed);
+        fail_first_steps(&mut load[2], 40);
+        assert!(!result(threshold, &[load]).passed);
+    }
+}
+
+#[test]
+fn initial_burst_of_arrivals_does_not_end_the_credit() {
+    assert_passes(true, |load| {
+        load[0].series[FIRST_STEP] = series("flow/get", 200, 0, 1);
+    });
+}
