@@ -43,6 +43,8 @@ pub enum Uncertainty {
     IdleTime,
     /// The throughput includes the wait for the last response, which matters in a short run.
     LastResponse,
+    /// A window lacks the later steps of a workflow, because they were not yet due.
+    WorkflowRampUp,
     /// A measured load of an incident has no recovery time.
     RecoveryNotObserved,
     /// A load sent nothing while it waited for the timeouts of a period, so it may have missed the recovery.
@@ -124,6 +126,9 @@ impl Uncertainty {
             Self::Restart => "find the cause of the restart, and repeat the run",
             Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
             Self::LastResponse => "run the load for much longer than its latency",
+            Self::WorkflowRampUp => {
+                "make the spec outlast its first iteration by more than one window"
+            }
             Self::RecoveryNotObserved => "set a longer `periods.after`",
             Self::PausedLoad => "lower --deadline, or let the outage end within `periods.during`",
             Self::UncertainImpact => {
@@ -192,6 +197,7 @@ impl fmt::Display for Uncertainty {
             Self::IdleTime => {
                 f.write_str("the scrapes also cover idle time before and after the work")
             }
+            Self::WorkflowRampUp => f.write_str("a workflow was still ramping up"),
             Self::LastResponse => {
                 f.write_str("the throughput includes the wait for the last response")
             }

@@ -268,13 +268,14 @@ impl Monitor {
         } in self.thresholds
         {
             trackers.values_mut().for_each(Tracker::flush);
-            if spec.options.window.is_some() && !trackers.values().any(Tracker::has_full_window) {
-                let period = match trackers.values().any(Tracker::has_only_ramp_up) {
-                    true => " after the ramp-up of a workflow; lengthen the spec",
-                    false => "",
-                };
+            let uses_whole_run = match trackers.values().any(Tracker::has_only_ramp_up) {
+                // The whole run includes the ramp-up too, so only a pass is conclusive.
+                true => spec.evaluate(&spec.scope(report)).decision == Decision::Pass,
+                false => !trackers.values().any(Tracker::has_full_window),
+            };
+            if spec.options.window.is_some() && uses_whole_run {
                 let message = format!(
-                    "threshold `{}` was evaluated on the whole run, because its requests did not fill a window{period}",
+                    "threshold `{}` was evaluated on the whole run, because its requests did not fill a window",
                     spec.expression
                 );
                 let has_result = results
@@ -286,7 +287,7 @@ impl Monitor {
                 continue;
             }
             let mut worst: BTreeMap<String, WindowResult> = BTreeMap::new();
-            for mut evaluation in trackers.into_values().filter_map(Tracker::into_worst) {
+            for mut evaluation in trackers.values().filter_map(Tracker::worst) {
                 if report.is_completed() {
                     evaluation.count_abandoned_as_failed();
                 }

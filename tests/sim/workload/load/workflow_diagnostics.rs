@@ -81,3 +81,36 @@ fn validate_states_the_limit_of_steps() {
         "at most 12500 requests, but this one has 12501",
     ]);
 }
+
+#[test]
+fn window_that_only_sees_the_ramp_up_is_inconclusive_live_and_stored() {
+    let kperf = kperf!();
+    let steps = "[{name: a, path: /version}, {think: 3s}, {name: b, path: /version}]";
+    let spec = format!(
+        "{{rate: 20, duration: 6s, client: 100, requests: [{{name: flow, steps: {steps}}}]}}"
+    );
+    kperf.write("p.yaml", &format!("version: 1\nspecs: [{spec}]"));
+    let threshold = "--threshold=achieved_rate > 32 over 6s";
+    let _ = kperf
+        .run(&[
+            "run",
+            "p.yaml",
+            "--sim=pods=0",
+            threshold,
+            "-o",
+            "live.json",
+        ])
+        .assert_exit_code(3);
+    let threshold = threshold.replace('>', ">=");
+    let _ = kperf
+        .run(&["merge", "live.json", &threshold, "-o", "stored.json"])
+        .assert_exit_code(3);
+    for file in ["live.json", "stored.json"] {
+        let report = kperf.json(file);
+        assert_eq!(
+            report["answer"]["outcome"], "inconclusive",
+            "{}",
+            report["thresholds"]
+        );
+    }
+}

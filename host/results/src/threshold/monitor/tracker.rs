@@ -35,6 +35,8 @@ pub(super) struct WindowResult {
     /// The number of requests that count although they have no response yet.
     stalled: u64,
     includes_ramp_up: bool,
+    /// True if the ramp-up of a workflow explains the whole shortfall.
+    is_skipped: bool,
     /// True if another window has a different value.
     is_distinct: bool,
 }
@@ -45,6 +47,9 @@ impl WindowResult {
     }
 
     pub(super) fn is_worse(&self, other: &Self) -> bool {
+        if self.is_skipped != other.is_skipped {
+            return other.is_skipped;
+        }
         // The value of a ramp-up is low anyway, and must not hide the window of a later stall.
         if self.includes_ramp_up != other.includes_ramp_up
             && self.evaluation.decision == other.evaluation.decision
@@ -275,7 +280,9 @@ impl Tracker {
             .worst
             .as_ref()
             .is_none_or(|worst| result.is_worse(worst));
-        if let Some(worst) = &mut self.worst {
+        if let Some(worst) = &mut self.worst
+            && worst.is_skipped == result.is_skipped
+        {
             worst.is_distinct |= worst.evaluation.value() != value;
             result.is_distinct = worst.is_distinct;
         }
@@ -300,18 +307,18 @@ impl Tracker {
     }
 
     pub(super) fn has_full_window(&self) -> bool {
-        self.window.is_full() && !self.has_only_ramp_up()
+        self.window.is_full()
     }
 
     /// True if every window was skipped because of the ramp-up of a workflow.
     pub(super) fn has_only_ramp_up(&self) -> bool {
-        self.worst.is_none() && self.window.sum().is_some_and(|sum| sum.not_yet_due > 0.0)
+        self.worst().is_some_and(|worst| worst.is_skipped)
     }
 
     /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.
-    pub(super) fn into_worst(self) -> Option<WindowResult> {
+    pub(super) fn worst(&self) -> Option<WindowResult> {
         if self.spec.options.window.is_none() || self.window.is_full() {
-            return self.worst;
+            return self.worst.clone();
         }
         self.evaluate().map(|(result, _)| result)
     }
@@ -345,11 +352,21 @@ impl Tracker {
             true => self.spec.evaluate_with(&report, Failures::CountAsSlow),
             false => self.spec.evaluate(&report),
         };
+        let mut is_skipped = false;
         if sum.not_yet_due > 0.0 && !evaluation.is_within_limit() {
             let credited = ramp_up::with_credit(self.window.sum()?);
             let credited = self.spec.evaluate(&self.target.report(&credited));
             match credited.decision {
-                Decision::Pass => return None,
+                Decision::Pass => {
+                    let mut measurement = evaluation.measurement?;
+                    let (lower, upper) = (measurement.value(), credited.value()?);
+                    measurement.estimate =
+                        measurement
+                            .estimate
+                            .widen(lower, upper, Uncertainty::WorkflowRampUp);
+                    evaluation = self.spec.evaluate_values(vec![measurement], None);
+                    is_skipped = true;
+                }
                 Decision::Inconclusive => evaluation = credited,
                 Decision::Fail => {}
             }
@@ -364,6 +381,7 @@ impl Tracker {
             end: sum.end,
             stalled,
             includes_ramp_up: sum.not_yet_due > 0.0,
+            is_skipped,
             is_distinct: false,
         };
         Some((result, sum))

@@ -164,3 +164,19 @@ fn initial_burst_of_arrivals_does_not_end_the_credit() {
         load[0].series[FIRST_STEP] = series("flow/get", 200, 0, 1);
     });
 }
+
+#[test]
+fn threshold_is_inconclusive_if_every_window_includes_the_ramp_up() {
+    for window in ["11s", "20s"] {
+        let result = result(&format!("achieved_rate > 290 over {window}"), &[load()]);
+        assert_eq!((result.passed, result.measured), (false, None));
+        assert!(
+            result
+                .reason
+                .ends_with("and 300 req/s, because a workflow was still ramping up"),
+            "{result:?}"
+        );
+    }
+    let result = result("achieved_rate > 310 over 11s", &[load()]);
+    assert!(!result.passed && result.measured.is_some(), "{result:?}");
+}
