@@ -156,17 +156,22 @@ impl<A: Args + Clone> CommandLine<'_, A> {
     }
 }
 
-/// Tracks the outputs as those of one run, until the input turns out to be an experiment or a suite.
+/// Tracks the outputs as those of one run per file, until the input turns out to be an experiment or a suite.
 pub(super) fn track_request(request: &RunRequest) {
     earlier_reports::set_labels(&request.labels);
-    let has_outputs = request.mode == Mode::Execute && !request.outputs.outputs.is_empty();
-    let has_several_files =
-        matches!(&request.input, plan::Input::Files { paths, .. } if paths.len() > 1);
-    if has_outputs && !has_several_files {
-        earlier_reports::track_selection(&request.outputs, request.protected_files());
+    if request.mode != Mode::Execute || request.outputs.outputs.is_empty() {
+        return signals::allow_exit();
     }
-    if !has_outputs {
-        signals::allow_exit();
+    let mut inputs = request.protected_files();
+    match &request.input {
+        plan::Input::Files { paths, .. } if paths.len() > 1 => {
+            inputs.extend_from_slice(paths);
+            for (number, path) in (1..).zip(paths) {
+                let outputs = request.outputs.for_run(number, &path.to_string_lossy());
+                earlier_reports::track_selection(&outputs, inputs.clone());
+            }
+        }
+        _ => earlier_reports::track_selection(&request.outputs, inputs),
     }
 }
 

@@ -18,7 +18,7 @@ use crate::{
     plan::{Input, Resolver, Warning},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::signals,
+    run::{earlier_reports, signals},
     workload::runner_group::runner_process,
 };
 
@@ -43,10 +43,8 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
     request.load.lenient = args.lenient;
     request.engine.raw = args.raw_data;
     request.summary_on_stderr = true;
-    let warn = &mut |warning: Warning| live.warn(warning);
-    let mut plan = Resolver::new(&request, request.new_plugins()?, warn).resolve(None)?;
-    let plugin = plan
-        .plugins
+    let mut plugins = request.new_plugins()?;
+    let plugin = plugins
         .load(shorthands::KPERF_RESULT)
         .or_exit(Exit::Plugin)?;
     let config = plugin
@@ -55,7 +53,7 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
             "errorStats": if args.classic_error_stats { "classic" } else { "map" },
         })))
         .or_exit(Exit::Failure)?;
-    plan.job.outputs = vec![ExportTarget {
+    let outputs = vec![ExportTarget {
         name: shorthands::KPERF_RESULT.replace('_', "-"),
         plugin,
         config,
@@ -63,7 +61,12 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         is_builtin: true,
         facts: Vec::new(),
     }];
-    request.protect_inputs(&plan.job.outputs)?;
+    request.protect_inputs(&outputs)?;
+    earlier_reports::track(&outputs);
+    signals::allow_exit();
+    let warn = &mut |warning: Warning| live.warn(warning);
+    let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
+    plan.job.outputs = outputs;
     Ok(plan.run(live)?.exit)
 }
 

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     monitoring::server_metrics::prometheus::{ClientError, PrometheusSource, QueryResults, Window},
-    output::run_exporters::Exporters,
+    output::{run_exporters::Exporters, selection::protect_inputs},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{self, earlier_reports, run_id, signals},
@@ -26,6 +26,10 @@ use crate::{
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     signals::defer_exit();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    protect_inputs(&outputs, args.prometheus.queries.as_slice())?;
+    earlier_reports::track(&outputs);
+    signals::allow_exit();
     let source = args
         .prometheus
         .access()
@@ -47,9 +51,6 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
         plugins: Vec::new(),
         start: window.start,
     };
-    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
-    earlier_reports::track(&outputs);
-    signals::allow_exit();
     let query_results = source
         .query_window(&window)
         .map_err(ClientError::into_failed)?;

@@ -51,6 +51,21 @@ impl GroupRequest {
             launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached;
         if writes_outputs && !self.outputs.outputs.is_empty() {
             signals::defer_exit();
+            // Only the input has the name of a group.
+            if !self
+                .outputs
+                .outputs
+                .iter()
+                .any(|text| text.contains("{group}"))
+            {
+                let mut inputs = self.run.protected_files();
+                inputs.extend(
+                    uris.iter()
+                        .filter_map(|(uri, _)| local_path(uri))
+                        .map(Path::to_owned),
+                );
+                earlier_reports::track_selection(&self.outputs, inputs);
+            }
         }
         self.check_destinations(uris.len())?;
         let overrides = self.run.parameters.to_overrides().or_exit(Exit::Usage)?;

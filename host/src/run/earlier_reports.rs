@@ -28,8 +28,8 @@ use crate::{
 
 const MAX_ERROR_BYTES: usize = 1000;
 
-/// The outputs as written and the input files, until [`track`] is called.
-static SELECTED: Mutex<Option<(OutputSelection, Vec<PathBuf>)>> = Mutex::new(None);
+/// Each run's outputs as written and its input files, until [`track`] is called.
+static SELECTED: Mutex<Vec<(OutputSelection, Vec<PathBuf>)>> = Mutex::new(Vec::new());
 static IS_SINGLE_RUN: AtomicBool = AtomicBool::new(false);
 static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
 /// The files after [`replace`], by destination. A file that still has this version has received no report.
@@ -47,7 +47,7 @@ pub fn set_labels(labels: &[(String, String)]) {
 
 /// Like [`track`], for the seconds in which a command loads its input and its plugins.
 pub fn track_selection(selection: &OutputSelection, inputs: Vec<PathBuf>) {
-    *SELECTED.lock() = Some((selection.clone(), inputs));
+    SELECTED.lock().push((selection.clone(), inputs));
 }
 
 /// Confirms that the outputs of [`track_selection`] are final, so that a signal need not wait any longer.
@@ -59,7 +59,7 @@ pub fn confirm_single_run() {
 /// Adds outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
 pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
     let mut tracked = TRACKED.lock();
-    SELECTED.lock().take();
+    SELECTED.lock().clear();
     for output in outputs {
         let accepts_empty_report = output.supports_checkpoints()
             || output.writes_job_summary()
@@ -139,19 +139,20 @@ fn record_in_urls_and_directories(result: Answer) {
 }
 
 fn record_in_files(result: Answer) {
-    let selection = SELECTED.lock().take();
-    if let Some((selection, inputs)) = selection
-        && let Ok(mut plugins) = Plugins::new()
-        && let Ok(outputs) = selection.prepare(&mut plugins)
-        && protect_inputs(&outputs, &inputs).is_ok()
-    {
-        // An experiment or a suite must not replace the Pushgateway group of a single run.
-        let is_single_run = IS_SINGLE_RUN.load(Ordering::SeqCst);
-        track(
-            outputs
-                .iter()
-                .filter(|output| is_single_run || !output.receives_each_run()),
-        );
+    let selections = std::mem::take(&mut *SELECTED.lock());
+    for (selection, inputs) in selections {
+        if let Ok(mut plugins) = Plugins::new()
+            && let Ok(outputs) = selection.prepare(&mut plugins)
+            && protect_inputs(&outputs, &inputs).is_ok()
+        {
+            // An experiment or a suite must not replace the Pushgateway group of a single run.
+            let is_single_run = IS_SINGLE_RUN.load(Ordering::SeqCst);
+            track(
+                outputs
+                    .iter()
+                    .filter(|output| is_single_run || !output.receives_each_run()),
+            );
+        }
     }
     replace();
     let mut replaced = REPLACED.lock();

@@ -3,7 +3,7 @@
 use std::{fs::File, io::Write as _, net::TcpListener, process::Command, thread};
 
 use kperf_tests::{
-    Kperf, kperf,
+    ChildProcess, Kperf, kperf,
     metrics_endpoint::{MetricsEndpoint, Response},
     send_signal,
 };
@@ -254,6 +254,61 @@ fn signal_before_the_load_starts_is_recorded_in_new_and_in_existing_files() {
     }
 }
 
+/// Starts a command, and sends it a signal while it waits for data from the new named pipe `pipe`.
+fn interrupt_while_reading(kperf: &Kperf, command: &[&str]) -> (ChildProcess, File) {
+    let path = kperf.path("pipe");
+    let status = Command::new("mkfifo").arg(&path).status().unwrap();
+    assert!(status.success());
+    let mut run = kperf.start(command);
+    let opening = thread::spawn(|| File::create(path).unwrap());
+    run.wait_until("a reader of the pipe", || {
+        opening.is_finished().then_some(()).ok_or_else(String::new)
+    });
+    let pipe = opening.join().unwrap();
+    send_signal(run.id(), "TERM");
+    run.wait_for_stderr("interrupted");
+    (run, pipe)
+}
+
+#[test]
+fn signal_replaces_the_earlier_result_even_if_the_input_never_arrives() {
+    let check = |command: &str, result: &str| {
+        let kperf = kperf!();
+        kperf.write("a.yaml", LOAD);
+        let path = kperf.write(result, "earlier");
+        let arguments = Vec::from_iter(command.split(' '));
+        let (mut run, _pipe) = interrupt_while_reading(&kperf, &arguments);
+        let _ = run.wait().assert_exit_code(130);
+        let text = std::fs::read_to_string(path).unwrap_or_default();
+        assert_ne!(text, "earlier", "{command}");
+    };
+    // Most commands wait for their input until a timeout, so they run concurrently.
+    thread::scope(|scope| {
+        for (command, result) in [
+            ("run --profile=pipe --sim -o r.json", "r.json"),
+            (
+                "run a.yaml a.yaml --variables=pipe --sim -o r.json",
+                "r-2-a.json",
+            ),
+            ("runner run --config=pipe --sim --result=r.json", "r.json"),
+            (
+                "bench node10_job1_pod100 --config=pipe --sim --result=r.json",
+                "r.json",
+            ),
+            (
+                "rg run --runnergroup=pipe --sim --local -o r.json",
+                "r.json",
+            ),
+            (
+                "audit --queries=pipe --last=1h --prometheus=http://127.0.0.1:1 -o r.json",
+                "r.json",
+            ),
+        ] {
+            scope.spawn(move || check(command, result));
+        }
+    });
+}
+
 #[test]
 fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
     let group = format!("count: 1\nloadProfile:\n  {}", LOAD.replace('\n', "\n  "));
@@ -296,23 +351,8 @@ fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
         let kperf = kperf!();
         let gateway = MetricsEndpoint::start(|_| Response::new(200, ""));
         let url = format!("http://127.0.0.1:{}", gateway.port());
-        let path = kperf.path("pipe");
-        assert!(
-            Command::new("mkfifo")
-                .arg(&path)
-                .status()
-                .unwrap()
-                .success()
-        );
         let command = format!("{command}=pipe -o pushgateway=URL").replace("URL", &url);
-        let mut run = kperf.start(&prepare(&kperf, &command));
-        let opening = thread::spawn(|| File::create(path).unwrap());
-        run.wait_until("a reader of the pipe", || {
-            opening.is_finished().then_some(()).ok_or_else(String::new)
-        });
-        let mut pipe = opening.join().unwrap();
-        send_signal(run.id(), "TERM");
-        run.wait_for_stderr("interrupted");
+        let (mut run, mut pipe) = interrupt_while_reading(&kperf, &prepare(&kperf, &command));
         // A command that already knows its outputs has exited.
         pipe.write_all(input.as_bytes()).ok();
         drop(pipe);
@@ -324,4 +364,29 @@ fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
             .map(|request| request.path.trim_start_matches("/metrics/job/kperf"));
         assert_eq!(Vec::from_iter(pushed), groups, "{command}");
     }
+}
+
+#[test]
+fn signal_replaces_the_earlier_result_while_a_network_plugin_is_downloaded() {
+    let kperf = kperf!();
+    kperf.write("results.json", "{}");
+    for command in [
+        "run --results=results.json",
+        "launch --worker-image=example.test/worker",
+    ] {
+        let registry = TcpListener::bind("127.0.0.1:0").unwrap();
+        registry.set_nonblocking(true).unwrap();
+        let address = registry.local_addr().unwrap();
+        let command = format!("net {command} --benchmark=oci://{address}/tool:1");
+        let mut run = kperf.start(&prepare(&kperf, &command));
+        let _connection = run.wait_until("the first connection", || {
+            registry.accept().map_err(|error| error.to_string())
+        });
+        send_signal(run.id(), "TERM");
+        run.wait_for_stderr("interrupt again");
+        send_signal(run.id(), "TERM");
+        let _ = run.wait().assert_exit_code(130);
+        assert_is_interrupted(&kperf);
+    }
+    assert!(!kperf.path("results.json").exists());
 }

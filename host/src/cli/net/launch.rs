@@ -47,7 +47,10 @@ mod launch_spec;
 mod progress_and_results;
 
 pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    signals::defer_exit();
+    if !args.dry_run {
+        signals::defer_exit();
+        earlier_reports::track_selection(&args.output.to_selection(), Vec::new());
+    }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     let paths = launch_spec::resolve_paths(&mut measurement, args.deployment.host_network)

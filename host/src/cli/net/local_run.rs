@@ -34,6 +34,8 @@ use crate::{
 
 pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     signals::defer_exit();
+    earlier_reports::track_selection(&args.output.to_selection(), Vec::new());
+    earlier_reports::track_result_file(args.results.as_deref());
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     if measurement.pairs.paths.is_empty() {
@@ -44,7 +46,6 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
     super::result_output::name_benchmark(&mut outputs, &prepared.benchmark);
     earlier_reports::track(&outputs);
-    earlier_reports::track_result_file(args.results.as_deref());
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
     let start = SystemTime::now();
