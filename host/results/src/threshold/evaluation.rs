@@ -160,8 +160,8 @@ impl Evaluation {
                 {
                     1
                 }
-                // These reasons are recorded only if they exceed the effect of the send lag.
-                Uncertainty::LastResponse | Uncertainty::WorkflowRampUp => 1,
+                // This reason is recorded only if it exceeds the effect of the send lag.
+                Uncertainty::LastResponse => 1,
                 Uncertainty::MissingSamples { .. } | Uncertainty::UnfinishedObjects => 3,
                 // Idle time widens the bounds only slightly, so any other reason is more likely to be decisive.
                 Uncertainty::IdleTime => 4,
@@ -281,6 +281,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::IdleTime
         | Uncertainty::LastResponse
         | Uncertainty::WorkflowRampUp
+        | Uncertainty::StallInRampUp
         | Uncertainty::RecoveryNotObserved
         | Uncertainty::PausedLoad
         | Uncertainty::UncertainImpact

@@ -108,7 +108,7 @@ fn window_that_only_sees_the_ramp_up_is_inconclusive_live_and_stored() {
     for file in ["live.json", "stored.json"] {
         let report = kperf.json(file);
         assert_eq!(
-            report["answer"]["outcome"], "inconclusive",
+            report["answer"]["outcome"], "no-answer",
             "{}",
             report["thresholds"]
         );

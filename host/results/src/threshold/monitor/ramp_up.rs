@@ -2,6 +2,7 @@
 //!
 //! During its ramp-up, a workflow is credited with the rate that it reaches afterwards, in a reference period. Failures and
 //! delays beyond those of that period reduce the credit, and other requests get none. A stall therefore still lowers the rate.
+//! The credit does not depend on the limit, so a looser limit never has a worse result.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,12 +13,12 @@ use super::{
     timeline::Step,
     window::Slice,
 };
-use crate::{names::metric, threshold::ThresholdSpec};
+use crate::{estimate::MIN_LAG, names::metric, threshold::ThresholdSpec};
 
 /// The reference period is one window, up to this length.
 const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(60);
 const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
-/// A longer stall also distorts the reference period, so the ramp-up gets no credit.
+/// A longer stall also distorts the reference period, so the credit cannot make a threshold pass.
 const MAX_DELAYED_SHARE: f64 = 0.5;
 
 /// The requests of one workflow in one or more intervals.
@@ -26,8 +27,6 @@ struct Work {
     seconds: f64,
     /// Requests or bytes, whichever the rate counts.
     amount: f64,
-    /// The amount of all other requests.
-    other_amount: f64,
     started_iterations: f64,
     /// The number of different steps that were sent in one interval.
     steps: f64,
@@ -44,7 +43,6 @@ impl Work {
     fn append(&mut self, next: &Self) {
         self.seconds += next.seconds;
         self.amount += next.amount;
-        self.other_amount += next.other_amount;
         self.started_iterations += next.started_iterations;
         self.steps = self.steps.max(next.steps);
         self.sent += next.sent;
@@ -62,30 +60,21 @@ impl Work {
         }
         let requests_per_iteration =
             (reference.sent / reference.started_iterations).max(reference.steps);
-        let max_requests = with_poisson_margin(self.started_iterations) * requests_per_iteration;
+        let max_requests =
+            with_poisson_margin(self.started_iterations.max(1.0)) * requests_per_iteration;
         rate.min(max_requests * reference.amount / reference.sent / self.seconds)
     }
 
-    /// The rate of all requests, without the load that has ended or decreased by the reference period.
-    fn sustained_rate(&self, reference: &Self) -> f64 {
-        let scale = self.seconds / reference.seconds;
-        let later_starts = reference.started_iterations * scale;
-        // A closed loop may start no iteration in a whole period.
-        let own = match later_starts > 0.0 && later_starts < self.started_iterations {
-            true => self.amount * later_starts / self.started_iterations,
-            false => self.amount,
-        };
-        let others = self.other_amount.min(reference.other_amount * scale);
-        // The boundaries of an interval may add one request.
-        (own + others - 1.0) / self.seconds
+    /// The sum of the service times beyond the usual latency.
+    fn lost_seconds(&self, reference: &Self) -> f64 {
+        let usual_latency = reference.service_seconds / reference.succeeded.max(1.0);
+        (self.service_seconds - self.succeeded * usual_latency).max(0.0)
     }
 
     /// The share of the rate that was lost to failures, and to clients that waited for slow responses.
     fn lost_share(&self, reference: &Self, clients: f64) -> f64 {
         let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
-        let usual_latency = reference.service_seconds / reference.succeeded.max(1.0);
-        let lost_seconds = (self.service_seconds - self.succeeded * usual_latency).max(0.0);
-        lost_seconds / (clients * self.seconds)
+        self.lost_seconds(reference) / (clients * self.seconds)
             + (error_ratio(self) - error_ratio(reference)).max(0.0)
     }
 
@@ -107,34 +96,75 @@ struct Workflow {
     /// For each interval of the ramp-up: its index in the buffer, the work, and the number of busy clients.
     ramp_up: Vec<(usize, Work, f64)>,
     reference: Option<Work>,
+    is_open_loop: bool,
 }
 
 impl Workflow {
-    fn add_credit(&self, slices: &mut [Slice], limit: f64) {
-        // If the phase ends first, the workflow is known to reach only its latest rate.
-        let latest = self.ramp_up.last().map(|(_, work, _)| work);
-        let Some(reference) = self.reference.as_ref().or(latest) else {
+    /// A burst may be in flight at the end of an interval by coincidence. Only the `next` interval shows its latency.
+    fn discard_false_stall(&mut self, next: &Work) {
+        let mut earlier = Work::default();
+        for (_, work, _) in &self.ramp_up {
+            earlier.append(work);
+        }
+        if let Some((_, previous, _)) = self.ramp_up.last_mut()
+            && next.succeeded >= previous.in_flight
+            && next.lost_seconds(&earlier) < MIN_LAG.as_secs_f64() * previous.in_flight
+        {
+            previous.in_flight = 0.0;
+        }
+    }
+
+    /// Replaces the reference period if the phase ends first. The steps of the latest interval may cover only a part of
+    /// it, so an open loop counts each of them once per arrival.
+    fn latest_work(&self) -> Option<Work> {
+        let mut intervals = self.ramp_up.iter().rev().map(|(_, work, _)| *work);
+        let mut latest = intervals.next()?;
+        if let Some(previous) = intervals
+            .next()
+            .filter(|_| self.is_open_loop && latest.sent > 0.0)
+        {
+            let rate = previous.started_iterations * latest.steps / previous.seconds;
+            latest.seconds = latest.seconds.min(latest.sent / rate);
+        }
+        Some(latest)
+    }
+
+    fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool) {
+        let Some(reference) = &self.reference.or_else(|| self.latest_work()) else {
             return;
         };
         let mut intervals = self.ramp_up.iter().map(|(_, work, _)| work);
         let has_responses = intervals.clone().any(|work| work.succeeded > 0.0);
-        if !has_responses || intervals.any(|work| work.delayed_share(reference) > MAX_DELAYED_SHARE)
-        {
+        let has_stalled = intervals.any(|work| work.delayed_share(reference) > MAX_DELAYED_SHARE);
+        if !has_responses || has_stalled && self.reference.is_none() {
             return;
         }
         let mut so_far = Work::default();
+        let mut delayed = 0.0;
         for (index, work, clients) in &self.ramp_up {
-            // A sustained rate rises during the ramp-up, so a later shortfall has another cause.
-            if work.sustained_rate(reference) > limit {
-                break;
-            }
+            // A closed loop starts all its iterations in the first interval.
             so_far.append(work);
-            let expected = so_far.expected_rate(reference) * work.seconds;
+            let mut expected = so_far.expected_rate(reference) * work.seconds;
+            if self.is_open_loop {
+                let for_own_arrivals = work.expected_rate(reference) * work.seconds;
+                expected = expected.min(for_own_arrivals.max(work.amount));
+            }
             let lost = expected * work.lost_share(reference, *clients);
-            let delayed = expected * work.delayed_share(reference);
-            let credits = [expected - lost - delayed - work.amount, delayed];
-            for (slice, credit) in slices.iter_mut().skip(*index).zip(credits) {
+            delayed = (delayed + expected) * work.delayed_share(reference);
+            // An open loop keeps sending during a stall. On the other hand, a stalled request may delay its next step too.
+            let min_delayed = if self.is_open_loop && counts_sent_requests {
+                0.0
+            } else {
+                delayed
+            };
+            let margin = 2.0 * delayed - min_delayed;
+            let credits = [
+                (expected - lost - min_delayed - work.amount, margin),
+                (min_delayed, -margin),
+            ];
+            for (slice, (credit, margin)) in slices.iter_mut().skip(*index).zip(credits) {
                 slice.not_yet_due += credit;
+                slice.uncertain_credit += if has_stalled { credit } else { margin };
             }
         }
     }
@@ -145,7 +175,7 @@ impl Workflow {
 pub(super) struct RampUp {
     /// Selects the count that the rate is computed from.
     amount: fn(&Series) -> u64,
-    limit: f64,
+    counts_sent_requests: bool,
     is_throughput: bool,
     can_abort: bool,
     min_reference_length: Duration,
@@ -171,7 +201,7 @@ impl RampUp {
             .unwrap_or(REFERENCE_LENGTH_WITHOUT_WINDOW);
         (!spec.is_upper_bound()).then(|| Self {
             amount,
-            limit: spec.limit,
+            counts_sent_requests: spec.is_on(metric::ACHIEVED_RATE),
             is_throughput: spec.is_min_throughput(),
             can_abort: spec.options.abort_after.is_some(),
             min_reference_length: window.min(MAX_REFERENCE_LENGTH),
@@ -194,14 +224,24 @@ impl RampUp {
         } else {
             Vec::new()
         };
-        for (name, _) in &step.ramping_up {
-            self.workflows.entry(name.clone()).or_default();
+        for starting in &step.ramping_up {
+            self.workflows.entry(starting.name.clone()).or_default();
         }
         for (name, workflow) in &mut self.workflows {
             let work = measure(name, self.amount, interval, step);
-            match step.ramping_up.iter().find(|(other, _)| other == name) {
-                Some((_, clients)) => {
-                    workflow.ramp_up.push((self.buffered.len(), work, *clients));
+            if workflow.reference.is_none() {
+                workflow.discard_false_stall(&work);
+            }
+            match step
+                .ramping_up
+                .iter()
+                .find(|starting| starting.name == *name)
+            {
+                Some(starting) => {
+                    workflow.is_open_loop |= starting.is_open_loop;
+                    workflow
+                        .ramp_up
+                        .push((self.buffered.len(), work, starting.clients));
                     workflow.reference = None;
                 }
                 // The first steps are missing in the drain period.
@@ -222,7 +262,7 @@ impl RampUp {
                 .reference
                 .is_some_and(|reference| reference.seconds >= min_seconds);
             if has_reference {
-                workflow.add_credit(&mut self.buffered, self.limit);
+                workflow.add_credit(&mut self.buffered, self.counts_sent_requests);
             }
             !has_reference
         });
@@ -235,7 +275,7 @@ impl RampUp {
     /// Returns the buffered intervals, with the credit that is known so far.
     pub(super) fn flush(&mut self) -> Vec<Slice> {
         for workflow in std::mem::take(&mut self.workflows).into_values() {
-            workflow.add_credit(&mut self.buffered, self.limit);
+            workflow.add_credit(&mut self.buffered, self.counts_sent_requests);
         }
         std::mem::take(&mut self.buffered)
     }
@@ -246,7 +286,7 @@ fn first_responses_not_yet_due(interval: &Interval, step: &Step) -> f64 {
     let is_ramping_up = |series: &Series| {
         step.ramping_up
             .iter()
-            .any(|(workflow, _)| is_step_of(&series.name, workflow))
+            .any(|workflow| is_step_of(&series.name, &workflow.name))
     };
     let others = interval
         .series
@@ -273,14 +313,9 @@ fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step
         .waiting_requests
         .iter()
         .filter(|waiting| is_step_of(&waiting.name, workflow));
-    let others = interval
-        .series
-        .iter()
-        .filter(|series| !is_step_of(&series.name, workflow));
     Work {
         seconds: interval.length.as_secs_f64(),
         amount: sum(&|series| amount(series) as f64),
-        other_amount: others.map(|series| amount(series) as f64).sum(),
         started_iterations: sum(&|series| started_iterations(series) as f64),
         steps: sum(&|series| f64::from(series.sent > 0)),
         sent: sum(&|series| series.sent as f64),
@@ -292,8 +327,8 @@ fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step
 }
 
 /// Returns the window as if all steps had been due. A threshold reads only the count that its credit refers to.
-pub(super) fn with_credit(mut window: Slice) -> Slice {
-    let credit = window.not_yet_due.round() as u64;
+pub(super) fn with_credit(mut window: Slice, credit: f64) -> Slice {
+    let credit = credit.round() as u64;
     let series = &mut window.series;
     for count in [
         &mut series.sent,

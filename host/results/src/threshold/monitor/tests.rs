@@ -413,6 +413,7 @@ fn memory_does_not_grow_with_the_window() {
                 phase_starts: 0,
                 ends_in_pause: false,
                 not_yet_due: 0.0,
+                uncertain_credit: 0.0,
                 start: SECOND * second,
                 end: SECOND * (second + 1),
                 length: SECOND,

@@ -19,9 +19,7 @@ pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
     pub(super) starts_phase: bool,
-    /// The workflows whose first iterations think, so that their later steps are not yet due. Each has its share of the
-    /// busy clients.
-    pub(super) ramping_up: Vec<(String, f64)>,
+    pub(super) ramping_up: Vec<StartingWorkflow>,
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
@@ -35,6 +33,16 @@ pub(super) struct Step {
     pub(super) waiting_iterations: Vec<Waiting>,
     /// For each running phase: the names of its series and workflows so far, and its counters in this interval.
     pub(super) phases: Vec<(BTreeSet<String>, Counters)>,
+}
+
+/// A workflow whose first iterations think, so that their later steps are not yet due.
+#[derive(Clone, Debug)]
+pub(super) struct StartingWorkflow {
+    pub(super) name: String,
+    /// The workflow's share of the busy clients.
+    pub(super) clients: f64,
+    /// True if the number of busy clients has changed, which a closed loop keeps constant.
+    pub(super) is_open_loop: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -58,13 +66,19 @@ struct PhaseState {
     /// The workflows of the first interval, until an iteration succeeds, or most iterations fail.
     /// Each has the number of iterations so far.
     starting_workflows: BTreeMap<String, f64>,
+    /// The busy clients at the end of the first interval.
+    initial_clients: u64,
     requests: InFlight,
     iterations: InFlight,
 }
 
 impl PhaseState {
     /// Returns [`Step::ramping_up`].
-    fn advance_ramp_up(&mut self, interval: &Interval, requests: &[Waiting]) -> Vec<(String, f64)> {
+    fn advance_ramp_up(
+        &mut self,
+        interval: &Interval,
+        requests: &[Waiting],
+    ) -> Vec<StartingWorkflow> {
         for (workflow, started) in &mut self.starting_workflows {
             let steps = interval
                 .series
@@ -80,11 +94,18 @@ impl PhaseState {
         let may_think = is_thinking || interval.series.iter().all(|series| finished(series) == 0);
         let total: f64 = self.starting_workflows.values().sum();
         let unfinished_share = (interval.in_flight as f64 / total).min(1.0);
+        // A few clients of a closed loop may be between two iterations.
+        let is_open_loop = !self.is_draining
+            && interval.in_flight.abs_diff(self.initial_clients) > 1 + self.initial_clients / 20;
         let ramping_up = self
             .starting_workflows
             .iter()
             .filter(|(_, started)| may_think && **started * unfinished_share > 0.0)
-            .map(|(workflow, started)| (workflow.clone(), started * unfinished_share))
+            .map(|(workflow, started)| StartingWorkflow {
+                name: workflow.clone(),
+                clients: started * unfinished_share,
+                is_open_loop,
+            })
             .collect();
         for workflow in &interval.workflows {
             if workflow.succeeded > 0 || workflow.failed > workflow.sent / 2 {
@@ -114,6 +135,7 @@ impl Timeline {
                     .iter()
                     .map(|workflow| (workflow.name.clone(), 0.0))
                     .collect(),
+                initial_clients: interval.in_flight,
                 ..PhaseState::default()
             };
         }

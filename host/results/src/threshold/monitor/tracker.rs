@@ -18,7 +18,7 @@ use super::{
     window::{Rounding, Slice, Window},
 };
 use crate::{
-    estimate::{Decision, MissingCause, Uncertainty},
+    estimate::{Decision, Estimate, MissingCause, Uncertainty},
     names::code,
     report_builder,
     terminal_summary::number_format,
@@ -35,8 +35,6 @@ pub(super) struct WindowResult {
     /// The number of requests that count although they have no response yet.
     stalled: u64,
     includes_ramp_up: bool,
-    /// True if the ramp-up of a workflow explains the whole shortfall.
-    is_skipped: bool,
     /// True if another window has a different value.
     is_distinct: bool,
 }
@@ -46,9 +44,14 @@ impl WindowResult {
         self.evaluation.spec.expression()
     }
 
+    /// True if the ramp-up of a workflow explains the whole shortfall.
+    fn is_skipped(&self) -> bool {
+        self.evaluation.uncertainty() == Some(Uncertainty::WorkflowRampUp)
+    }
+
     pub(super) fn is_worse(&self, other: &Self) -> bool {
-        if self.is_skipped != other.is_skipped {
-            return other.is_skipped;
+        if self.is_skipped() != other.is_skipped() {
+            return other.is_skipped();
         }
         // The value of a ramp-up is low anyway, and must not hide the window of a later stall.
         if self.includes_ramp_up != other.includes_ramp_up
@@ -211,6 +214,7 @@ impl Tracker {
             pause: step.pause,
             ends_in_pause: step.ends_in_pause && !includes_drain,
             not_yet_due: 0.0,
+            uncertain_credit: 0.0,
             series,
             counters,
         };
@@ -222,9 +226,10 @@ impl Tracker {
         Some((failure, step.end))
     }
 
-    /// True if requests have stalled or been dropped, or if over a tenth have failed.
+    /// True if requests have stalled or been dropped, or if significantly more than a tenth have failed.
     fn is_disturbed(&self, series: &Series, counters: &Counters) -> bool {
-        series.failed > finished(series) / 10
+        let tenth = finished(series) as f64 / 10.0;
+        series.failed as f64 > tenth + 3.0 * tenth.sqrt()
             || counters
                 .get(counter::DROPPED)
                 .is_some_and(|count| *count > 0)
@@ -281,7 +286,7 @@ impl Tracker {
             .as_ref()
             .is_none_or(|worst| result.is_worse(worst));
         if let Some(worst) = &mut self.worst
-            && worst.is_skipped == result.is_skipped
+            && worst.is_skipped() == result.is_skipped()
         {
             worst.is_distinct |= worst.evaluation.value() != value;
             result.is_distinct = worst.is_distinct;
@@ -310,9 +315,11 @@ impl Tracker {
         self.window.is_full()
     }
 
-    /// True if every window was skipped because of the ramp-up of a workflow.
+    /// True if every window was skipped because of the ramp-up of a workflow, or if the only, partial window includes it.
     pub(super) fn has_only_ramp_up(&self) -> bool {
-        self.worst().is_some_and(|worst| worst.is_skipped)
+        self.worst().is_some_and(|worst| {
+            worst.is_skipped() || worst.includes_ramp_up && !self.window.is_full()
+        })
     }
 
     /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.
@@ -352,24 +359,8 @@ impl Tracker {
             true => self.spec.evaluate_with(&report, Failures::CountAsSlow),
             false => self.spec.evaluate(&report),
         };
-        let mut is_skipped = false;
         if sum.not_yet_due > 0.0 && !evaluation.is_within_limit() {
-            let credited = ramp_up::with_credit(self.window.sum()?);
-            let credited = self.spec.evaluate(&self.target.report(&credited));
-            match credited.decision {
-                Decision::Pass => {
-                    let mut measurement = evaluation.measurement?;
-                    let (lower, upper) = (measurement.value(), credited.value()?);
-                    measurement.estimate =
-                        measurement
-                            .estimate
-                            .widen(lower, upper, Uncertainty::WorkflowRampUp);
-                    evaluation = self.spec.evaluate_values(vec![measurement], None);
-                    is_skipped = true;
-                }
-                Decision::Inconclusive => evaluation = credited,
-                Decision::Fail => {}
-            }
+            evaluation = self.evaluate_with_credit(&evaluation).unwrap_or(evaluation);
         }
         let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
         if evaluation.value().is_none() && !has_only_failures {
@@ -381,10 +372,31 @@ impl Tracker {
             end: sum.end,
             stalled,
             includes_ramp_up: sum.not_yet_due > 0.0,
-            is_skipped,
             is_distinct: false,
         };
         Some((result, sum))
+    }
+
+    /// Widens a rate by the credit for a ramp-up. Returns `None` if the current window fails even with the credit.
+    fn evaluate_with_credit(&self, measured: &Evaluation) -> Option<Evaluation> {
+        let window = self.window.sum()?;
+        let evaluate = |credit| {
+            let credited = ramp_up::with_credit(window.clone(), credit);
+            self.spec.evaluate(&self.target.report(&credited))
+        };
+        let highest = evaluate(window.not_yet_due);
+        let lowest = evaluate(window.not_yet_due - window.uncertain_credit);
+        let reason = match (highest.decision, lowest.decision) {
+            (Decision::Fail, _) => return None,
+            (Decision::Inconclusive, _) => return Some(highest),
+            (Decision::Pass, Decision::Inconclusive) => return Some(lowest),
+            (Decision::Pass, Decision::Fail) => Uncertainty::StallInRampUp,
+            (Decision::Pass, Decision::Pass) => Uncertainty::WorkflowRampUp,
+        };
+        let mut measurement = measured.measurement.clone()?;
+        let value = measurement.value();
+        measurement.estimate = Estimate::exact(value).widen(value, highest.value()?, reason);
+        Some(self.spec.evaluate_values(vec![measurement], None))
     }
 
     /// True if no request of the target was due, in flight or finished.

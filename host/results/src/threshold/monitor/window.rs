@@ -22,6 +22,8 @@ pub(super) struct Slice {
     pub(super) ends_in_pause: bool,
     /// The requests or bytes that are missing only because of the ramp-up of a workflow.
     pub(super) not_yet_due: f64,
+    /// The part of that credit which a stall may explain instead.
+    pub(super) uncertain_credit: f64,
     pub(super) series: Series,
     /// The counters of the whole load.
     pub(super) counters: Counters,
@@ -35,6 +37,7 @@ impl Slice {
         self.pause = self.pause.max(next.pause);
         self.ends_in_pause = next.ends_in_pause;
         self.not_yet_due += next.not_yet_due;
+        self.uncertain_credit += next.uncertain_credit;
         self.series.merge(&next.series);
         for (name, count) in &next.counters {
             let sum = self.counters.entry(name).or_default();

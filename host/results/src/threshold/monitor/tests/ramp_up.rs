@@ -43,6 +43,15 @@ fn fail_first_steps(interval: &mut Interval, failed: u64) {
     interval.workflows[0].failed = failed;
 }
 
+/// Moves responses from the second interval to the third, and sets the mean latency of the third.
+fn delay_first_steps(load: &mut [Interval], count: u64, latency_ms: u64) {
+    load[1].series[FIRST_STEP].succeeded -= count;
+    load[2].series[FIRST_STEP] = Series {
+        sent: 100,
+        ..series("flow/get", 100 + count, 0, latency_ms)
+    };
+}
+
 #[test]
 fn healthy_load_passes() {
     assert_passes(true, |_| {});
@@ -77,10 +86,44 @@ fn short_stall_of_a_closed_loop_fails() {
 
 #[test]
 fn short_stall_of_an_open_loop_fails() {
-    assert_passes(false, |load| {
-        load[1].series[FIRST_STEP].succeeded -= 30;
-        load[2].series[FIRST_STEP].succeeded += 30;
-    });
+    assert_passes(false, |load| delay_first_steps(load, 30, 50));
+}
+
+#[test]
+fn burst_at_the_end_of_an_interval_is_no_stall() {
+    assert_passes(true, |load| delay_first_steps(load, 90, 1));
+}
+
+#[test]
+fn short_stall_is_inconclusive_only_near_the_limit() {
+    let mut load = load();
+    delay_first_steps(&mut load, 20, 50);
+    for (limit, expected) in [
+        (250, (true, true)),
+        (270, (false, false)),
+        (290, (false, true)),
+    ] {
+        let result = result(
+            &format!("request_throughput > {limit} over 2s"),
+            &[load.clone()],
+        );
+        assert_eq!(
+            (result.passed, result.measured.is_some()),
+            expected,
+            "{result:?}"
+        );
+    }
+}
+
+#[test]
+fn open_loop_that_ends_with_its_ramp_up_is_inconclusive() {
+    let mut load = load();
+    load.truncate(5);
+    load[0].in_flight = 100;
+    let last_steps = &mut load[4].series[LAST_STEP];
+    (last_steps.sent, last_steps.succeeded) = (50, 50);
+    let result = result("achieved_rate > 290 over 2s", &[load]);
+    assert_eq!((result.passed, result.measured), (false, None));
 }
 
 #[test]
@@ -120,10 +163,35 @@ fn later_rise_of_the_arrivals_is_not_credited() {
 }
 
 #[test]
-fn credit_ends_once_the_limit_is_met() {
+fn looser_limit_never_has_a_worse_result() {
     let mut load = load();
     load[2].series[READS] = series("get", 50, 0, 1);
-    assert!(!result("achieved_rate > 190 over 2s", &[load]).passed);
+    for limit in (100..320).step_by(10) {
+        let result = result(&format!("achieved_rate > {limit} over 2s"), &[load.clone()]);
+        assert_eq!(result.passed, limit < 275, "{result:?}");
+    }
+}
+
+#[test]
+fn earlier_arrivals_do_not_hide_a_dip_of_an_open_loop() {
+    assert_passes(false, |load| {
+        let mut thinking = 0;
+        for (interval, arrivals) in load.iter_mut().zip([200, 200, 2, 2]) {
+            thinking += arrivals;
+            interval.in_flight = thinking;
+            interval.series[FIRST_STEP] = series("flow/get", arrivals, 0, 1);
+        }
+    });
+}
+
+#[test]
+fn random_excess_of_failures_does_not_abort() {
+    let mut load = load();
+    load[1].series[READS] = series("get", 77, 23, 1);
+    assert_eq!(
+        aborted_after("achieved_rate > 290 over 2s abort", &[load]),
+        None
+    );
 }
 
 #[test]
@@ -137,11 +205,20 @@ fn drain_period_does_not_lower_the_credit() {
 }
 
 #[test]
-fn long_stall_cancels_the_credit() {
+fn long_stall_is_inconclusive_unless_it_fails_even_with_the_credit() {
     let mut load = load();
-    load[1].series[FIRST_STEP].succeeded -= 60;
-    load[2].series[FIRST_STEP].succeeded += 60;
-    assert!(!result("request_throughput > 210 over 2s", &[load]).passed);
+    delay_first_steps(&mut load, 60, 150);
+    for (limit, has_value) in [(210, false), (290, true)] {
+        let result = result(
+            &format!("request_throughput > {limit} over 2s"),
+            &[load.clone()],
+        );
+        assert_eq!(
+            (result.passed, result.measured.is_some()),
+            (false, has_value),
+            "{result:?}"
+        );
+    }
 }
 
 #[test]
@@ -177,6 +254,7 @@ fn threshold_is_inconclusive_if_every_window_includes_the_ramp_up() {
             "{result:?}"
         );
     }
+    assert!(result("achieved_rate > 260 over 20s", &[load()]).passed);
     let result = result("achieved_rate > 310 over 11s", &[load()]);
     assert!(!result.passed && result.measured.is_some(), "{result:?}");
 }
