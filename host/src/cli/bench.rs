@@ -27,7 +27,10 @@ use crate::{
     },
     experiment::Experiment,
     input::overrides::Override,
-    output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
+    output::{
+        live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
+        sink::Destination,
+    },
     plan::{Input, Mode, Resolver, RunRequest, Warning, Workload},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -66,6 +69,9 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     flags.common.target.treat_empty_kubeconfig_as_in_cluster();
     let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
     let request = to_request(name, &flags, &overrides, &warnings)?;
+    if let Some(path) = &flags.result {
+        protect_inputs_from("--result", path, &request.protected_files())?;
+    }
     if request.mode == Mode::Execute {
         earlier_reports::track_result_file(flags.result.as_deref());
     }

@@ -14,7 +14,10 @@ use crate::{
         run_flags::{CommonArgs, defaults},
         server_metrics_flags::ServerArgs,
     },
-    output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
+    output::{
+        live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
+        sink::Destination,
+    },
     plan::{Input, Resolver, Warning},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -43,6 +46,9 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
     request.load.lenient = args.lenient;
     request.engine.raw = args.raw_data;
     request.summary_on_stderr = true;
+    if let Some(path) = &args.result {
+        protect_inputs_from("--result", path, &request.protected_files())?;
+    }
     let mut plugins = request.new_plugins()?;
     let plugin = plugins
         .load(shorthands::KPERF_RESULT)
@@ -61,7 +67,6 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         is_builtin: true,
         facts: Vec::new(),
     }];
-    request.protect_inputs(&outputs)?;
     earlier_reports::track(&outputs);
     signals::allow_exit();
     let warn = &mut |warning: Warning| live.warn(warning);

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     monitoring::server_metrics::prometheus::{ClientError, PrometheusSource, QueryResults, Window},
-    output::{run_exporters::Exporters, selection::protect_inputs},
+    output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{self, earlier_reports, run_id, signals},
@@ -25,11 +25,12 @@ use crate::{
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     signals::defer_exit();
+    let labels = args.labels.parse()?;
+    let inputs = args.prometheus.queries.as_slice();
+    earlier_reports::set_labels(&labels);
+    earlier_reports::track_selection(&args.output.to_selection(), inputs.to_vec());
+    earlier_reports::confirm_single_run();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
-    protect_inputs(&outputs, args.prometheus.queries.as_slice())?;
-    earlier_reports::track(&outputs);
-    signals::allow_exit();
     let source = args
         .prometheus
         .access()
@@ -45,12 +46,16 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     let facts = RunMetadata {
         run_id: run_id::new(window.start, run_id::random_seed()),
         description: "Prometheus audit of a time window".to_owned(),
-        labels: args.labels.parse()?,
+        labels,
         server: source.client_config.url.clone(),
         environment: run::environment(&format!("Prometheus at {}", source.client_config.url)),
         plugins: Vec::new(),
         start: window.start,
     };
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    output_flags::protect_inputs(&outputs, inputs)?;
+    earlier_reports::track(&outputs);
+    signals::allow_exit();
     let query_results = source
         .query_window(&window)
         .map_err(ClientError::into_failed)?;

@@ -94,30 +94,52 @@ impl OutputSelection {
 
     /// Loads the exporters and validates their configurations and destinations.
     pub fn prepare(&self, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, ExitError> {
-        let mut settings: Vec<Setting<'_>> = self
-            .settings
+        let mut settings = self.unused_settings();
+        let outputs = self
+            .outputs
+            .iter()
+            .map(|text| self.load(text, &mut settings, plugins))
+            .collect::<Result<Vec<_>, _>>()?;
+        check_settings(&settings, &outputs).or_exit(Exit::Usage)?;
+        check_destinations(&outputs).or_exit(Exit::Usage)?;
+        Ok(outputs)
+    }
+
+    /// Returns the valid outputs that need no registry, which might never respond.
+    pub fn prepare_local(&self, plugins: &mut Plugins) -> Vec<ExportTarget> {
+        self.outputs
+            .iter()
+            .filter(|text| !is_reference(text))
+            .filter_map(|text| self.load(text, &mut self.unused_settings(), plugins).ok())
+            .collect()
+    }
+
+    fn unused_settings(&self) -> Vec<Setting<'_>> {
+        self.settings
             .iter()
             .map(|text| Setting {
                 text,
                 is_used: false,
             })
-            .collect();
-        let mut outputs = Vec::with_capacity(self.outputs.len());
-        for text in &self.outputs {
-            let mut output = load_exporter(text, &mut settings, plugins)?;
-            if output.name.ends_with(".wasm") {
-                protect_inputs([&output], &[PathBuf::from(&output.name)])?;
-            }
-            output.facts.extend(
-                self.input_name
-                    .clone()
-                    .map(|name| (super::run_exporters::INPUT_NAME_FACT.to_owned(), name)),
-            );
-            outputs.push(output);
+            .collect()
+    }
+
+    fn load(
+        &self,
+        text: &str,
+        settings: &mut [Setting<'_>],
+        plugins: &mut Plugins,
+    ) -> Result<ExportTarget, ExitError> {
+        let mut output = load_exporter(text, settings, plugins)?;
+        if output.name.ends_with(".wasm") {
+            protect_inputs([&output], &[PathBuf::from(&output.name)])?;
         }
-        check_settings(&settings, &outputs).or_exit(Exit::Usage)?;
-        check_destinations(&outputs).or_exit(Exit::Usage)?;
-        Ok(outputs)
+        output.facts.extend(
+            self.input_name
+                .clone()
+                .map(|name| (super::run_exporters::INPUT_NAME_FACT.to_owned(), name)),
+        );
+        Ok(output)
     }
 }
 
@@ -267,21 +289,25 @@ pub fn protect_inputs<'a>(
     inputs: &[PathBuf],
 ) -> Result<(), ExitError> {
     for output in outputs {
-        let Destination::File(path) = &output.destination else {
-            continue;
-        };
-        let destination = normalise_path(path);
-        let is_destination = |input: &PathBuf| match input.to_str() {
-            Some("-") => normalise_path(Path::new("/dev/stdin")) == destination,
-            _ => normalise_path(input) == destination,
-        };
-        if destination.is_file() && inputs.iter().any(is_destination) {
-            bail_usage!(
-                "{} would overwrite the input file {}; choose another destination",
-                flag("--output", &output.name),
-                output.destination
-            );
+        if let Destination::File(path) = &output.destination {
+            protect_inputs_from(&flag("--output", &output.name), path, inputs)?;
         }
+    }
+    Ok(())
+}
+
+/// Like [`protect_inputs`], for the destination of any flag.
+pub fn protect_inputs_from(flag: &str, path: &Path, inputs: &[PathBuf]) -> Result<(), ExitError> {
+    let destination = normalise_path(path);
+    let is_destination = |input: &PathBuf| match input.to_str() {
+        Some("-") => normalise_path(Path::new("/dev/stdin")) == destination,
+        _ => normalise_path(input) == destination,
+    };
+    if destination.is_file() && inputs.iter().any(is_destination) {
+        bail_usage!(
+            "{flag} would overwrite the input file {}; choose another destination",
+            path.display()
+        );
     }
     Ok(())
 }

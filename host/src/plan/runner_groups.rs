@@ -1,6 +1,9 @@
 //! The plans of runner group files: one job for each group.
 
-use std::{cell::RefCell, path::Path};
+use std::{
+    cell::RefCell,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::grant::Grant;
@@ -13,7 +16,11 @@ use super::{
 };
 use crate::{
     input::{common_keys::CommonKeys, profile::GroupFile},
-    output::{live_progress::LiveView, selection::OutputSelection, url_redaction::redact_urls},
+    output::{
+        live_progress::LiveView,
+        selection::{OutputSelection, protect_inputs},
+        url_redaction::redact_urls,
+    },
     plugins::{file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
@@ -51,21 +58,7 @@ impl GroupRequest {
             launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached;
         if writes_outputs && !self.outputs.outputs.is_empty() {
             signals::defer_exit();
-            // Only the input has the name of a group.
-            if !self
-                .outputs
-                .outputs
-                .iter()
-                .any(|text| text.contains("{group}"))
-            {
-                let mut inputs = self.run.protected_files();
-                inputs.extend(
-                    uris.iter()
-                        .filter_map(|(uri, _)| local_path(uri))
-                        .map(Path::to_owned),
-                );
-                earlier_reports::track_selection(&self.outputs, inputs);
-            }
+            self.track_selection(uris);
         }
         self.check_destinations(uris.len())?;
         let overrides = self.run.parameters.to_overrides().or_exit(Exit::Usage)?;
@@ -124,6 +117,7 @@ impl GroupRequest {
             resolver.warn_all(&file.profile.resolve().or_exit(Exit::Usage)?.warnings);
             let files = file.profile.files();
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
+            protect_inputs(&job.outputs, &self.protected_files(uris))?;
             job.deletes_load_objects |= file.profile.cleanup;
             if launcher.supervision == Supervision::Detached {
                 check_detached(&file, &job)?;
@@ -212,6 +206,24 @@ impl GroupRequest {
             // The set-up depends on the run ID, so it is part of the prepared group.
             ..resolver.job(common, files, Setup::default())?
         })
+    }
+
+    /// Tracks the outputs that do not depend on the name of a group, which only the input has.
+    fn track_selection(&self, uris: &[(SpecUri, String)]) {
+        let mut selection = self.outputs.clone();
+        selection.outputs.retain(|text| !text.contains("{group}"));
+        earlier_reports::set_labels(&self.run.labels);
+        earlier_reports::track_selection(&selection, self.protected_files(uris));
+    }
+
+    fn protected_files(&self, uris: &[(SpecUri, String)]) -> Vec<PathBuf> {
+        let mut files = self.run.protected_files();
+        files.extend(
+            uris.iter()
+                .filter_map(|(uri, _)| local_path(uri))
+                .map(Path::to_owned),
+        );
+        files
     }
 
     /// Rejects a destination that several groups would share.

@@ -141,10 +141,10 @@ fn record_in_urls_and_directories(result: Answer) {
 fn record_in_files(result: Answer) {
     let selections = std::mem::take(&mut *SELECTED.lock());
     for (selection, inputs) in selections {
-        if let Ok(mut plugins) = Plugins::new()
-            && let Ok(outputs) = selection.prepare(&mut plugins)
-            && protect_inputs(&outputs, &inputs).is_ok()
-        {
+        let outputs = Plugins::new()
+            .map(|mut plugins| selection.prepare_local(&mut plugins))
+            .unwrap_or_default();
+        if protect_inputs(&outputs, &inputs).is_ok() {
             // An experiment or a suite must not replace the Pushgateway group of a single run.
             let is_single_run = IS_SINGLE_RUN.load(Ordering::SeqCst);
             track(

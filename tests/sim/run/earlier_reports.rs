@@ -11,6 +11,10 @@ use kperf_tests::{
 const LOAD: &str =
     "version: 1\nspecs: [{total: 1, requests: [{request: {path: /api/v1/nodes}}]}]\n";
 
+fn runner_group() -> String {
+    format!("count: 1\nloadProfile:\n  {}", LOAD.replace('\n', "\n  "))
+}
+
 #[track_caller]
 fn assert_is_provisional(kperf: &Kperf, file: &str) {
     let report = kperf.json(file);
@@ -97,14 +101,36 @@ fn new_files_state_why_the_run_did_not_start() {
 }
 
 #[test]
-fn output_does_not_replace_the_test_file() {
+fn output_does_not_replace_the_input_file() {
     let kperf = kperf!();
-    let path = kperf.write("a.yaml", LOAD);
-    for flag in ["--plain", "--repeat=2"] {
-        let _ = kperf
-            .run(&["run", "a.yaml", "--sim", "-o", "json=a.yaml", flag])
-            .assert_exit_code(2);
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), LOAD);
+    let group = runner_group();
+    for (command, input) in [
+        ("run a.yaml --sim -o json=a.yaml", LOAD),
+        ("run a.yaml --sim -o json=a.yaml --repeat=2", LOAD),
+        (
+            "net orchestrator --config=a.yaml --results=a.yaml --workers=2 --tls=tls --state=state --listen=127.0.0.1:0",
+            "benchmark: iperf3-tcp",
+        ),
+        ("runner run --config=a.yaml --sim --result=a.yaml", LOAD),
+        (
+            "rg run --runnergroup=a.yaml --sim --local -o json=a.yaml",
+            &group,
+        ),
+        (
+            "bench node10_job1_pod100 --config=a.yaml --sim --result=a.yaml",
+            "{}",
+        ),
+        (
+            "audit --queries=a.yaml --last=1h --prometheus=http://127.0.0.1:1 -o json=a.yaml",
+            QUERIES,
+        ),
+    ] {
+        let path = kperf.write("a.yaml", input);
+        kperf
+            .run(&Vec::from_iter(command.split(' ')))
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["would overwrite the input file a.yaml"]);
+        assert_eq!(std::fs::read_to_string(path).unwrap(), input);
     }
 }
 
@@ -113,7 +139,7 @@ const QUERIES: &str = "queries: [{name: up, expr: up, thresholds: ['> 0']}]\n";
 /// Writes the input files and an earlier report, and returns the arguments of the command.
 fn prepare<'a>(kperf: &Kperf, command: &'a str) -> Vec<&'a str> {
     kperf.write("a.yaml", LOAD);
-    let group = format!("count: 1\nloadProfile:\n  {}", LOAD.replace('\n', "\n  "));
+    let group = runner_group();
     kperf.write("g.yaml", &group);
     kperf.write("q.yaml", QUERIES);
     kperf.write("r.json", "{}");
@@ -286,17 +312,13 @@ fn signal_replaces_the_earlier_result_even_if_the_input_never_arrives() {
     thread::scope(|scope| {
         for (command, result) in [
             ("run --profile=pipe --sim -o r.json", "r.json"),
-            (
-                "run a.yaml a.yaml --variables=pipe --sim -o r.json",
-                "r-2-a.json",
-            ),
             ("runner run --config=pipe --sim --result=r.json", "r.json"),
             (
                 "bench node10_job1_pod100 --config=pipe --sim --result=r.json",
                 "r.json",
             ),
             (
-                "rg run --runnergroup=pipe --sim --local -o r.json",
+                "rg run --runnergroup=pipe --sim --local -o r.json -o {group}.xml",
                 "r.json",
             ),
             (
@@ -311,7 +333,7 @@ fn signal_replaces_the_earlier_result_even_if_the_input_never_arrives() {
 
 #[test]
 fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
-    let group = format!("count: 1\nloadProfile:\n  {}", LOAD.replace('\n', "\n  "));
+    let group = runner_group();
     let files = ["/input_name/1-a", "/input_name/2-a"];
     let repetitions = ["/experiment_repetition/1", "/experiment_repetition/2"];
     for (command, input, report, groups) in [
@@ -367,26 +389,50 @@ fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
 }
 
 #[test]
-fn signal_replaces_the_earlier_result_while_a_network_plugin_is_downloaded() {
-    let kperf = kperf!();
-    kperf.write("results.json", "{}");
-    for command in [
-        "run --results=results.json",
-        "launch --worker-image=example.test/worker",
-    ] {
+fn signal_is_recorded_while_the_download_of_a_plugin_hangs() {
+    let check = |command: &str, file: &str| {
+        let kperf = kperf!();
         let registry = TcpListener::bind("127.0.0.1:0").unwrap();
         registry.set_nonblocking(true).unwrap();
         let address = registry.local_addr().unwrap();
-        let command = format!("net {command} --benchmark=oci://{address}/tool:1");
+        let command = command.replace("PLUGIN", &format!("oci://{address}/plugin:1"));
+        kperf.write("results.json", "{}");
         let mut run = kperf.start(&prepare(&kperf, &command));
         let _connection = run.wait_until("the first connection", || {
             registry.accept().map_err(|error| error.to_string())
         });
         send_signal(run.id(), "TERM");
-        run.wait_for_stderr("interrupt again");
-        send_signal(run.id(), "TERM");
         let _ = run.wait().assert_exit_code(130);
-        assert_is_interrupted(&kperf);
-    }
-    assert!(!kperf.path("results.json").exists());
+        let report = kperf.json(file);
+        assert_eq!(report["answer"]["outcome"], "interrupted", "{command}");
+        assert_eq!(report["labels"]["a"] == "b", command.contains("--label"));
+        assert_eq!(
+            kperf.path("results.json").exists(),
+            !command.contains("--results")
+        );
+    };
+    thread::scope(|scope| {
+        for (command, file) in [
+            ("run a.yaml --sim --label=a=b -o PLUGIN", "r.json"),
+            ("run a.yaml a.yaml --sim -o PLUGIN", "r-2-a.json"),
+            (
+                "rg run --runnergroup=g.yaml --sim --local --label=a=b -o PLUGIN",
+                "r.json",
+            ),
+            (
+                "audit --queries=q.yaml --last=1h --prometheus=http://127.0.0.1:1 --label=a=b -o PLUGIN",
+                "r.json",
+            ),
+            (
+                "net run --benchmark=PLUGIN --results=results.json",
+                "r.json",
+            ),
+            (
+                "net launch --benchmark=PLUGIN --worker-image=example.test/worker",
+                "r.json",
+            ),
+        ] {
+            scope.spawn(move || check(command, file));
+        }
+    });
 }

@@ -26,7 +26,10 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    output::live_progress::LiveView,
+    output::{
+        live_progress::LiveView,
+        selection::{protect_inputs, protect_inputs_from},
+    },
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
@@ -75,6 +78,11 @@ fn measure(
     let prepared = measurement.prepare(&mut plugins)?;
     let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
     result_output::name_benchmark(&mut outputs, &prepared.benchmark);
+    let inputs = std::slice::from_ref(&args.config);
+    protect_inputs(&outputs, inputs)?;
+    if let Some(path) = &args.results {
+        protect_inputs_from("--results", path, inputs)?;
+    }
     earlier_reports::track(&outputs);
     earlier_reports::track_result_file(args.results.as_deref());
     result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
