@@ -24,7 +24,11 @@ use crate::{
     },
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{cleanup::CleanupOptions, job::Mode, target::TargetChoice},
+    run::{
+        cleanup::CleanupOptions,
+        job::Mode,
+        target::{TargetChoice, kubeconfig_files},
+    },
     workload::{benchmark::PoolPlacement, runner_group::Placement},
 };
 
@@ -138,14 +142,7 @@ impl RunRequest {
     /// Returns the files that no output may replace: the inputs and the kubeconfigs.
     pub fn protected_files(&self) -> Vec<PathBuf> {
         let mut files = self.input_files();
-        let environment = kperf_cluster::Environment::from_process();
-        files.extend(environment.kubeconfig_files());
-        files.extend(environment.home_kubeconfig());
-        if let Ok(TargetChoice::Cluster(cluster)) = &self.target.choice
-            && let kperf_cluster::TargetSource::Kubeconfig { path, .. } = &cluster.source
-        {
-            files.extend(path.clone());
-        }
+        files.extend(kubeconfig_files(self.target.choice.as_ref().ok()));
         files
     }
 

@@ -201,8 +201,10 @@ impl GroupRequest {
         for output in &mut selection.outputs {
             *output = output.replace("{group}", group);
         }
+        let outputs = selection.prepare(&mut resolver.plugins)?;
+        self.run.protect_inputs(&outputs)?;
         Ok(Job {
-            outputs: selection.prepare(&mut resolver.plugins)?,
+            outputs,
             // The set-up depends on the run ID, so it is part of the prepared group.
             ..resolver.job(common, files, Setup::default())?
         })

@@ -1,6 +1,6 @@
 //! The target of a run: a cluster, or the in-process simulator.
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{LoadedTarget, TargetSource, api::Cluster};
@@ -137,6 +137,19 @@ impl TargetChoice {
         }
         self
     }
+}
+
+/// Returns the kubeconfigs of the environment and of the target, which no output may replace.
+pub fn kubeconfig_files(choice: Option<&TargetChoice>) -> Vec<PathBuf> {
+    let environment = kperf_cluster::Environment::from_process();
+    let mut files = Vec::from_iter(environment.home_kubeconfig());
+    files.extend(environment.kubeconfig_files());
+    if let Some(TargetChoice::Cluster(cluster)) = choice
+        && let TargetSource::Kubeconfig { path, .. } = &cluster.source
+    {
+        files.extend(path.clone());
+    }
+    files
 }
 
 /// Reads the kubeconfig and credentials, or starts the simulator. This is the only way to reach a cluster, so every

@@ -111,6 +111,10 @@ fn output_does_not_replace_the_input_file() {
             "net orchestrator --config=a.yaml --results=a.yaml --workers=2 --tls=tls --state=state --listen=127.0.0.1:0",
             "benchmark: iperf3-tcp",
         ),
+        (
+            "net launch --benchmark=iperf3-tcp --worker-image=example.test/worker --kubeconfig=a.yaml -o json=a.yaml",
+            "{}",
+        ),
         ("runner run --config=a.yaml --sim --result=a.yaml", LOAD),
         (
             "rg run --runnergroup=a.yaml --sim --local -o json=a.yaml",

@@ -38,6 +38,7 @@ use crate::{
         cleanup::cleanup_command,
         earlier_reports, run_id,
         signals::{self, CleanupGuard},
+        target::kubeconfig_files,
     },
     terminal,
     workload::network_benchmark::Measurement,
@@ -47,9 +48,10 @@ mod launch_spec;
 mod progress_and_results;
 
 pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let inputs = kubeconfig_files(args.target.choice().ok().as_ref());
     if !args.dry_run {
         signals::defer_exit();
-        earlier_reports::track_selection(&args.output.to_selection(), Vec::new());
+        earlier_reports::track_selection(&args.output.to_selection(), inputs.clone());
     }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
@@ -57,6 +59,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .or_exit(Exit::Usage)?;
     let prepared = measurement.prepare(&mut plugins)?;
     let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    output_flags::protect_inputs(&outputs, &inputs)?;
     super::result_output::name_benchmark(&mut outputs, &prepared.benchmark);
     let start = SystemTime::now();
     let id = run_id::new(start, run_id::random_seed());
