@@ -45,8 +45,8 @@ pub enum Uncertainty {
     LastResponse,
     /// A window lacks the later steps of a workflow, because they were not yet due.
     WorkflowRampUp,
-    /// The effects of a stall and of such a ramp-up cannot be separated.
-    StallInRampUp,
+    /// Such a ramp-up had a stall or a dip of the arrivals, or lasted until the end of its spec.
+    UncertainRampUp,
     /// A measured load of an incident has no recovery time.
     RecoveryNotObserved,
     /// A load sent nothing while it waited for the timeouts of a period, so it may have missed the recovery.
@@ -131,7 +131,9 @@ impl Uncertainty {
             Self::WorkflowRampUp => {
                 "make the spec outlast its first iteration by more than one window"
             }
-            Self::StallInRampUp => "find the cause of the stall, and repeat the run",
+            Self::UncertainRampUp => {
+                "check that period for a stall or fewer arrivals, and make the spec outlast its first iteration by more than one window"
+            }
             Self::RecoveryNotObserved => "set a longer `periods.after`",
             Self::PausedLoad => "lower --deadline, or let the outage end within `periods.during`",
             Self::UncertainImpact => {
@@ -201,7 +203,7 @@ impl fmt::Display for Uncertainty {
                 f.write_str("the scrapes also cover idle time before and after the work")
             }
             Self::WorkflowRampUp => f.write_str("a workflow was still ramping up"),
-            Self::StallInRampUp => f.write_str("requests stalled while a workflow was ramping up"),
+            Self::UncertainRampUp => f.write_str("the effect of a workflow's ramp-up is uncertain"),
             Self::LastResponse => {
                 f.write_str("the throughput includes the wait for the last response")
             }

@@ -281,7 +281,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::IdleTime
         | Uncertainty::LastResponse
         | Uncertainty::WorkflowRampUp
-        | Uncertainty::StallInRampUp
+        | Uncertainty::UncertainRampUp
         | Uncertainty::RecoveryNotObserved
         | Uncertainty::PausedLoad
         | Uncertainty::UncertainImpact

@@ -286,6 +286,9 @@ impl Monitor {
                     .extend((!has_result).then(|| Finding::info(code::THRESHOLD_WINDOW, message)));
                 continue;
             }
+            report
+                .findings
+                .extend(trackers.values().filter_map(Tracker::ramp_up_note));
             let mut worst: BTreeMap<String, WindowResult> = BTreeMap::new();
             for mut evaluation in trackers.values().filter_map(Tracker::worst) {
                 if report.is_completed() {

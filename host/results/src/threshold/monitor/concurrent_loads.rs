@@ -131,6 +131,7 @@ impl ConcurrentLoads {
             step.sending = step.sending.max(other.sending);
             step.pause = step.pause.max(other.pause);
             step.ramping_up.extend(other.ramping_up);
+            step.reveals_backlog |= other.reveals_backlog;
             step.ends_in_pause |= other.ends_in_pause;
             step.waiting_requests.extend(other.waiting_requests);
             step.waiting_iterations.extend(other.waiting_iterations);

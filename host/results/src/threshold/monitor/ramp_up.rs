@@ -60,9 +60,22 @@ impl Work {
         }
         let requests_per_iteration =
             (reference.sent / reference.started_iterations).max(reference.steps);
-        let max_requests =
-            with_poisson_margin(self.started_iterations.max(1.0)) * requests_per_iteration;
+        let max_requests = self.max_arrivals() * requests_per_iteration;
         rate.min(max_requests * reference.amount / reference.sent / self.seconds)
+    }
+
+    /// If an open loop has clearly fewer arrivals than in the reference period, returns the bounds of the expected amount.
+    /// The lower bound assumes a planned dip, and the upper bound a random one.
+    fn amount_in_dip(&self, reference: &Self) -> Option<(f64, f64)> {
+        let rate = self.expected_rate(reference);
+        let highest = rate * self.seconds;
+        let lowest = highest * self.started_iterations / self.max_arrivals();
+        (rate < reference.amount / reference.seconds)
+            .then_some((lowest.max(self.amount), highest.max(self.amount)))
+    }
+
+    fn max_arrivals(&self) -> f64 {
+        with_poisson_margin(self.started_iterations.max(1.0))
     }
 
     /// The sum of the service times beyond the usual latency.
@@ -126,7 +139,22 @@ impl Workflow {
             let rate = previous.started_iterations * latest.steps / previous.seconds;
             latest.seconds = latest.seconds.min(latest.sent / rate);
         }
+        // The latencies at the end of an outage must not count as usual.
+        let mut later_intervals = self.ramp_up.iter().skip(1).map(|(_, work, _)| work);
+        if later_intervals.any(|work| work.succeeded == 0.0 && work.in_flight > 0.0) {
+            latest.service_seconds = 0.0;
+        }
         Some(latest)
+    }
+
+    /// True if the latest interval has reached the `estimate`, and is neither a burst of a closed loop nor a backlog.
+    fn ends_at_full_rate(&self, estimate: &Work) -> bool {
+        let [(_, first, _), .., (_, latest, _)] = &self.ramp_up[..] else {
+            return false;
+        };
+        self.is_open_loop
+            && estimate.seconds >= 0.9 * latest.seconds
+            && latest.lost_seconds(first) < MIN_LAG.as_secs_f64() * latest.succeeded
     }
 
     fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool) {
@@ -139,15 +167,20 @@ impl Workflow {
         if !has_responses || has_stalled && self.reference.is_none() {
             return;
         }
+        let has_reliable_reference =
+            (self.reference.is_some() || self.ends_at_full_rate(reference)) && !has_stalled;
         let mut so_far = Work::default();
         let mut delayed = 0.0;
         for (index, work, clients) in &self.ramp_up {
             // A closed loop starts all its iterations in the first interval.
             so_far.append(work);
             let mut expected = so_far.expected_rate(reference) * work.seconds;
-            if self.is_open_loop {
-                let for_own_arrivals = work.expected_rate(reference) * work.seconds;
-                expected = expected.min(for_own_arrivals.max(work.amount));
+            let mut uncertain = 0.0;
+            if self.is_open_loop
+                && let Some((lowest, highest)) = work.amount_in_dip(reference)
+            {
+                expected = expected.min(highest);
+                uncertain = (expected - lowest).max(0.0);
             }
             let lost = expected * work.lost_share(reference, *clients);
             delayed = (delayed + expected) * work.delayed_share(reference);
@@ -159,12 +192,19 @@ impl Workflow {
             };
             let margin = 2.0 * delayed - min_delayed;
             let credits = [
-                (expected - lost - min_delayed - work.amount, margin),
+                (
+                    expected - lost - min_delayed - work.amount,
+                    uncertain + margin,
+                ),
                 (min_delayed, -margin),
             ];
             for (slice, (credit, margin)) in slices.iter_mut().skip(*index).zip(credits) {
                 slice.not_yet_due += credit;
-                slice.uncertain_credit += if has_stalled { credit } else { margin };
+                slice.uncertain_credit += if has_reliable_reference {
+                    margin
+                } else {
+                    credit
+                };
             }
         }
     }

@@ -414,6 +414,7 @@ fn memory_does_not_grow_with_the_window() {
                 ends_in_pause: false,
                 not_yet_due: 0.0,
                 uncertain_credit: 0.0,
+                reveals_backlog: false,
                 start: SECOND * second,
                 end: SECOND * (second + 1),
                 length: SECOND,

@@ -27,6 +27,9 @@ pub(super) struct Step {
     pub(super) pause: Duration,
     /// True if the interval ended during a pause. Only the send lag of the next interval shows the length of that pause.
     pub(super) ends_in_pause: bool,
+    /// True if arrivals have waited during the previous interval, which had no free client. The engine counts such
+    /// arrivals only once a client is free.
+    pub(super) reveals_backlog: bool,
     /// Lengths that differ by less count as equal, because the timers of intervals are not exact.
     pub(super) tolerance: Duration,
     pub(super) waiting_requests: Vec<Waiting>,
@@ -60,6 +63,8 @@ struct PhaseState {
     is_draining: bool,
     /// Arrivals that wait for a client.
     backlog: u64,
+    /// The busy clients at the end of the previous interval.
+    busy_clients: u64,
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
@@ -165,6 +170,9 @@ impl Timeline {
         let pause = own_pause.max(phase.carried_pause);
         let left = started.saturating_add(count(counter::DROPPED));
         phase.backlog = phase.backlog.saturating_add(scheduled).saturating_sub(left);
+        let had_free_client = phase.busy_clients < interval.in_flight.max(1);
+        let reveals_backlog = !had_free_client && scheduled.saturating_sub(started) > 1;
+        phase.busy_clients = interval.in_flight;
         // After a long pause, the engine catches up with empty intervals.
         let persists = phase.backlog > 1 || interval.length < self.interval / 2;
         phase.carried_pause = if persists { pause } else { own_pause };
@@ -185,6 +193,7 @@ impl Timeline {
             sending,
             pause,
             ends_in_pause: overrun >= MIN_LAG,
+            reveals_backlog,
             tolerance: self.interval / 10,
             waiting_requests,
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),

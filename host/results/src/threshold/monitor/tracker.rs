@@ -135,6 +135,7 @@ pub(super) struct Tracker {
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
     ramp_up: Option<RampUp>,
+    skipped_windows: u64,
     worst: Option<WindowResult>,
 }
 
@@ -158,6 +159,7 @@ impl Tracker {
             tolerance: Duration::ZERO,
             deferred: None,
             ramp_up: RampUp::for_threshold(spec),
+            skipped_windows: 0,
             worst: None,
         }
     }
@@ -215,6 +217,7 @@ impl Tracker {
             ends_in_pause: step.ends_in_pause && !includes_drain,
             not_yet_due: 0.0,
             uncertain_credit: 0.0,
+            reveals_backlog: step.reveals_backlog,
             series,
             counters,
         };
@@ -270,8 +273,25 @@ impl Tracker {
             }
             self.window.clear_pauses();
         }
+        // A window without requests was not idle if arrivals waited for a client.
+        let mut abort = None;
+        if slice.reveals_backlog && self.target == Target::AllRequests && !spec.is_upper_bound() {
+            let starved = self.window.sum().filter(|sum| sum.series.sent == 0);
+            abort = starved.and_then(|sum| self.record(sum));
+        }
         self.window.push(slice, self.tolerance);
-        let (mut result, sum) = self.evaluate()?;
+        abort.or(self.active_window().and_then(|sum| self.record(sum)))
+    }
+
+    /// The sum of the current window, unless it is idle.
+    fn active_window(&self) -> Option<Slice> {
+        self.window.sum().filter(|sum| !self.is_idle(sum))
+    }
+
+    /// Keeps the result of the current window if it is the worst. Returns the failure if it should abort the load.
+    fn record(&mut self, sum: Slice) -> Option<Threshold> {
+        let spec = &self.spec;
+        let (mut result, sum) = self.evaluate(sum)?;
         let value = result.evaluation.value();
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
             || match spec.options.window {
@@ -281,6 +301,7 @@ impl Tracker {
         if !is_decided {
             return None;
         }
+        self.skipped_windows += u64::from(result.is_skipped());
         let is_worst = self
             .worst
             .as_ref()
@@ -322,20 +343,32 @@ impl Tracker {
         })
     }
 
+    /// Explains how the ramp-up of a workflow has changed the evaluated windows.
+    pub(super) fn ramp_up_note(&self) -> Option<Finding> {
+        self.spec.options.window?;
+        let effect = if self.skipped_windows > 0 {
+            let windows = kperf_text::count(self.skipped_windows, "window");
+            format!("skipped {windows} in the ramp-up of a workflow")
+        } else if self.has_only_ramp_up() {
+            "was evaluated on the load without its drain period, because its requests did not fill a window".to_owned()
+        } else {
+            return None;
+        };
+        let message = format!("threshold `{}` {effect}", self.spec.expression());
+        Some(Finding::info(code::THRESHOLD_WINDOW, message))
+    }
+
     /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.
     pub(super) fn worst(&self) -> Option<WindowResult> {
         if self.spec.options.window.is_none() || self.window.is_full() {
             return self.worst.clone();
         }
-        self.evaluate().map(|(result, _)| result)
+        self.evaluate(self.active_window()?)
+            .map(|(result, _)| result)
     }
 
     /// Evaluates the current window. Returns `None` if the window has nothing to evaluate.
-    fn evaluate(&self) -> Option<(WindowResult, Slice)> {
-        let mut sum = self.window.sum()?;
-        if self.is_idle(&sum) {
-            return None;
-        }
+    fn evaluate(&self, mut sum: Slice) -> Option<(WindowResult, Slice)> {
         let stalled = self.add_stalled_requests(&mut sum);
         if self.spec.is_min_throughput() {
             // After the start of a phase, no response can arrive before the shortest latency has passed.
@@ -390,7 +423,7 @@ impl Tracker {
             (Decision::Fail, _) => return None,
             (Decision::Inconclusive, _) => return Some(highest),
             (Decision::Pass, Decision::Inconclusive) => return Some(lowest),
-            (Decision::Pass, Decision::Fail) => Uncertainty::StallInRampUp,
+            (Decision::Pass, Decision::Fail) => Uncertainty::UncertainRampUp,
             (Decision::Pass, Decision::Pass) => Uncertainty::WorkflowRampUp,
         };
         let mut measurement = measured.measurement.clone()?;

@@ -22,8 +22,10 @@ pub(super) struct Slice {
     pub(super) ends_in_pause: bool,
     /// The requests or bytes that are missing only because of the ramp-up of a workflow.
     pub(super) not_yet_due: f64,
-    /// The part of that credit which a stall may explain instead.
+    /// The part of that credit that may have another cause, such as a stall.
     pub(super) uncertain_credit: f64,
+    /// See [`Step::reveals_backlog`](super::timeline::Step::reveals_backlog).
+    pub(super) reveals_backlog: bool,
     pub(super) series: Series,
     /// The counters of the whole load.
     pub(super) counters: Counters,

@@ -258,3 +258,56 @@ fn threshold_is_inconclusive_if_every_window_includes_the_ramp_up() {
     let result = result("achieved_rate > 310 over 11s", &[load()]);
     assert!(!result.passed && result.measured.is_some(), "{result:?}");
 }
+
+#[test]
+fn outage_fails_although_the_spec_ends_with_its_backlog() {
+    let mut load = load();
+    load.truncate(4);
+    for interval in &mut load[1..3] {
+        interval.series[FIRST_STEP].succeeded = 0;
+    }
+    load[3].series[FIRST_STEP] = Series {
+        sent: 100,
+        ..series("flow/get", 300, 0, 1000)
+    };
+    let result = result("request_throughput > 150 over 2s", &[load]);
+    assert!(!result.passed && result.measured.is_some(), "{result:?}");
+}
+
+#[test]
+fn only_an_open_loop_passes_without_a_reference_period() {
+    let mut load = load();
+    load.truncate(5);
+    let threshold = "achieved_rate > 240 over 2s";
+    let closed_loop = result(threshold, &[load.clone()]);
+    assert_eq!((closed_loop.passed, closed_loop.measured), (false, None));
+    load[0].in_flight = 100;
+    assert!(result(threshold, &[load]).passed);
+}
+
+#[test]
+fn dip_that_may_be_random_is_inconclusive() {
+    let mut load = load();
+    load[0].in_flight = 100;
+    for interval in &mut load[1..3] {
+        interval.series[FIRST_STEP] = series("flow/get", 25, 0, 1);
+    }
+    let result = result("achieved_rate > 160 over 2s", &[load]);
+    assert_eq!((result.passed, result.measured), (false, None));
+}
+
+#[test]
+fn note_counts_the_skipped_windows() {
+    let (report, _) = run("achieved_rate > 290 over 2s", &[load()]);
+    assert!(report.findings[0].message.contains("skipped 4 windows"));
+}
+
+#[test]
+fn window_is_not_idle_while_arrivals_wait_for_thinking_clients() {
+    for (thinking, passes) in [(100, false), (0, true)] {
+        let mut load = [healthy(2), idle(2), healthy(2)].concat();
+        (load[3].in_flight, load[4].in_flight) = (thinking, 100);
+        load[4].counters.insert(counter::SCHEDULED, 300);
+        assert_eq!(result("achieved_rate > 40 over 2s", &[load]).passed, passes);
+    }
+}
