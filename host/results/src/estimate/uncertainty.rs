@@ -47,6 +47,8 @@ pub enum Uncertainty {
     WorkflowRampUp,
     /// Such a ramp-up had a stall or a dip of the arrivals, or lasted until the end of its spec.
     UncertainRampUp,
+    /// Every client was thinking during a window, in which arrivals may have been due.
+    NoFreeClient,
     /// A measured load of an incident has no recovery time.
     RecoveryNotObserved,
     /// A load sent nothing while it waited for the timeouts of a period, so it may have missed the recovery.
@@ -134,6 +136,7 @@ impl Uncertainty {
             Self::UncertainRampUp => {
                 "check that period for a stall or fewer arrivals, and make the spec outlast its first iteration by more than one window"
             }
+            Self::NoFreeClient => "use --client auto, or lower the rate",
             Self::RecoveryNotObserved => "set a longer `periods.after`",
             Self::PausedLoad => "lower --deadline, or let the outage end within `periods.during`",
             Self::UncertainImpact => {
@@ -204,6 +207,7 @@ impl fmt::Display for Uncertainty {
             }
             Self::WorkflowRampUp => f.write_str("a workflow was still ramping up"),
             Self::UncertainRampUp => f.write_str("the effect of a workflow's ramp-up is uncertain"),
+            Self::NoFreeClient => f.write_str("no client was free to send a request"),
             Self::LastResponse => {
                 f.write_str("the throughput includes the wait for the last response")
             }

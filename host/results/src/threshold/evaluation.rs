@@ -282,6 +282,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::LastResponse
         | Uncertainty::WorkflowRampUp
         | Uncertainty::UncertainRampUp
+        | Uncertainty::NoFreeClient
         | Uncertainty::RecoveryNotObserved
         | Uncertainty::PausedLoad
         | Uncertainty::UncertainImpact

@@ -140,16 +140,27 @@ impl Workflow {
             latest.seconds = latest.seconds.min(latest.sent / rate);
         }
         // The latencies at the end of an outage must not count as usual.
-        let mut later_intervals = self.ramp_up.iter().skip(1).map(|(_, work, _)| work);
-        if later_intervals.any(|work| work.succeeded == 0.0 && work.in_flight > 0.0) {
+        if self
+            .since_first_response()
+            .any(|work| work.succeeded == 0.0 && work.in_flight > 0.0)
+        {
             latest.service_seconds = 0.0;
         }
         Some(latest)
     }
 
+    /// The intervals of the ramp-up, without those that a high latency leaves empty at the start.
+    fn since_first_response(&self) -> impl Iterator<Item = &Work> {
+        self.ramp_up
+            .iter()
+            .map(|(_, work, _)| work)
+            .skip_while(|work| work.succeeded == 0.0)
+    }
+
     /// True if the latest interval has reached the `estimate`, and is neither a burst of a closed loop nor a backlog.
     fn ends_at_full_rate(&self, estimate: &Work) -> bool {
-        let [(_, first, _), .., (_, latest, _)] = &self.ramp_up[..] else {
+        let mut intervals = self.since_first_response();
+        let (Some(first), Some(latest)) = (intervals.next(), intervals.last()) else {
             return false;
         };
         self.is_open_loop

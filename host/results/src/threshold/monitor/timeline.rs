@@ -27,7 +27,7 @@ pub(super) struct Step {
     pub(super) pause: Duration,
     /// True if the interval ended during a pause. Only the send lag of the next interval shows the length of that pause.
     pub(super) ends_in_pause: bool,
-    /// True if arrivals have waited during the previous interval, which had no free client. The engine counts such
+    /// True if arrivals may have waited during the previous interval, which had no free client. The engine counts such
     /// arrivals only once a client is free.
     pub(super) reveals_backlog: bool,
     /// Lengths that differ by less count as equal, because the timers of intervals are not exact.

@@ -274,13 +274,27 @@ impl Tracker {
             self.window.clear_pauses();
         }
         // A window without requests was not idle if arrivals waited for a client.
-        let mut abort = None;
         if slice.reveals_backlog && self.target == Target::AllRequests && !spec.is_upper_bound() {
-            let starved = self.window.sum().filter(|sum| sum.series.sent == 0);
-            abort = starved.and_then(|sum| self.record(sum));
+            self.record_possible_backlog();
         }
         self.window.push(slice, self.tolerance);
-        abort.or(self.active_window().and_then(|sum| self.record(sum)))
+        let (result, sum) = self.evaluate(self.active_window()?)?;
+        self.record(result, &sum)
+    }
+
+    /// The counts do not show when a backlog began, so the idle window before it is inconclusive at worst.
+    fn record_possible_backlog(&mut self) {
+        let idle = self.window.sum().filter(|sum| self.is_idle(sum));
+        if let Some((mut result, sum)) = idle.and_then(|sum| self.evaluate(sum))
+            && result.evaluation.decision == Decision::Fail
+            && let Some(mut measurement) = result.evaluation.measurement.take()
+        {
+            let value = measurement.value();
+            measurement.estimate =
+                Estimate::exact(value).widen(value, f64::INFINITY, Uncertainty::NoFreeClient);
+            result.evaluation = self.spec.evaluate_values(vec![measurement], None);
+            self.record(result, &sum);
+        }
     }
 
     /// The sum of the current window, unless it is idle.
@@ -289,14 +303,13 @@ impl Tracker {
     }
 
     /// Keeps the result of the current window if it is the worst. Returns the failure if it should abort the load.
-    fn record(&mut self, sum: Slice) -> Option<Threshold> {
+    fn record(&mut self, mut result: WindowResult, sum: &Slice) -> Option<Threshold> {
         let spec = &self.spec;
-        let (mut result, sum) = self.evaluate(sum)?;
         let value = result.evaluation.value();
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
             || match spec.options.window {
                 Some(_) => self.window.is_full(),
-                None => self.counts_failures_as_slow(&sum) || spec.is_significant(value, &sum),
+                None => self.counts_failures_as_slow(sum) || spec.is_significant(value, sum),
             };
         if !is_decided {
             return None;

@@ -308,6 +308,22 @@ fn window_is_not_idle_while_arrivals_wait_for_thinking_clients() {
         let mut load = [healthy(2), idle(2), healthy(2)].concat();
         (load[3].in_flight, load[4].in_flight) = (thinking, 100);
         load[4].counters.insert(counter::SCHEDULED, 300);
-        assert_eq!(result("achieved_rate > 40 over 2s", &[load]).passed, passes);
+        let result = result("achieved_rate > 40 over 2s", &[load]);
+        assert_eq!((result.passed, result.measured.is_some()), (passes, passes));
     }
+}
+
+#[test]
+fn latency_of_several_intervals_is_no_outage() {
+    let mut load = load();
+    load.truncate(5);
+    load[0].in_flight = 100;
+    for (index, interval) in load.iter_mut().enumerate() {
+        let responses = if index < 2 { 0 } else { 100 };
+        interval.series[FIRST_STEP] = Series {
+            sent: 100,
+            ..series("flow/get", responses, 0, 2000)
+        };
+    }
+    assert!(result("achieved_rate > 240 over 2s", &[load]).passed);
 }
