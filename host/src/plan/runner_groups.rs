@@ -182,6 +182,7 @@ impl GroupRequest {
         for group in groups {
             let (common, files) = (CommonKeys::default(), FileAccess::none());
             let job = self.job(&mut resolver, &group.name, &common, &files)?;
+            self.run.protect_inputs(&job.outputs)?;
             jobs.push((group, job));
         }
         // Until the groups are found, an earlier file may be the only copy of their results.
@@ -201,10 +202,8 @@ impl GroupRequest {
         for output in &mut selection.outputs {
             *output = output.replace("{group}", group);
         }
-        let outputs = selection.prepare(&mut resolver.plugins)?;
-        self.run.protect_inputs(&outputs)?;
         Ok(Job {
-            outputs,
+            outputs: selection.prepare(&mut resolver.plugins)?,
             // The set-up depends on the run ID, so it is part of the prepared group.
             ..resolver.job(common, files, Setup::default())?
         })

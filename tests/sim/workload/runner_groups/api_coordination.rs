@@ -131,6 +131,26 @@ fn pending_runner_does_not_block_the_group() {
         .assert_stderr_contains(&["ran without --raw-data"]);
 }
 
+#[test]
+fn output_does_not_replace_the_kubeconfig() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    write_mixed_example(&kperf, |text| text);
+    let run = ["run", "--runner-image=x", "--runnergroup=mixed.yaml"];
+    let _ = rg(&kperf, &server, &run).assert_exit_code(0);
+    let before = fs::read(&server.kubeconfig).unwrap();
+    let output = format!("--output=json={}", server.kubeconfig());
+    for command in [
+        ["run", "--local", "--runnergroup=mixed.yaml", &output],
+        ["result", "mixed", "--timeout=0", &output],
+    ] {
+        rg(&kperf, &server, &command)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["would overwrite the input file"]);
+        assert_eq!(fs::read(&server.kubeconfig).unwrap(), before);
+    }
+}
+
 /// The errors delay the group's first object, so the namespace is still empty when it is deleted.
 #[test]
 fn group_survives_the_deletion_of_the_shared_namespace_by_another_group() {
