@@ -298,6 +298,37 @@ fn rejects_tag_whose_digest_differs_from_lock_file() {
     run(&["run", "load.yaml", "--sim"]).assert_exit_code(0);
 }
 
+#[test]
+#[ignore = "needs Go"]
+fn experiment_is_not_resumed_after_its_tag_has_moved() {
+    require_programs(&["go"]);
+    let kperf = kperf!();
+    let registry = Registry::start(&kperf.path("registry"), "");
+    let reference = registry.reference("hot-pods:1");
+    let run = |arguments: &[&str]| run(&kperf, "a", arguments);
+    let push = |plugin: &str| run(&["plugin", "push", plugin, &reference]).assert_exit_code(0);
+    kperf.write(
+        "load.yaml",
+        &format!(
+            "version: 1\nspecs:\n- total: 10\n  requests: [{{shares: 1, plugin: '{reference}'}}]\n"
+        ),
+    );
+    for (input, directory) in [
+        (&["run", "load.yaml", "--sim"][..], "profile"),
+        (&load_args(&reference), "flag"),
+    ] {
+        let start = [input, &["--repeat=2", "--results-dir", directory]].concat();
+        let resume = [&start[..], &["--resume"]].concat();
+        push(&component_path());
+        run(&start).assert_exit_code(0);
+        run(&resume).assert_exit_code(0);
+        push("quorum_list");
+        run(&resume)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["its inputs have changed", &reference]);
+    }
+}
+
 /// Uses the credentials from `docker login`, and a CA certificate in the directory that docker and podman use.
 #[test]
 #[ignore = "needs Go"]

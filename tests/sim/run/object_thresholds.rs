@@ -433,6 +433,34 @@ fn pod_may_be_as_old_as_the_create_request_of_its_deployment() {
     assert_bound_starts_at_request(&workload);
 }
 
+#[test]
+fn pod_of_a_scaled_deployment_is_not_older_than_its_job() {
+    let (kperf, mut file) = (kperf!(), kube_burner(true, "1h").file);
+    file["jobs"][0]["jobPause"] = json!("1s");
+    let patch = json!({
+        "kind": "Deployment", "apiVersion": "apps/v1", "labelSelector": {"kube-burner.io/job": "j"},
+        "objectTemplate": "patch.json", "patchType": "application/merge-patch+json",
+    });
+    let measurements = file["global"]["measurements"].take();
+    file["jobs"].as_array_mut().unwrap().push(json!({
+        "name": "scale", "jobType": "patch", "jobIterations": 1, "qps": 100, "burst": 100, "waitWhenFinished": true,
+        "objects": [patch], "measurements": measurements,
+    }));
+    kperf.write("file.yaml", &file.to_string());
+    let template = deployment("d-{{.Iteration}}").replace("replicas: 2", "replicas: 0");
+    kperf.write("object.yaml", &template);
+    kperf.write("patch.json", r#"{"spec": {"replicas": 2}}"#);
+    let _ = kperf
+        .run(&["run", "file.yaml", HEALTHY, "--output=json=r.json"])
+        .assert_exit_code(0);
+    let without_pause_ns = kperf.json("r.json")["length_ns"].as_u64().unwrap() - 1_000_000_000;
+    let threshold =
+        format!(r#"--threshold=pod_latency{{condition="Ready"}} max < {without_pause_ns}ns"#);
+    let _ = kperf
+        .run(&["merge", "r.json", &threshold])
+        .assert_exit_code(0);
+}
+
 fn assert_bound_starts_at_request(workload: &Workload) {
     let kperf = kperf!();
     kperf.write("file.yaml", &workload.file.to_string());
