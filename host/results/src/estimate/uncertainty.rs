@@ -45,7 +45,7 @@ pub enum Uncertainty {
     LastResponse,
     /// A window lacks the later steps of a workflow, because they were not yet due.
     WorkflowRampUp,
-    /// Such a ramp-up had a stall or a dip of the arrivals, or lasted until the end of its spec.
+    /// Such a ramp-up had a stall, failures or a dip of the arrivals, or lasted until the end of its spec.
     UncertainRampUp,
     /// Every client was thinking during a window, in which arrivals may have been due.
     NoFreeClient,
@@ -134,7 +134,7 @@ impl Uncertainty {
                 "make the spec outlast its first iteration by more than one window"
             }
             Self::UncertainRampUp => {
-                "check that period for a stall or fewer arrivals, and make the spec outlast its first iteration by more than one window"
+                "check that period for stalls, errors or fewer arrivals; if it has none, make the spec outlast its first iteration by more than one window"
             }
             Self::NoFreeClient => "use --client auto, or lower the rate",
             Self::RecoveryNotObserved => "set a longer `periods.after`",

@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use kperf_engine::phase_result::{Interval, Series};
 
 use super::{
+    in_flight::Waiting,
     target::{finished, is_step_of, started_iterations},
     timeline::Step,
     window::Slice,
@@ -18,7 +19,8 @@ use crate::{estimate::MIN_LAG, names::metric, threshold::ThresholdSpec};
 /// The reference period is one window, up to this length.
 const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(60);
 const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
-/// A longer stall also distorts the reference period, so the credit cannot make a threshold pass.
+/// A backlog of more than this share of an interval's requests also distorts the reference period, so the credit cannot
+/// make a threshold pass.
 const MAX_DELAYED_SHARE: f64 = 0.5;
 
 /// The requests of one workflow in one or more intervals.
@@ -40,6 +42,14 @@ struct Work {
 }
 
 impl Work {
+    fn sum<'a>(intervals: impl IntoIterator<Item = &'a Self>) -> Self {
+        let mut sum = Self::default();
+        for work in intervals {
+            sum.append(work);
+        }
+        sum
+    }
+
     fn append(&mut self, next: &Self) {
         self.seconds += next.seconds;
         self.amount += next.amount;
@@ -84,18 +94,31 @@ impl Work {
         (self.service_seconds - self.succeeded * usual_latency).max(0.0)
     }
 
-    /// The share of the rate that was lost to failures, and to clients that waited for slow responses.
-    fn lost_share(&self, reference: &Self, clients: f64) -> f64 {
-        let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
+    /// The share of the rate that was lost to clients that waited for slow responses.
+    fn waiting_share(&self, reference: &Self, clients: f64) -> f64 {
         self.lost_seconds(reference) / (clients * self.seconds)
-            + (error_ratio(self) - error_ratio(reference)).max(0.0)
     }
 
-    /// The share of the requests that a stall has moved into the next interval.
-    fn delayed_share(&self, reference: &Self) -> f64 {
-        // Little's law.
-        let usual = with_poisson_margin(reference.service_seconds / reference.seconds).ceil();
-        ((self.in_flight - usual) / self.sent.max(1.0)).clamp(0.0, 1.0)
+    /// The share of the requests that failed, beyond the usual share.
+    fn failed_share(&self, reference: &Self) -> f64 {
+        let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
+        (error_ratio(self) - error_ratio(reference)).max(0.0)
+    }
+
+    /// The mean number of requests in flight, by Little's law.
+    fn concurrency(&self) -> f64 {
+        self.service_seconds / self.seconds
+    }
+
+    /// The requests that a stall has moved into the next interval.
+    fn backlog(&self, usual_concurrency: f64) -> f64 {
+        (self.in_flight - with_poisson_margin(usual_concurrency).ceil().max(1.0)).max(0.0)
+    }
+
+    /// How many more responses one of each step per arrival would have produced, as a share of the actual responses.
+    fn missing_steps_share(&self) -> f64 {
+        let responses = self.sent.min(self.succeeded + self.failed).max(1.0);
+        (self.started_iterations * self.steps / responses - 1.0).max(0.0)
     }
 }
 
@@ -108,19 +131,19 @@ fn with_poisson_margin(count: f64) -> f64 {
 struct Workflow {
     /// For each interval of the ramp-up: its index in the buffer, the work, and the number of busy clients.
     ramp_up: Vec<(usize, Work, f64)>,
-    reference: Option<Work>,
+    /// The intervals of the reference period so far.
+    reference: Vec<Work>,
     is_open_loop: bool,
 }
 
 impl Workflow {
     /// A burst may be in flight at the end of an interval by coincidence. Only the `next` interval shows its latency.
     fn discard_false_stall(&mut self, next: &Work) {
-        let mut earlier = Work::default();
-        for (_, work, _) in &self.ramp_up {
-            earlier.append(work);
-        }
+        let earlier = Work::sum(self.ramp_up.iter().map(|(_, work, _)| work));
         if let Some((_, previous, _)) = self.ramp_up.last_mut()
             && next.succeeded >= previous.in_flight
+            // If only one API server stalls, the responses are fast, but the backlog grows.
+            && !(self.is_open_loop && next.in_flight > previous.in_flight)
             && next.lost_seconds(&earlier) < MIN_LAG.as_secs_f64() * previous.in_flight
         {
             previous.in_flight = 0.0;
@@ -141,7 +164,7 @@ impl Workflow {
         }
         // The latencies at the end of an outage must not count as usual.
         if self
-            .since_first_response()
+            .since_first_success()
             .any(|work| work.succeeded == 0.0 && work.in_flight > 0.0)
         {
             latest.service_seconds = 0.0;
@@ -149,8 +172,8 @@ impl Workflow {
         Some(latest)
     }
 
-    /// The intervals of the ramp-up, without those that a high latency leaves empty at the start.
-    fn since_first_response(&self) -> impl Iterator<Item = &Work> {
+    /// The intervals of the ramp-up, from the first with a successful request. A high latency may delay that one.
+    fn since_first_success(&self) -> impl Iterator<Item = &Work> {
         self.ramp_up
             .iter()
             .map(|(_, work, _)| work)
@@ -159,7 +182,7 @@ impl Workflow {
 
     /// True if the latest interval has reached the `estimate`, and is neither a burst of a closed loop nor a backlog.
     fn ends_at_full_rate(&self, estimate: &Work) -> bool {
-        let mut intervals = self.since_first_response();
+        let mut intervals = self.since_first_success();
         let (Some(first), Some(latest)) = (intervals.next(), intervals.last()) else {
             return false;
         };
@@ -168,20 +191,39 @@ impl Workflow {
             && latest.lost_seconds(first) < MIN_LAG.as_secs_f64() * latest.succeeded
     }
 
+    /// The end of a stall may fall into the reference period, and raise its mean. The intervals of an open loop are alike,
+    /// so their median excludes that.
+    fn usual_concurrency(&self, reference: &Work) -> f64 {
+        if !self.is_open_loop || self.reference.is_empty() {
+            return reference.concurrency();
+        }
+        let mut values = Vec::from_iter(self.reference.iter().map(Work::concurrency));
+        values.sort_by(f64::total_cmp);
+        values[(values.len() - 1) / 2]
+    }
+
     fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool) {
-        let Some(reference) = &self.reference.or_else(|| self.latest_work()) else {
+        let full_rate = (!self.reference.is_empty()).then(|| Work::sum(&self.reference));
+        let Some(reference) = &full_rate.or_else(|| self.latest_work()) else {
             return;
         };
         let mut intervals = self.ramp_up.iter().map(|(_, work, _)| work);
-        let has_responses = intervals.clone().any(|work| work.succeeded > 0.0);
-        let has_stalled = intervals.any(|work| work.delayed_share(reference) > MAX_DELAYED_SHARE);
-        if !has_responses || has_stalled && self.reference.is_none() {
+        let total = Work::sum(intervals.clone());
+        if total.succeeded == 0.0 {
             return;
         }
+        let concurrency = self.usual_concurrency(reference);
+        let has_stalled = intervals
+            .any(|work| work.backlog(concurrency) > MAX_DELAYED_SHARE * work.sent.max(1.0));
         let has_reliable_reference =
-            (self.reference.is_some() || self.ends_at_full_rate(reference)) && !has_stalled;
+            (full_rate.is_some() || self.ends_at_full_rate(reference)) && !has_stalled;
+        // The reference period lacks the later steps of the iterations that failed or stalled before it.
+        let missing_share = match self.is_open_loop && (has_stalled || total.failed > 0.0) {
+            true => reference.missing_steps_share(),
+            false => 0.0,
+        };
         let mut so_far = Work::default();
-        let mut delayed = 0.0;
+        let (mut backlog, mut delayed) = (0.0, 0.0);
         for (index, work, clients) in &self.ramp_up {
             // A closed loop starts all its iterations in the first interval.
             so_far.append(work);
@@ -193,19 +235,23 @@ impl Workflow {
                 expected = expected.min(highest);
                 uncertain = (expected - lowest).max(0.0);
             }
-            let lost = expected * work.lost_share(reference, *clients);
-            delayed = (delayed + expected) * work.delayed_share(reference);
-            // An open loop keeps sending during a stall. On the other hand, a stalled request may delay its next step too.
-            let min_delayed = if self.is_open_loop && counts_sent_requests {
-                0.0
-            } else {
-                delayed
+            uncertain += expected * missing_share;
+            expected += expected * missing_share;
+            let lost =
+                expected * (work.waiting_share(reference, *clients) + work.failed_share(reference));
+            let pending = (backlog + work.sent).max(1.0);
+            backlog = work.backlog(concurrency);
+            delayed = (delayed + expected) * (backlog / pending).min(1.0);
+            // An open loop keeps sending during a fault. On the other hand, a stalled request may delay its next step too.
+            let (min_lost, min_delayed) = match self.is_open_loop && counts_sent_requests {
+                true => (0.0, 0.0),
+                false => (lost, delayed),
             };
             let margin = 2.0 * delayed - min_delayed;
             let credits = [
                 (
-                    expected - lost - min_delayed - work.amount,
-                    uncertain + margin,
+                    expected - min_lost - min_delayed - work.amount,
+                    uncertain + lost - min_lost + margin,
                 ),
                 (min_delayed, -margin),
             ];
@@ -228,8 +274,9 @@ pub(super) struct RampUp {
     amount: fn(&Series) -> u64,
     counts_sent_requests: bool,
     is_throughput: bool,
-    can_abort: bool,
-    min_reference_length: Duration,
+    window: Duration,
+    /// For how long requests have stalled or failed without adding to the rate.
+    outage: Duration,
     workflows: BTreeMap<String, Workflow>,
     buffered: Vec<Slice>,
 }
@@ -254,21 +301,20 @@ impl RampUp {
             amount,
             counts_sent_requests: spec.is_on(metric::ACHIEVED_RATE),
             is_throughput: spec.is_min_throughput(),
-            can_abort: spec.options.abort_after.is_some(),
-            min_reference_length: window.min(MAX_REFERENCE_LENGTH),
+            window,
+            outage: Duration::ZERO,
             workflows: BTreeMap::new(),
             buffered: Vec::new(),
         })
     }
 
-    /// Adds the next interval, and returns those that can now be evaluated. `is_disturbed` ends the wait if it might
-    /// delay an abort.
+    /// Adds the next interval, and returns those that can now be evaluated.
     pub(super) fn push(
         &mut self,
         mut slice: Slice,
         interval: &Interval,
         step: &Step,
-        is_disturbed: bool,
+        waiting: &[Waiting],
     ) -> Vec<Slice> {
         let mut ready = if step.starts_phase {
             self.flush()
@@ -280,7 +326,7 @@ impl RampUp {
         }
         for (name, workflow) in &mut self.workflows {
             let work = measure(name, self.amount, interval, step);
-            if workflow.reference.is_none() {
+            if workflow.reference.is_empty() {
                 workflow.discard_false_stall(&work);
             }
             match step
@@ -293,34 +339,49 @@ impl RampUp {
                     workflow
                         .ramp_up
                         .push((self.buffered.len(), work, starting.clients));
-                    workflow.reference = None;
+                    workflow.reference.clear();
                 }
                 // The first steps are missing in the drain period.
                 None if step.sending.saturating_add(step.tolerance) < interval.length => {}
-                None => workflow.reference.get_or_insert_default().append(&work),
+                None => workflow.reference.push(work),
             }
         }
         if self.is_throughput && step.starts_phase && !step.ramping_up.is_empty() {
             slice.not_yet_due += first_responses_not_yet_due(interval, step);
         }
+        self.track_outage(&slice, waiting);
         self.buffered.push(slice);
+        // No credit can make such a window pass, so an abort need not wait for the reference period.
+        if self.outage > self.window.saturating_sub(step.tolerance) {
+            self.workflows.clear();
+        }
         let min_seconds = self
-            .min_reference_length
+            .window
+            .min(MAX_REFERENCE_LENGTH)
             .saturating_sub(step.tolerance)
             .as_secs_f64();
         self.workflows.retain(|_, workflow| {
-            let has_reference = workflow
-                .reference
-                .is_some_and(|reference| reference.seconds >= min_seconds);
+            let has_reference = Work::sum(&workflow.reference).seconds > min_seconds;
             if has_reference {
                 workflow.add_credit(&mut self.buffered, self.counts_sent_requests);
             }
             !has_reference
         });
-        if self.workflows.is_empty() || self.can_abort && is_disturbed {
+        if self.workflows.is_empty() {
             ready.extend(self.flush());
         }
         ready
+    }
+
+    fn track_outage(&mut self, slice: &Slice, waiting: &[Waiting]) {
+        let has_fault =
+            slice.series.failed > 0 || waiting.iter().any(|request| !request.age.is_zero());
+        self.outage = match has_fault && (self.amount)(&slice.series) == 0 {
+            true => self
+                .outage
+                .saturating_add(slice.length.saturating_sub(slice.pause)),
+            false => Duration::ZERO,
+        };
     }
 
     /// Returns the buffered intervals, with the credit that is known so far.

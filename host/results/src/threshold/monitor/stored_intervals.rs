@@ -164,7 +164,8 @@ fn replay_concurrent_loads(
     }
 }
 
-/// Stored intervals have no workflows. Derives only whether each workflow can have finished its first iteration.
+/// Stored intervals have no workflows. Derives only what ends a ramp-up: whether an iteration can have succeeded, and how
+/// many can have failed.
 fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
     let Some(phase) = report
         .phases
@@ -191,7 +192,16 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
             });
             let has_finished =
                 has_last_step && elapsed >= Duration::from_nanos(latency.times.min_ns);
+            let steps = stored
+                .series
+                .iter()
+                .filter(|series| is_step_of(&series.name, name));
+            let failed_steps = steps
+                .map(|series| series.failed)
+                .fold(0, u64::saturating_add);
             Some(Series {
+                // The retry of a failed step may have succeeded.
+                failed: failed_steps.min(latency.missing),
                 succeeded: has_finished.into(),
                 ..Series::empty(name)
             })

@@ -16,6 +16,7 @@ use crate::{
 mod aborts;
 mod concurrent_loads;
 mod ramp_up;
+mod ramp_up_faults;
 mod stored_intervals;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -415,6 +416,7 @@ fn memory_does_not_grow_with_the_window() {
                 not_yet_due: 0.0,
                 uncertain_credit: 0.0,
                 reveals_backlog: false,
+                ends_with_requests: false,
                 start: SECOND * second,
                 end: SECOND * (second + 1),
                 length: SECOND,

@@ -13,6 +13,9 @@ use super::{
 };
 use crate::estimate::MIN_LAG;
 
+/// A short burst of errors at the start of a phase fails most iterations so far, but must not end the ramp-up.
+const MIN_FAILED_RAMP_UP: Duration = Duration::from_secs(10);
+
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Debug)]
 pub(super) struct Step {
@@ -58,6 +61,7 @@ pub(super) struct Timeline {
 #[derive(Clone, Debug, Default)]
 struct PhaseState {
     name: Option<String>,
+    elapsed: Duration,
     /// Arrivals per second in the last interval before the phase stopped sending.
     rate: Option<f64>,
     is_draining: bool,
@@ -68,13 +72,18 @@ struct PhaseState {
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
-    /// The workflows of the first interval, until an iteration succeeds, or most iterations fail.
-    /// Each has the number of iterations so far.
-    starting_workflows: BTreeMap<String, f64>,
+    /// The workflows of the first interval, until an iteration succeeds, or most iterations have failed.
+    starting_workflows: BTreeMap<String, Iterations>,
     /// The busy clients at the end of the first interval.
     initial_clients: u64,
     requests: InFlight,
     iterations: InFlight,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Iterations {
+    started: f64,
+    failed: f64,
 }
 
 impl PhaseState {
@@ -84,12 +93,13 @@ impl PhaseState {
         interval: &Interval,
         requests: &[Waiting],
     ) -> Vec<StartingWorkflow> {
-        for (workflow, started) in &mut self.starting_workflows {
+        self.elapsed = self.elapsed.saturating_add(interval.length);
+        for (workflow, iterations) in &mut self.starting_workflows {
             let steps = interval
                 .series
                 .iter()
                 .filter(|series| is_step_of(&series.name, workflow));
-            *started += steps
+            iterations.started += steps
                 .map(|series| started_iterations(series) as f64)
                 .sum::<f64>();
         }
@@ -97,7 +107,11 @@ impl PhaseState {
         let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
         // No iteration can think before its first response.
         let may_think = is_thinking || interval.series.iter().all(|series| finished(series) == 0);
-        let total: f64 = self.starting_workflows.values().sum();
+        let total: f64 = self
+            .starting_workflows
+            .values()
+            .map(|iterations| iterations.started)
+            .sum();
         let unfinished_share = (interval.in_flight as f64 / total).min(1.0);
         // A few clients of a closed loop may be between two iterations.
         let is_open_loop = !self.is_draining
@@ -105,15 +119,21 @@ impl PhaseState {
         let ramping_up = self
             .starting_workflows
             .iter()
-            .filter(|(_, started)| may_think && **started * unfinished_share > 0.0)
-            .map(|(workflow, started)| StartingWorkflow {
+            .filter(|(_, iterations)| may_think && iterations.started * unfinished_share > 0.0)
+            .map(|(workflow, iterations)| StartingWorkflow {
                 name: workflow.clone(),
-                clients: started * unfinished_share,
+                clients: iterations.started * unfinished_share,
                 is_open_loop,
             })
             .collect();
         for workflow in &interval.workflows {
-            if workflow.succeeded > 0 || workflow.failed > workflow.sent / 2 {
+            let Some(iterations) = self.starting_workflows.get_mut(&workflow.name) else {
+                continue;
+            };
+            iterations.failed += workflow.failed as f64;
+            let has_failed =
+                self.elapsed >= MIN_FAILED_RAMP_UP && iterations.failed > iterations.started / 2.0;
+            if workflow.succeeded > 0 || has_failed {
                 self.starting_workflows.remove(&workflow.name);
             }
         }
@@ -138,7 +158,7 @@ impl Timeline {
                 starting_workflows: interval
                     .workflows
                     .iter()
-                    .map(|workflow| (workflow.name.clone(), 0.0))
+                    .map(|workflow| (workflow.name.clone(), Iterations::default()))
                     .collect(),
                 initial_clients: interval.in_flight,
                 ..PhaseState::default()

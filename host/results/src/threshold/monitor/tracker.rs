@@ -35,6 +35,8 @@ pub(super) struct WindowResult {
     /// The number of requests that count although they have no response yet.
     stalled: u64,
     includes_ramp_up: bool,
+    /// True if this or another window includes a ramp-up.
+    load_has_ramp_up: bool,
     /// True if another window has a different value.
     is_distinct: bool,
 }
@@ -85,8 +87,12 @@ impl WindowResult {
         let mut threshold = self.evaluation.to_threshold();
         let [start, end] = [self.start, self.end].map(|time| time.as_secs_f64());
         let period = format!("from {start:.1} s to {end:.1} s of the load");
+        let scope = match self.load_has_ramp_up && !self.includes_ramp_up {
+            true => " after the ramp-up of a workflow",
+            false => "",
+        };
         let worst_window = format!(
-            "the worst window of threshold `{}` was {period}",
+            "the worst window of threshold `{}`{scope} was {period}",
             threshold.expression
         );
         let note = |message| Finding::info(code::THRESHOLD_WINDOW, message);
@@ -190,7 +196,6 @@ impl Tracker {
         let spec = &self.spec;
         self.waiting = waiting;
         self.tolerance = step.tolerance;
-        let is_disturbed = self.is_disturbed(&series, &counters);
         let is_on_counts =
             spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors();
         if is_on_counts && !spec.is_min_throughput() {
@@ -218,37 +223,29 @@ impl Tracker {
             not_yet_due: 0.0,
             uncertain_credit: 0.0,
             reveals_backlog: step.reveals_backlog,
+            ends_with_requests: !self.waiting.is_empty(),
             series,
             counters,
         };
         let slices = match &mut self.ramp_up {
-            Some(ramp_up) => ramp_up.push(slice, interval, step, is_disturbed),
+            Some(ramp_up) => ramp_up.push(slice, interval, step, &self.waiting),
             None => vec![slice],
         };
         let failure = self.add_all(slices)?;
         Some((failure, step.end))
     }
 
-    /// True if requests have stalled or been dropped, or if significantly more than a tenth have failed.
-    fn is_disturbed(&self, series: &Series, counters: &Counters) -> bool {
-        let tenth = finished(series) as f64 / 10.0;
-        series.failed as f64 > tenth + 3.0 * tenth.sqrt()
-            || counters
-                .get(counter::DROPPED)
-                .is_some_and(|count| *count > 0)
-            || self.waiting.iter().any(|waiting| !waiting.age.is_zero())
-    }
-
+    /// Returns the latest failure that should abort the load, because it names the worst window so far.
     fn add_all(&mut self, slices: Vec<Slice>) -> Option<Threshold> {
         let mut abort = None;
         for slice in slices {
             match self.deferred.take() {
                 Some(mut deferred) => {
                     deferred.append(&slice);
-                    abort = abort.or(self.add(deferred));
+                    abort = self.add(deferred).or(abort);
                 }
                 None if slice.ends_in_pause => self.deferred = Some(slice),
-                None => abort = abort.or(self.add(slice)),
+                None => abort = self.add(slice).or(abort),
             }
         }
         abort
@@ -273,7 +270,7 @@ impl Tracker {
             }
             self.window.clear_pauses();
         }
-        // A window without requests was not idle if arrivals waited for a client.
+        // A window without requests may not have been idle if arrivals waited for a client.
         if slice.reveals_backlog && self.target == Target::AllRequests && !spec.is_upper_bound() {
             self.record_possible_backlog();
         }
@@ -319,11 +316,13 @@ impl Tracker {
             .worst
             .as_ref()
             .is_none_or(|worst| result.is_worse(worst));
-        if let Some(worst) = &mut self.worst
-            && worst.is_skipped() == result.is_skipped()
-        {
-            worst.is_distinct |= worst.evaluation.value() != value;
-            result.is_distinct = worst.is_distinct;
+        if let Some(worst) = &mut self.worst {
+            worst.load_has_ramp_up |= result.includes_ramp_up;
+            result.load_has_ramp_up = worst.load_has_ramp_up;
+            if worst.is_skipped() == result.is_skipped() {
+                worst.is_distinct |= worst.evaluation.value() != value;
+                result.is_distinct = worst.is_distinct;
+            }
         }
         if is_worst && spec.options.window.is_some() {
             self.worst = Some(result.clone());
@@ -418,6 +417,7 @@ impl Tracker {
             end: sum.end,
             stalled,
             includes_ramp_up: sum.not_yet_due > 0.0,
+            load_has_ramp_up: sum.not_yet_due > 0.0,
             is_distinct: false,
         };
         Some((result, sum))
@@ -452,7 +452,7 @@ impl Tracker {
             .get(counter::SCHEDULED)
             .is_some_and(|count| *count > 0);
         let series = &window.series;
-        let has_requests = series.sent > 0 || finished(series) > 0 || !self.waiting.is_empty();
+        let has_requests = series.sent > 0 || finished(series) > 0 || window.ends_with_requests;
         // A held watch has no traffic other than its events.
         !(has_requests
             || self.spec.is_on(counter::WATCH_EVENTS)

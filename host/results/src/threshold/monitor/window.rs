@@ -26,6 +26,8 @@ pub(super) struct Slice {
     pub(super) uncertain_credit: f64,
     /// See [`Step::reveals_backlog`](super::timeline::Step::reveals_backlog).
     pub(super) reveals_backlog: bool,
+    /// True if requests of the target were in flight at the end.
+    pub(super) ends_with_requests: bool,
     pub(super) series: Series,
     /// The counters of the whole load.
     pub(super) counters: Counters,
@@ -38,6 +40,7 @@ impl Slice {
         self.phase_starts += next.phase_starts;
         self.pause = self.pause.max(next.pause);
         self.ends_in_pause = next.ends_in_pause;
+        self.ends_with_requests = next.ends_with_requests;
         self.not_yet_due += next.not_yet_due;
         self.uncertain_credit += next.uncertain_credit;
         self.series.merge(&next.series);

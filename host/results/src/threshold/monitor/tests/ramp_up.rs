@@ -59,7 +59,7 @@ fn healthy_load_passes() {
 }
 
 #[test]
-fn constant_latency_is_no_stall() {
+fn constant_latency_is_not_a_stall() {
     assert_passes(true, |load| {
         for interval in load.iter_mut() {
             for step in &mut interval.series {
@@ -90,7 +90,7 @@ fn short_stall_of_an_open_loop_fails() {
 }
 
 #[test]
-fn burst_at_the_end_of_an_interval_is_no_stall() {
+fn burst_at_the_end_of_an_interval_is_not_a_stall() {
     assert_passes(true, |load| delay_first_steps(load, 90, 1));
 }
 
@@ -143,13 +143,13 @@ fn rate_that_is_never_reached_fails() {
 }
 
 #[test]
-fn stall_aborts_before_the_ramp_up_ends() {
+fn partial_stall_aborts_after_the_reference_period() {
     let mut load = load();
     load[0].series[READS].succeeded = 50;
     load[1].series.remove(READS);
     assert_eq!(
         aborted_after("request_throughput > 290 over 2s abort", &[load]),
-        Some(2)
+        Some(7)
     );
 }
 
@@ -308,13 +308,14 @@ fn window_is_not_idle_while_arrivals_wait_for_thinking_clients() {
         let mut load = [healthy(2), idle(2), healthy(2)].concat();
         (load[3].in_flight, load[4].in_flight) = (thinking, 100);
         load[4].counters.insert(counter::SCHEDULED, 300);
+        load[4].series[0].succeeded -= 1;
         let result = result("achieved_rate > 40 over 2s", &[load]);
         assert_eq!((result.passed, result.measured.is_some()), (passes, passes));
     }
 }
 
 #[test]
-fn latency_of_several_intervals_is_no_outage() {
+fn latency_of_several_intervals_is_not_an_outage() {
     let mut load = load();
     load.truncate(5);
     load[0].in_flight = 100;

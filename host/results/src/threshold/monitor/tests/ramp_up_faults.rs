@@ -1,0 +1,175 @@
+//! The same fault during and after the ramp-up of a workflow, in a model of three API servers.
+
+use super::*;
+
+const STEPS: usize = 3;
+const REPLICAS: usize = 3;
+const LOAD_MS: usize = 60_000;
+const THINK_MS: usize = 5_000;
+/// 20 iterations, and thus 60 requests, per second.
+const ARRIVAL_MS: usize = 50;
+const LATENCY_MS: usize = 2;
+const AFTER_RAMP_UP_MS: usize = 20_000;
+const WINDOWS: [(&str, &str); 3] = [
+    ("request_throughput", "2s"),
+    ("request_throughput", "5s"),
+    ("achieved_rate", "5s"),
+];
+
+#[derive(Clone, Copy, Debug)]
+enum Effect {
+    Stall,
+    Errors,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Fault {
+    effect: Effect,
+    replicas: usize,
+    start_ms: usize,
+    length_ms: usize,
+}
+
+impl Fault {
+    fn all() -> Vec<Self> {
+        let mut faults = Vec::new();
+        for effect in [Effect::Stall, Effect::Errors] {
+            for replicas in [1, REPLICAS] {
+                for start_ms in [1_200, 4_500, 8_900] {
+                    faults.extend([2_000, 4_000, 12_000].map(|length_ms| Self {
+                        effect,
+                        replicas,
+                        start_ms,
+                        length_ms,
+                    }));
+                }
+            }
+        }
+        faults
+    }
+
+    /// Returns when the response arrives, and whether it is an error.
+    fn respond(self, replica: usize, sent_ms: usize) -> (usize, bool) {
+        let period = self.start_ms..self.start_ms + self.length_ms;
+        let is_affected = replica < self.replicas && period.contains(&sent_ms);
+        match self.effect {
+            Effect::Stall if is_affected => (period.end + LATENCY_MS, false),
+            _ => (sent_ms + LATENCY_MS, is_affected),
+        }
+    }
+
+    fn load(self) -> Vec<Interval> {
+        let steps = (0..STEPS).map(|step| Series::empty(&format!("flow/{step}")));
+        let empty = Interval {
+            workflows: vec![Series::empty("flow")],
+            ..interval(steps.collect())
+        };
+        // The second half holds the drain period.
+        let mut load = vec![empty; 2 * LOAD_MS / 1000];
+        for iteration in 0..LOAD_MS / ARRIVAL_MS {
+            self.add_iteration(&mut load, iteration);
+        }
+        load.truncate(LOAD_MS / 1000);
+        load
+    }
+
+    fn add_iteration(self, load: &mut [Interval], iteration: usize) {
+        let count = |counters: &mut Counters, name| *counters.entry(name).or_default() += 1;
+        let mut sent_ms = iteration * ARRIVAL_MS;
+        let first = sent_ms / 1000;
+        load[first].workflows[0].sent += 1;
+        count(&mut load[first].counters, counter::SCHEDULED);
+        for step in 0..STEPS {
+            let sending = &mut load[sent_ms / 1000];
+            sending.series[step].sent += 1;
+            count(&mut sending.counters, counter::SENT);
+            if step > 0 {
+                count(&mut sending.counters, counter::FOLLOW_UP_STEPS);
+                count(&mut sending.series[step].counters, counter::FOLLOW_UP_STEPS);
+            }
+            let (end_ms, has_failed) = self.respond(iteration % REPLICAS, sent_ms);
+            let latency_ms = (end_ms - sent_ms) as u64;
+            let response = Series {
+                sent: 0,
+                ..series("", (!has_failed).into(), has_failed.into(), latency_ms)
+            };
+            let last = end_ms / 1000;
+            load[last].series[step].merge(&response);
+            if has_failed || step == STEPS - 1 {
+                load[last].workflows[0].merge(&response);
+                for interval in &mut load[first..last] {
+                    interval.in_flight += 1;
+                }
+                return;
+            }
+            sent_ms = end_ms + THINK_MS;
+        }
+    }
+}
+
+fn decision(result: &Threshold) -> Decision {
+    match (result.passed, result.measured) {
+        (true, _) => Decision::Pass,
+        (false, None) => Decision::Inconclusive,
+        (false, Some(_)) => Decision::Fail,
+    }
+}
+
+/// The credit is an estimate, so the limits are a tenth of the full rate away from the rate that the later fault leaves.
+#[test]
+fn result_does_not_contradict_that_of_a_later_fault() {
+    let mut violations = Vec::new();
+    for fault in Fault::all() {
+        let later = Fault {
+            start_ms: fault.start_ms + AFTER_RAMP_UP_MS,
+            ..fault
+        };
+        let (load, later_load) = ([fault.load()], [later.load()]);
+        for (rate, window) in WINDOWS {
+            let threshold = |limit: f64| format!("{rate} >= {} over {window}", limit.max(0.0));
+            let lowest = result(&threshold(0.0), &later_load).measured.unwrap();
+            for (limit, wrong) in [
+                (lowest - 6.0, Decision::Fail),
+                (lowest + 6.0, Decision::Pass),
+            ] {
+                let result = result(&threshold(limit), &load);
+                if decision(&result) == wrong {
+                    violations.push(format!("{fault:?}: {result:?}"));
+                }
+            }
+        }
+    }
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+#[test]
+fn abort_does_not_change_the_result() {
+    for fault in Fault::all() {
+        let load = [fault.load()];
+        for (rate, window) in WINDOWS {
+            for limit in [10, 30, 50] {
+                let [without, with] = ["", " abort"].map(|option| {
+                    result(&format!("{rate} > {limit} over {window}{option}"), &load)
+                });
+                assert_eq!(decision(&with), decision(&without), "{fault:?}: {with:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn outage_aborts_after_one_window() {
+    for effect in [Effect::Stall, Effect::Errors] {
+        let fault = Fault {
+            effect,
+            replicas: REPLICAS,
+            start_ms: 2_200,
+            length_ms: 30_000,
+        };
+        let (report, aborted) = run("request_throughput > 30 over 5s abort", &[fault.load()]);
+        assert_eq!(
+            (report.thresholds[0].measured, aborted),
+            (Some(0.0), Some(8))
+        );
+    }
+}
