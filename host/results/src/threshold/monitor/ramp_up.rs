@@ -24,7 +24,7 @@ const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
 const MAX_DELAYED_SHARE: f64 = 0.5;
 
 /// The requests of one workflow in one or more intervals.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Work {
     seconds: f64,
     /// Requests or bytes, whichever the rate counts.
@@ -35,8 +35,8 @@ struct Work {
     sent: f64,
     succeeded: f64,
     failed: f64,
-    /// The sum of the service times.
-    service_seconds: f64,
+    /// For each step with a successful request: the number of those, and the sum of their service times.
+    service: BTreeMap<String, (f64, f64)>,
     /// The requests without a response at the end.
     in_flight: f64,
 }
@@ -58,7 +58,11 @@ impl Work {
         self.sent += next.sent;
         self.succeeded += next.succeeded;
         self.failed += next.failed;
-        self.service_seconds += next.service_seconds;
+        for (step, (count, seconds)) in &next.service {
+            let (total_count, total_seconds) = self.service.entry(step.clone()).or_default();
+            *total_count += count;
+            *total_seconds += seconds;
+        }
         self.in_flight = next.in_flight;
     }
 
@@ -88,10 +92,25 @@ impl Work {
         with_poisson_margin(self.started_iterations.max(1.0))
     }
 
-    /// The sum of the service times beyond the usual latency.
+    fn service_seconds(&self) -> f64 {
+        self.service.values().map(|(_, seconds)| seconds).sum()
+    }
+
+    /// The mean service time of a step, or of all steps if that step has no successful request.
+    fn latency(&self, step: &str) -> f64 {
+        match self.service.get(step) {
+            Some((count, seconds)) => seconds / count,
+            None => self.service_seconds() / self.succeeded.max(1.0),
+        }
+    }
+
+    /// The sum of the service times beyond the usual latency of each step.
     fn lost_seconds(&self, reference: &Self) -> f64 {
-        let usual_latency = reference.service_seconds / reference.succeeded.max(1.0);
-        (self.service_seconds - self.succeeded * usual_latency).max(0.0)
+        let usual = self
+            .service
+            .iter()
+            .map(|(step, (count, _))| count * reference.latency(step));
+        (self.service_seconds() - usual.sum::<f64>()).max(0.0)
     }
 
     /// The share of the rate that was lost to clients that waited for slow responses.
@@ -107,7 +126,7 @@ impl Work {
 
     /// The mean number of requests in flight, by Little's law.
     fn concurrency(&self) -> f64 {
-        self.service_seconds / self.seconds
+        self.service_seconds() / self.seconds
     }
 
     /// The requests that a stall has moved into the next interval.
@@ -115,10 +134,13 @@ impl Work {
         (self.in_flight - with_poisson_margin(usual_concurrency).ceil().max(1.0)).max(0.0)
     }
 
-    /// How many more responses one of each step per arrival would have produced, as a share of the actual responses.
-    fn missing_steps_share(&self) -> f64 {
-        let responses = self.sent.min(self.succeeded + self.failed).max(1.0);
-        (self.started_iterations * self.steps / responses - 1.0).max(0.0)
+    /// The requests that are missing from a full set of steps per arrival, relative to those that the rate counts.
+    fn missing_steps_share(&self, counts_sent_requests: bool) -> f64 {
+        let counted = match counts_sent_requests {
+            true => self.sent,
+            false => self.sent.min(self.succeeded + self.failed),
+        };
+        (self.started_iterations * self.steps / counted.max(1.0) - 1.0).max(0.0)
     }
 }
 
@@ -153,8 +175,8 @@ impl Workflow {
     /// Replaces the reference period if the phase ends first. The steps of the latest interval may cover only a part of
     /// it, so an open loop counts each of them once per arrival.
     fn latest_work(&self) -> Option<Work> {
-        let mut intervals = self.ramp_up.iter().rev().map(|(_, work, _)| *work);
-        let mut latest = intervals.next()?;
+        let mut intervals = self.ramp_up.iter().rev().map(|(_, work, _)| work);
+        let mut latest = intervals.next()?.clone();
         if let Some(previous) = intervals
             .next()
             .filter(|_| self.is_open_loop && latest.sent > 0.0)
@@ -167,12 +189,12 @@ impl Workflow {
             .since_first_success()
             .any(|work| work.succeeded == 0.0 && work.in_flight > 0.0)
         {
-            latest.service_seconds = 0.0;
+            latest.service.clear();
         }
         Some(latest)
     }
 
-    /// The intervals of the ramp-up, from the first with a successful request. A high latency may delay that one.
+    /// The intervals of the ramp-up, from the first with a successful request. A high latency may delay that request.
     fn since_first_success(&self) -> impl Iterator<Item = &Work> {
         self.ramp_up
             .iter()
@@ -203,8 +225,8 @@ impl Workflow {
     }
 
     fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool) {
-        let full_rate = (!self.reference.is_empty()).then(|| Work::sum(&self.reference));
-        let Some(reference) = &full_rate.or_else(|| self.latest_work()) else {
+        let measured = (!self.reference.is_empty()).then(|| Work::sum(&self.reference));
+        let Some(reference) = &measured.or_else(|| self.latest_work()) else {
             return;
         };
         let mut intervals = self.ramp_up.iter().map(|(_, work, _)| work);
@@ -216,10 +238,10 @@ impl Workflow {
         let has_stalled = intervals
             .any(|work| work.backlog(concurrency) > MAX_DELAYED_SHARE * work.sent.max(1.0));
         let has_reliable_reference =
-            (full_rate.is_some() || self.ends_at_full_rate(reference)) && !has_stalled;
+            (!self.reference.is_empty() || self.ends_at_full_rate(reference)) && !has_stalled;
         // The reference period lacks the later steps of the iterations that failed or stalled before it.
         let missing_share = match self.is_open_loop && (has_stalled || total.failed > 0.0) {
-            true => reference.missing_steps_share(),
+            true => reference.missing_steps_share(counts_sent_requests),
             false => 0.0,
         };
         let mut so_far = Work::default();
@@ -361,7 +383,8 @@ impl RampUp {
             .saturating_sub(step.tolerance)
             .as_secs_f64();
         self.workflows.retain(|_, workflow| {
-            let has_reference = Work::sum(&workflow.reference).seconds > min_seconds;
+            let seconds: f64 = workflow.reference.iter().map(|work| work.seconds).sum();
+            let has_reference = seconds > min_seconds;
             if has_reference {
                 workflow.add_credit(&mut self.buffered, self.counts_sent_requests);
             }
@@ -413,14 +436,21 @@ fn first_responses_not_yet_due(interval: &Interval, step: &Step) -> f64 {
 }
 
 fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step: &Step) -> Work {
-    let sum = |value: &dyn Fn(&Series) -> f64| {
-        interval
-            .series
-            .iter()
-            .filter(|series| is_step_of(&series.name, workflow))
-            .map(value)
-            .sum()
-    };
+    let steps = interval
+        .series
+        .iter()
+        .filter(|series| is_step_of(&series.name, workflow));
+    let sum = |value: &dyn Fn(&Series) -> f64| steps.clone().map(value).sum();
+    let service = steps
+        .clone()
+        .filter(|series| series.succeeded > 0)
+        .map(|series| {
+            let count = series.succeeded as f64;
+            (
+                series.name.clone(),
+                (count, count * series.service_time.mean() / 1e9),
+            )
+        });
     let waiting = step
         .waiting_requests
         .iter()
@@ -433,7 +463,7 @@ fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step
         sent: sum(&|series| series.sent as f64),
         succeeded: sum(&|series| series.succeeded as f64),
         failed: sum(&|series| series.failed as f64),
-        service_seconds: sum(&|series| series.succeeded as f64 * series.service_time.mean() / 1e9),
+        service: service.collect(),
         in_flight: waiting.map(|waiting| waiting.count as f64).sum(),
     }
 }

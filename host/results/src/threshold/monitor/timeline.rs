@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use kperf_engine::phase_result::{Counters, Interval, counter};
+use kperf_engine::phase_result::{Counters, Interval, Series, counter};
 
 use super::{
     in_flight::{InFlight, Waiting},
@@ -72,7 +72,7 @@ struct PhaseState {
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
-    /// The workflows of the first interval, until an iteration succeeds, or most iterations have failed.
+    /// The workflows of the first interval, until an iteration succeeds, or it is clear that most will not.
     starting_workflows: BTreeMap<String, Iterations>,
     /// The busy clients at the end of the first interval.
     initial_clients: u64,
@@ -133,12 +133,28 @@ impl PhaseState {
             iterations.failed += workflow.failed as f64;
             let has_failed =
                 self.elapsed >= MIN_FAILED_RAMP_UP && iterations.failed > iterations.started / 2.0;
-            if workflow.succeeded > 0 || has_failed {
+            if workflow.succeeded > 0 || has_failed || fails_at_later_step(workflow, interval) {
                 self.starting_workflows.remove(&workflow.name);
             }
         }
         ramping_up
     }
+}
+
+/// True if most iterations fail at one step, so that its successors will not become due. Errors that also affect the
+/// first step do not count, because they indicate a fault of the server.
+fn fails_at_later_step(workflow: &Series, interval: &Interval) -> bool {
+    let steps = interval
+        .series
+        .iter()
+        .filter(|series| is_step_of(&series.name, &workflow.name));
+    let first_step = steps.clone().find(|series| started_iterations(series) > 0);
+    let error_ratio = first_step.map_or(0.0, |series| {
+        series.failed as f64 / finished(series).max(1) as f64
+    });
+    let responses = steps.map(|series| finished(series) as f64);
+    let server_errors = error_ratio * responses.clone().sum::<f64>();
+    workflow.failed as f64 - server_errors > responses.fold(0.0, f64::max) / 2.0
 }
 
 impl Timeline {

@@ -328,3 +328,26 @@ fn latency_of_several_intervals_is_not_an_outage() {
     }
     assert!(result("achieved_rate > 240 over 2s", &[load]).passed);
 }
+
+#[test]
+fn slow_first_step_is_not_a_stall() {
+    assert_passes(true, |load| {
+        for interval in load.iter_mut() {
+            interval.series[FIRST_STEP] = series("flow/get", 100, 0, 800);
+        }
+        load[0].series[FIRST_STEP].succeeded = 20;
+    });
+}
+
+#[test]
+fn ramp_up_ends_although_the_last_check_always_fails() {
+    let mut load = load();
+    for interval in &mut load[4..] {
+        interval.workflows[0] = series("flow", 0, 100, 4000);
+    }
+    let threshold = "achieved_rate > 290 over 2s";
+    assert!(result(threshold, &[load.clone()]).passed);
+    load[7].series.remove(LAST_STEP);
+    let result = result(threshold, &[load]);
+    assert_eq!((result.passed, result.measured), (false, Some(250.0)));
+}

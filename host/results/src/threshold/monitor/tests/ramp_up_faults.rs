@@ -173,3 +173,22 @@ fn outage_aborts_after_one_window() {
         );
     }
 }
+
+#[test]
+fn result_is_conclusive_far_from_the_limit() {
+    for start_ms in [200, 2_200, 6_200] {
+        let fault = Fault {
+            effect: Effect::Errors,
+            replicas: REPLICAS,
+            start_ms,
+            length_ms: 1_000,
+        };
+        for (limit, expected) in [(30, Decision::Pass), (55, Decision::Fail)] {
+            let result = result(
+                &format!("request_throughput > {limit} over 5s"),
+                &[fault.load()],
+            );
+            assert_eq!(decision(&result), expected, "{fault:?}: {result:?}");
+        }
+    }
+}
