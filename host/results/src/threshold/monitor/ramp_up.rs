@@ -8,13 +8,16 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::{Interval, Series};
 
+use self::work::{Work, measure};
 use super::{
     in_flight::Waiting,
-    target::{finished, is_step_of, started_iterations},
+    target::{finished, is_step_of},
     timeline::Step,
     window::Slice,
 };
 use crate::{estimate::MIN_LAG, names::metric, threshold::ThresholdSpec};
+
+mod work;
 
 /// The reference period is one window, up to this length.
 const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(60);
@@ -22,132 +25,6 @@ const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
 /// A backlog of more than this share of an interval's requests also distorts the reference period, so the credit cannot
 /// make a threshold pass.
 const MAX_DELAYED_SHARE: f64 = 0.5;
-
-/// The requests of one workflow in one or more intervals.
-#[derive(Clone, Debug, Default)]
-struct Work {
-    seconds: f64,
-    /// Requests or bytes, whichever the rate counts.
-    amount: f64,
-    started_iterations: f64,
-    /// The number of different steps that were sent in one interval.
-    steps: f64,
-    sent: f64,
-    succeeded: f64,
-    failed: f64,
-    /// For each step with a successful request: the number of those, and the sum of their service times.
-    service: BTreeMap<String, (f64, f64)>,
-    /// The requests without a response at the end.
-    in_flight: f64,
-}
-
-impl Work {
-    fn sum<'a>(intervals: impl IntoIterator<Item = &'a Self>) -> Self {
-        let mut sum = Self::default();
-        for work in intervals {
-            sum.append(work);
-        }
-        sum
-    }
-
-    fn append(&mut self, next: &Self) {
-        self.seconds += next.seconds;
-        self.amount += next.amount;
-        self.started_iterations += next.started_iterations;
-        self.steps = self.steps.max(next.steps);
-        self.sent += next.sent;
-        self.succeeded += next.succeeded;
-        self.failed += next.failed;
-        for (step, (count, seconds)) in &next.service {
-            let (total_count, total_seconds) = self.service.entry(step.clone()).or_default();
-            *total_count += count;
-            *total_seconds += seconds;
-        }
-        self.in_flight = next.in_flight;
-    }
-
-    /// The rate of the reference period, unless clearly fewer iterations have started, as in a rising stage.
-    fn expected_rate(&self, reference: &Self) -> f64 {
-        let rate = reference.amount / reference.seconds;
-        if reference.started_iterations == 0.0 {
-            return rate;
-        }
-        let requests_per_iteration =
-            (reference.sent / reference.started_iterations).max(reference.steps);
-        let max_requests = self.max_arrivals() * requests_per_iteration;
-        rate.min(max_requests * reference.amount / reference.sent / self.seconds)
-    }
-
-    /// If an open loop has clearly fewer arrivals than in the reference period, returns the bounds of the expected amount.
-    /// The lower bound assumes a planned dip, and the upper bound a random one.
-    fn amount_in_dip(&self, reference: &Self) -> Option<(f64, f64)> {
-        let rate = self.expected_rate(reference);
-        let highest = rate * self.seconds;
-        let lowest = highest * self.started_iterations / self.max_arrivals();
-        (rate < reference.amount / reference.seconds)
-            .then_some((lowest.max(self.amount), highest.max(self.amount)))
-    }
-
-    fn max_arrivals(&self) -> f64 {
-        with_poisson_margin(self.started_iterations.max(1.0))
-    }
-
-    fn service_seconds(&self) -> f64 {
-        self.service.values().map(|(_, seconds)| seconds).sum()
-    }
-
-    /// The mean service time of a step, or of all steps if that step has no successful request.
-    fn latency(&self, step: &str) -> f64 {
-        match self.service.get(step) {
-            Some((count, seconds)) => seconds / count,
-            None => self.service_seconds() / self.succeeded.max(1.0),
-        }
-    }
-
-    /// The sum of the service times beyond the usual latency of each step.
-    fn lost_seconds(&self, reference: &Self) -> f64 {
-        let usual = self
-            .service
-            .iter()
-            .map(|(step, (count, _))| count * reference.latency(step));
-        (self.service_seconds() - usual.sum::<f64>()).max(0.0)
-    }
-
-    /// The share of the rate that was lost to clients that waited for slow responses.
-    fn waiting_share(&self, reference: &Self, clients: f64) -> f64 {
-        self.lost_seconds(reference) / (clients * self.seconds)
-    }
-
-    /// The share of the requests that failed, beyond the usual share.
-    fn failed_share(&self, reference: &Self) -> f64 {
-        let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
-        (error_ratio(self) - error_ratio(reference)).max(0.0)
-    }
-
-    /// The mean number of requests in flight, by Little's law.
-    fn concurrency(&self) -> f64 {
-        self.service_seconds() / self.seconds
-    }
-
-    /// The requests that a stall has moved into the next interval.
-    fn backlog(&self, usual_concurrency: f64) -> f64 {
-        (self.in_flight - with_poisson_margin(usual_concurrency).ceil().max(1.0)).max(0.0)
-    }
-
-    /// The requests that are missing from a full set of steps per arrival, relative to those that the rate counts.
-    fn missing_steps_share(&self, counts_sent_requests: bool) -> f64 {
-        let counted = match counts_sent_requests {
-            true => self.sent,
-            false => self.sent.min(self.succeeded + self.failed),
-        };
-        (self.started_iterations * self.steps / counted.max(1.0) - 1.0).max(0.0)
-    }
-}
-
-/// Adds two standard deviations to a random count.
-fn with_poisson_margin(count: f64) -> f64 {
-    count + 2.0 * count.sqrt()
-}
 
 #[derive(Clone, Debug, Default)]
 struct Workflow {
@@ -433,39 +310,6 @@ fn first_responses_not_yet_due(interval: &Interval, step: &Step) -> f64 {
             (series.sent as f64 * share).min(series.sent.saturating_sub(finished(series)) as f64)
         })
         .sum()
-}
-
-fn measure(workflow: &str, amount: fn(&Series) -> u64, interval: &Interval, step: &Step) -> Work {
-    let steps = interval
-        .series
-        .iter()
-        .filter(|series| is_step_of(&series.name, workflow));
-    let sum = |value: &dyn Fn(&Series) -> f64| steps.clone().map(value).sum();
-    let service = steps
-        .clone()
-        .filter(|series| series.succeeded > 0)
-        .map(|series| {
-            let count = series.succeeded as f64;
-            (
-                series.name.clone(),
-                (count, count * series.service_time.mean() / 1e9),
-            )
-        });
-    let waiting = step
-        .waiting_requests
-        .iter()
-        .filter(|waiting| is_step_of(&waiting.name, workflow));
-    Work {
-        seconds: interval.length.as_secs_f64(),
-        amount: sum(&|series| amount(series) as f64),
-        started_iterations: sum(&|series| started_iterations(series) as f64),
-        steps: sum(&|series| f64::from(series.sent > 0)),
-        sent: sum(&|series| series.sent as f64),
-        succeeded: sum(&|series| series.succeeded as f64),
-        failed: sum(&|series| series.failed as f64),
-        service: service.collect(),
-        in_flight: waiting.map(|waiting| waiting.count as f64).sum(),
-    }
 }
 
 /// Returns the window as if all steps had been due. A threshold reads only the count that its credit refers to.
