@@ -11,11 +11,7 @@ use kperf_engine::{
     phase_result::{Counters, Interval, Series, counter},
 };
 use kperf_report::{self as report, Report, Threshold};
-use run_result::{
-    names::metric,
-    rates::{has_workflows, is_concurrent},
-    workflow::NAME_LABEL,
-};
+use run_result::{rates::is_concurrent, workflow::Workflow};
 
 use super::{Monitor, target::is_step_of};
 use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
@@ -170,28 +166,26 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
     let Some(phase) = report
         .phases
         .iter()
-        .find(|phase| phase.name == stored.phase && has_workflows(phase))
+        .find(|phase| phase.name == stored.phase)
     else {
         return Vec::new();
     };
     let elapsed = Duration::from_micros(stored.start_unix_us.saturating_sub(phase.start_unix_us))
         + Duration::from_nanos(stored.length_ns);
-    report
-        .distributions
+    Workflow::from_metrics(&phase.metrics)
         .iter()
-        .filter(|latency| latency.name == metric::WORKFLOW)
-        .filter_map(|latency| {
+        .filter_map(|workflow| {
+            let (name, latency) = (&workflow.name, workflow.latency(report)?);
             // Another phase may have a faster workflow with the same name.
-            let name = latency.label(NAME_LABEL)?;
             let last_step = phase
                 .series
                 .iter()
                 .rfind(|series| series.sent > 0 && is_step_of(&series.name, name))?;
-            let has_last_step = stored.series.iter().any(|series| {
-                series.name == last_step.name && (series.succeeded > 0 || series.failed > 0)
-            });
-            let has_finished =
-                has_last_step && elapsed >= Duration::from_nanos(latency.times.min_ns);
+            let has_last_step = stored
+                .series
+                .iter()
+                .any(|series| series.name == last_step.name && series.succeeded > 0);
+            let has_finished = has_last_step && elapsed >= Duration::from_nanos(latency.min_ns);
             let steps = stored
                 .series
                 .iter()
@@ -201,7 +195,7 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
                 .fold(0, u64::saturating_add);
             Some(Series {
                 // The retry of a failed step may have succeeded.
-                failed: failed_steps.min(latency.missing),
+                failed: failed_steps.min(workflow.failed()),
                 succeeded: has_finished.into(),
                 ..Series::empty(name)
             })

@@ -1,6 +1,7 @@
 //! The same fault during and after the ramp-up of a workflow, in a model of three API servers.
 
 use super::*;
+use crate::workflow_results;
 
 const STEPS: usize = 3;
 const REPLICAS: usize = 3;
@@ -70,6 +71,9 @@ impl Fault {
             self.add_iteration(&mut load, iteration);
         }
         load.truncate(LOAD_MS / 1000);
+        for (second, interval) in (0..).zip(&mut load) {
+            interval.start += SECOND * second;
+        }
         load
     }
 
@@ -189,6 +193,51 @@ fn result_is_conclusive_far_from_the_limit() {
                 &[fault.load()],
             );
             assert_eq!(decision(&result), expected, "{fault:?}: {result:?}");
+        }
+    }
+}
+
+fn stored_report(load: &[Interval]) -> Report {
+    let mut total = load[0].clone();
+    for interval in &load[1..] {
+        total.workflows[0].merge(&interval.workflows[0]);
+        for (sum, step) in total.series.iter_mut().zip(&interval.series) {
+            sum.merge(step);
+        }
+    }
+    let phase = kperf_report::Phase {
+        name: total.phase,
+        series: total.series.iter().map(report_builder::series).collect(),
+        metrics: workflow_results::metrics(&total.workflows),
+        ..Default::default()
+    };
+    Report {
+        phases: vec![phase],
+        distributions: workflow_results::distributions(&total.workflows),
+        intervals: load.iter().map(report_builder::interval).collect(),
+        ..Report::default()
+    }
+}
+
+#[test]
+fn stored_report_has_the_live_result() {
+    for fault in Fault::all() {
+        let load = [fault.load()];
+        let mut report = stored_report(&load[0]);
+        for (rate, window) in WINDOWS {
+            for limit in [10, 30, 50] {
+                let threshold = format!("{rate} > {limit} over {window}");
+                let stored = evaluate_stored_intervals(
+                    &mut report,
+                    &ThresholdSpec::parse(&threshold).unwrap(),
+                );
+                let live = result(&threshold, &load);
+                assert_eq!(
+                    decision(&stored),
+                    decision(&live),
+                    "{fault:?}: {stored:?}, {live:?}"
+                );
+            }
         }
     }
 }
