@@ -24,6 +24,7 @@ use super::{SeriesKind, ThresholdSpec};
 use crate::{estimate::Decision, names::code};
 
 mod concurrent_loads;
+mod first_iterations;
 mod in_flight;
 mod objects;
 mod ramp_up;

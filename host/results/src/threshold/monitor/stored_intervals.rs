@@ -186,21 +186,22 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
                 .iter()
                 .any(|series| series.name == last_step.name && series.succeeded > 0);
             let has_finished = has_last_step && elapsed >= Duration::from_nanos(latency.min_ns);
-            let steps = stored
-                .series
-                .iter()
-                .filter(|series| is_step_of(&series.name, name));
-            let failed_steps = steps
-                .map(|series| series.failed)
-                .fold(0, u64::saturating_add);
+            // The retry of a failed step may have succeeded.
+            let fatal_share = workflow.failed() as f64 / failed_steps(&phase.series, name).max(1.0);
             Some(Series {
-                // The retry of a failed step may have succeeded.
-                failed: failed_steps.min(workflow.failed()),
+                failed: (failed_steps(&stored.series, name) * fatal_share.min(1.0)).round() as u64,
                 succeeded: has_finished.into(),
                 ..Series::empty(name)
             })
         })
         .collect()
+}
+
+fn failed_steps(series: &[report::Series], workflow: &str) -> f64 {
+    let steps = series
+        .iter()
+        .filter(|series| is_step_of(&series.name, workflow));
+    steps.map(|series| series.failed as f64).sum()
 }
 
 fn interval(stored: &report::Interval, report: &Report) -> Interval {

@@ -5,16 +5,14 @@ use std::{
     time::Duration,
 };
 
-use kperf_engine::phase_result::{Counters, Interval, Series, counter};
+use kperf_engine::phase_result::{Counters, Interval, counter};
 
 use super::{
+    first_iterations::FirstIterations,
     in_flight::{InFlight, Waiting},
-    target::{finished, is_step_of, started_iterations},
+    target::finished,
 };
 use crate::estimate::MIN_LAG;
-
-/// A short burst of errors at the start of a phase fails most iterations so far, but must not end the ramp-up.
-const MIN_FAILED_RAMP_UP: Duration = Duration::from_secs(10);
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Debug)]
@@ -61,7 +59,6 @@ pub(super) struct Timeline {
 #[derive(Clone, Debug, Default)]
 struct PhaseState {
     name: Option<String>,
-    elapsed: Duration,
     /// Arrivals per second in the last interval before the phase stopped sending.
     rate: Option<f64>,
     is_draining: bool,
@@ -72,18 +69,12 @@ struct PhaseState {
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
-    /// The workflows of the first interval, until an iteration succeeds, or it is clear that most will not.
-    starting_workflows: BTreeMap<String, Iterations>,
+    /// The workflows of the first interval, until their ramp-up ends.
+    starting_workflows: BTreeMap<String, FirstIterations>,
     /// The busy clients at the end of the first interval.
     initial_clients: u64,
     requests: InFlight,
     iterations: InFlight,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Iterations {
-    started: f64,
-    failed: f64,
 }
 
 impl PhaseState {
@@ -93,15 +84,8 @@ impl PhaseState {
         interval: &Interval,
         requests: &[Waiting],
     ) -> Vec<StartingWorkflow> {
-        self.elapsed = self.elapsed.saturating_add(interval.length);
         for (workflow, iterations) in &mut self.starting_workflows {
-            let steps = interval
-                .series
-                .iter()
-                .filter(|series| is_step_of(&series.name, workflow));
-            iterations.started += steps
-                .map(|series| started_iterations(series) as f64)
-                .sum::<f64>();
+            iterations.observe(workflow, interval);
         }
         let counts = requests.iter().map(|waiting| waiting.count);
         let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
@@ -126,35 +110,10 @@ impl PhaseState {
                 is_open_loop,
             })
             .collect();
-        for workflow in &interval.workflows {
-            let Some(iterations) = self.starting_workflows.get_mut(&workflow.name) else {
-                continue;
-            };
-            iterations.failed += workflow.failed as f64;
-            let has_failed =
-                self.elapsed >= MIN_FAILED_RAMP_UP && iterations.failed > iterations.started / 2.0;
-            if workflow.succeeded > 0 || has_failed || fails_at_later_step(workflow, interval) {
-                self.starting_workflows.remove(&workflow.name);
-            }
-        }
+        self.starting_workflows
+            .retain(|_, iterations| !iterations.has_ended);
         ramping_up
     }
-}
-
-/// True if most iterations fail at one step, so that its successors will not become due. Errors that also affect the
-/// first step do not count, because they indicate a fault of the server.
-fn fails_at_later_step(workflow: &Series, interval: &Interval) -> bool {
-    let steps = interval
-        .series
-        .iter()
-        .filter(|series| is_step_of(&series.name, &workflow.name));
-    let first_step = steps.clone().find(|series| started_iterations(series) > 0);
-    let error_ratio = first_step.map_or(0.0, |series| {
-        series.failed as f64 / finished(series).max(1) as f64
-    });
-    let responses = steps.map(|series| finished(series) as f64);
-    let server_errors = error_ratio * responses.clone().sum::<f64>();
-    workflow.failed as f64 - server_errors > responses.fold(0.0, f64::max) / 2.0
 }
 
 impl Timeline {
@@ -174,7 +133,7 @@ impl Timeline {
                 starting_workflows: interval
                     .workflows
                     .iter()
-                    .map(|workflow| (workflow.name.clone(), Iterations::default()))
+                    .map(|workflow| (workflow.name.clone(), FirstIterations::default()))
                     .collect(),
                 initial_clients: interval.in_flight,
                 ..PhaseState::default()

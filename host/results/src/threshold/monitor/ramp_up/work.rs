@@ -21,7 +21,7 @@ pub(super) struct Work {
     pub(super) sent: f64,
     pub(super) succeeded: f64,
     pub(super) failed: f64,
-    /// For each step with a successful request: the number of those, and the sum of their service times.
+    /// The number of successful requests and the sum of their service times, for each step that has any.
     pub(super) service: BTreeMap<String, (f64, f64)>,
     /// The requests without a response at the end.
     pub(super) in_flight: f64,

@@ -351,3 +351,18 @@ fn ramp_up_ends_although_the_last_check_always_fails() {
     let result = result(threshold, &[load]);
     assert_eq!((result.passed, result.measured), (false, Some(250.0)));
 }
+
+#[test]
+fn brief_errors_of_a_middle_step_do_not_end_the_ramp_up() {
+    let mut load = load();
+    load.splice(0..0, vec![load[0].clone(); 4]);
+    for (second, interval) in load.iter_mut().enumerate() {
+        let failed = if second == 1 { 75 } else { 0 };
+        interval.workflows[0].failed = failed;
+        interval.series.push(Series {
+            counters: Counters::from([(counter::FOLLOW_UP_STEPS, 100)]),
+            ..series("flow/list", 100 - failed, failed, 1)
+        });
+    }
+    assert!(result("request_throughput > 330 over 3s", &[load]).passed);
+}
