@@ -1,76 +1,71 @@
-//! Detects the end of a workflow's ramp-up: an iteration has succeeded, or it is clear that most will not.
+//! Detects the end of a workflow's ramp-up: an iteration has succeeded, or all iterations keep failing.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use kperf_engine::phase_result::{Interval, Series};
+use kperf_engine::phase_result::Interval;
 
-use super::target::{finished, is_step_of, started_iterations};
+use super::target::{is_step_of, started_iterations};
 
 /// A short burst of errors at the start of a phase fails most iterations so far, but must not end the ramp-up.
 const MIN_FAILED_RAMP_UP: Duration = Duration::from_secs(10);
-/// Fewer responses do not show that a step always fails.
-const MIN_RESPONSES: u64 = 3;
+/// Failed iterations per started iteration. Below this ratio, the number of thinking iterations is still growing.
+const MIN_FAILURE_RATIO: f64 = 0.9;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FirstIterations {
-    pub(super) started: f64,
-    pub(super) has_ended: bool,
-    failed: f64,
-    elapsed: Duration,
-    steps: BTreeMap<String, StepHistory>,
+    /// The totals at the end of each interval, from the workflow's first request.
+    history: Vec<Totals>,
+    has_succeeded: bool,
 }
 
-#[derive(Clone, Debug, Default)]
-struct StepHistory {
-    responses: u64,
-    /// True if an iteration is known to have continued after the step.
-    has_passed: bool,
+#[derive(Clone, Copy, Debug, Default)]
+struct Totals {
+    elapsed: Duration,
+    started: f64,
+    failed: f64,
 }
 
 impl FirstIterations {
     pub(super) fn observe(&mut self, name: &str, interval: &Interval) {
-        let steps = Vec::from_iter(
-            interval
-                .series
-                .iter()
-                .filter(|series| is_step_of(&series.name, name)),
-        );
-        let workflow = interval
-            .workflows
+        let mut totals = self.totals();
+        totals.elapsed = totals.elapsed.saturating_add(interval.length);
+        totals.started += interval
+            .series
             .iter()
-            .find(|workflow| workflow.name == name);
-        let failed = workflow.map_or(0, |workflow| workflow.failed);
-        // The request of a step whose check fails counts as successful.
-        let failed_checks = steps
-            .iter()
-            .map(|step| step.failed)
-            .fold(failed, u64::saturating_sub);
-        for step in &steps {
-            self.started += started_iterations(step) as f64;
-            let history = self.steps.entry(step.name.clone()).or_default();
-            history.responses = history.responses.saturating_add(finished(step));
-            history.has_passed |= step.succeeded.div_ceil(2) > failed_checks;
+            .filter(|series| is_step_of(&series.name, name))
+            .map(|step| started_iterations(step) as f64)
+            .sum::<f64>();
+        let mut workflows = interval.workflows.iter();
+        if let Some(workflow) = workflows.find(|workflow| workflow.name == name) {
+            totals.failed += workflow.failed as f64;
+            self.has_succeeded |= workflow.succeeded > 0;
         }
-        self.failed += failed as f64;
-        self.elapsed = self.elapsed.saturating_add(interval.length);
-        let has_failing_step = self
-            .steps
-            .values()
-            .any(|step| !step.has_passed && step.responses >= MIN_RESPONSES);
-        self.has_ended = workflow.is_some_and(|workflow| workflow.succeeded > 0)
-            || has_failing_step && fails_at_later_steps(failed, &steps)
-            || self.elapsed >= MIN_FAILED_RAMP_UP && self.failed > self.started / 2.0;
+        if totals.started > 0.0 {
+            self.history.push(totals);
+        }
     }
-}
 
-/// True if most iterations of an interval failed. Errors that also affect the first step do not count, because they
-/// indicate a fault of the server.
-fn fails_at_later_steps(failed_iterations: u64, steps: &[&Series]) -> bool {
-    let first_step = steps.iter().find(|step| started_iterations(step) > 0);
-    let error_ratio = first_step.map_or(0.0, |step| {
-        step.failed as f64 / finished(step).max(1) as f64
-    });
-    let responses = steps.iter().map(|step| finished(step) as f64);
-    let server_errors = error_ratio * responses.clone().sum::<f64>();
-    failed_iterations as f64 - server_errors > responses.fold(0.0, f64::max) / 2.0
+    pub(super) fn started(&self) -> f64 {
+        self.totals().started
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_succeeded || self.keeps_failing()
+    }
+
+    /// True if most iterations have failed, and the second half of the ramp-up had about as many failures as starts.
+    /// Such a workflow may never succeed, and would postpone every window and abort until the end of its phase.
+    fn keeps_failing(&self) -> bool {
+        let Some(halfway) = self.history.get(self.history.len().saturating_sub(1) / 2) else {
+            return false;
+        };
+        let now = self.totals();
+        now.elapsed >= MIN_FAILED_RAMP_UP
+            && now.failed > now.started / 2.0
+            && now.failed - halfway.failed > MIN_FAILURE_RATIO * (now.started - halfway.started)
+    }
+
+    fn totals(&self) -> Totals {
+        self.history.last().copied().unwrap_or_default()
+    }
 }

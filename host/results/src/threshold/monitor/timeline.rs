@@ -69,7 +69,7 @@ struct PhaseState {
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
-    /// The workflows of the first interval, until their ramp-up ends.
+    /// The workflows whose ramp-up has not ended.
     starting_workflows: BTreeMap<String, FirstIterations>,
     /// The busy clients at the end of the first interval.
     initial_clients: u64,
@@ -84,6 +84,12 @@ impl PhaseState {
         interval: &Interval,
         requests: &[Waiting],
     ) -> Vec<StartingWorkflow> {
+        for workflow in &interval.workflows {
+            if !self.series_names.contains(&workflow.name) {
+                self.starting_workflows
+                    .insert(workflow.name.clone(), FirstIterations::default());
+            }
+        }
         for (workflow, iterations) in &mut self.starting_workflows {
             iterations.observe(workflow, interval);
         }
@@ -94,7 +100,7 @@ impl PhaseState {
         let total: f64 = self
             .starting_workflows
             .values()
-            .map(|iterations| iterations.started)
+            .map(FirstIterations::started)
             .sum();
         let unfinished_share = (interval.in_flight as f64 / total).min(1.0);
         // A few clients of a closed loop may be between two iterations.
@@ -103,15 +109,15 @@ impl PhaseState {
         let ramping_up = self
             .starting_workflows
             .iter()
-            .filter(|(_, iterations)| may_think && iterations.started * unfinished_share > 0.0)
+            .filter(|(_, iterations)| may_think && iterations.started() * unfinished_share > 0.0)
             .map(|(workflow, iterations)| StartingWorkflow {
                 name: workflow.clone(),
-                clients: iterations.started * unfinished_share,
+                clients: iterations.started() * unfinished_share,
                 is_open_loop,
             })
             .collect();
         self.starting_workflows
-            .retain(|_, iterations| !iterations.has_ended);
+            .retain(|_, iterations| !iterations.has_ended());
         ramping_up
     }
 }
@@ -130,11 +136,6 @@ impl Timeline {
         if starts_phase {
             self.phase = PhaseState {
                 name: Some(interval.phase.clone()),
-                starting_workflows: interval
-                    .workflows
-                    .iter()
-                    .map(|workflow| (workflow.name.clone(), FirstIterations::default()))
-                    .collect(),
                 initial_clients: interval.in_flight,
                 ..PhaseState::default()
             };
@@ -172,14 +173,14 @@ impl Timeline {
         let persists = phase.backlog > 1 || interval.length < self.interval / 2;
         phase.carried_pause = if persists { pause } else { own_pause };
 
-        let series = interval.series.iter().chain(&interval.workflows);
-        let names = series.map(|series| series.name.clone());
-        phase.series_names.extend(names);
-
         let start = self.elapsed;
         self.elapsed = start.saturating_add(interval.length);
         let waiting_requests = phase.requests.update(&interval.series, self.elapsed);
         let ramping_up = phase.advance_ramp_up(interval, &waiting_requests);
+        // This marks the interval's workflows as known, so it must follow `advance_ramp_up`.
+        let series = interval.series.iter().chain(&interval.workflows);
+        let names = series.map(|series| series.name.clone());
+        phase.series_names.extend(names);
         Step {
             start,
             end: self.elapsed,

@@ -6,6 +6,13 @@ const READS: usize = 0;
 const FIRST_STEP: usize = 1;
 const LAST_STEP: usize = 2;
 
+fn follow_up(name: &str, succeeded: u64, failed: u64) -> Series {
+    Series {
+        counters: Counters::from([(counter::FOLLOW_UP_STEPS, succeeded + failed)]),
+        ..series(name, succeeded, failed, 1)
+    }
+}
+
 /// 100 reads and 100 iterations per second. An iteration thinks for four seconds between its two steps.
 fn load() -> Vec<Interval> {
     let second = |last_steps| Interval {
@@ -17,10 +24,7 @@ fn load() -> Vec<Interval> {
         ..interval(vec![
             series("get", 100, 0, 1),
             series("flow/get", 100, 0, 1),
-            Series {
-                counters: Counters::from([(counter::FOLLOW_UP_STEPS, last_steps)]),
-                ..series("flow/put", last_steps, 0, 1)
-            },
+            follow_up("flow/put", last_steps, 0),
         ])
     };
     [vec![second(0); 4], vec![second(100); 8]].concat()
@@ -342,27 +346,60 @@ fn slow_first_step_is_not_a_stall() {
 #[test]
 fn ramp_up_ends_although_the_last_check_always_fails() {
     let mut load = load();
+    load.resize(20, load[11].clone());
     for interval in &mut load[4..] {
-        interval.workflows[0] = series("flow", 0, 100, 4000);
+        interval.workflows[0].succeeded = 0;
+        interval.workflows[0].failed = 100;
     }
-    let threshold = "achieved_rate > 290 over 2s";
+    let threshold = "achieved_rate > 290 over 2s abort";
     assert!(result(threshold, &[load.clone()]).passed);
-    load[7].series.remove(LAST_STEP);
-    let result = result(threshold, &[load]);
-    assert_eq!((result.passed, result.measured), (false, Some(250.0)));
+    load[15].series.remove(LAST_STEP);
+    assert_eq!(aborted_after(threshold, &[load]), Some(16));
+}
+
+/// Like [`load`], but with a think time of 12 s.
+fn load_with_long_ramp_up() -> Vec<Interval> {
+    let mut load = load();
+    load.splice(0..0, vec![load[0].clone(); 8]);
+    load
+}
+
+#[test]
+fn frequent_failed_checks_do_not_end_the_ramp_up() {
+    let mut load = load_with_long_ramp_up();
+    for interval in &mut load {
+        interval.workflows[0].failed = 70;
+    }
+    for interval in &mut load[12..] {
+        interval.workflows[0].succeeded = 30;
+        interval.series[LAST_STEP] = follow_up("flow/put", 30, 0);
+    }
+    for (limit, passes) in [(220, true), (240, false)] {
+        let result = result(&format!("achieved_rate > {limit} over 2s"), &[load.clone()]);
+        assert_eq!(result.passed, passes, "{result:?}");
+    }
 }
 
 #[test]
 fn brief_errors_of_a_middle_step_do_not_end_the_ramp_up() {
-    let mut load = load();
-    load.splice(0..0, vec![load[0].clone(); 4]);
-    for (second, interval) in load.iter_mut().enumerate() {
-        let failed = if second == 1 { 75 } else { 0 };
-        interval.workflows[0].failed = failed;
-        interval.series.push(Series {
-            counters: Counters::from([(counter::FOLLOW_UP_STEPS, 100)]),
-            ..series("flow/list", 100 - failed, failed, 1)
-        });
+    for (failing_second, failures) in [(1, 75), (0, 100)] {
+        let mut load = load_with_long_ramp_up();
+        for (second, interval) in load.iter_mut().enumerate() {
+            let failed = if second == failing_second {
+                failures
+            } else {
+                0
+            };
+            interval.workflows[0].failed = failed;
+            let step = follow_up("flow/list", 100 - failed, failed);
+            interval.series.push(step);
+        }
+        let result = result("request_throughput > 330 over 3s", &[load]);
+        assert!(result.passed, "{result:?}");
     }
-    assert!(result("request_throughput > 330 over 3s", &[load]).passed);
+}
+
+#[test]
+fn workflow_that_starts_late_gets_the_credit() {
+    assert_passes(true, |load| load.insert(0, seconds(1, 300, 0, 1).remove(0)));
 }
