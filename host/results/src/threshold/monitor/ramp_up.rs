@@ -26,20 +26,30 @@ const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
 /// make a threshold pass.
 const MAX_DELAYED_SHARE: f64 = 0.5;
 
+#[derive(Clone, Debug)]
+struct RampUpInterval {
+    buffer_index: usize,
+    work: Work,
+    busy_clients: f64,
+}
+
 #[derive(Clone, Debug, Default)]
 struct Workflow {
-    /// For each interval of the ramp-up: its index in the buffer, the work, and the number of busy clients.
-    ramp_up: Vec<(usize, Work, f64)>,
+    ramp_up: Vec<RampUpInterval>,
     /// The intervals of the reference period so far.
     reference: Vec<Work>,
     is_open_loop: bool,
 }
 
 impl Workflow {
+    fn ramp_up_work(&self) -> impl DoubleEndedIterator<Item = &Work> {
+        self.ramp_up.iter().map(|interval| &interval.work)
+    }
+
     /// A burst may be in flight at the end of an interval by coincidence. Only the `next` interval shows its latency.
     fn discard_false_stall(&mut self, next: &Work) {
-        let earlier = Work::sum(self.ramp_up.iter().map(|(_, work, _)| work));
-        if let Some((_, previous, _)) = self.ramp_up.last_mut()
+        let earlier = Work::sum(self.ramp_up_work());
+        if let Some(RampUpInterval { work: previous, .. }) = self.ramp_up.last_mut()
             && next.succeeded >= previous.in_flight
             // If only one API server stalls, the responses are fast, but the backlog grows.
             && !(self.is_open_loop && next.in_flight > previous.in_flight)
@@ -52,7 +62,7 @@ impl Workflow {
     /// Replaces the reference period if the phase ends first. The steps of the latest interval may cover only a part of
     /// it, so an open loop counts each of them once per arrival.
     fn latest_work(&self) -> Option<Work> {
-        let mut intervals = self.ramp_up.iter().rev().map(|(_, work, _)| work);
+        let mut intervals = self.ramp_up_work().rev();
         let mut latest = intervals.next()?.clone();
         if let Some(previous) = intervals
             .next()
@@ -73,10 +83,7 @@ impl Workflow {
 
     /// The intervals of the ramp-up, from the first with a successful request. A high latency may delay that request.
     fn since_first_success(&self) -> impl Iterator<Item = &Work> {
-        self.ramp_up
-            .iter()
-            .map(|(_, work, _)| work)
-            .skip_while(|work| work.succeeded == 0.0)
+        self.ramp_up_work().skip_while(|work| work.succeeded == 0.0)
     }
 
     /// True if the latest interval has reached the `estimate`, and is neither a burst of a closed loop nor a backlog.
@@ -106,13 +113,13 @@ impl Workflow {
         let Some(reference) = &measured.or_else(|| self.latest_work()) else {
             return;
         };
-        let mut intervals = self.ramp_up.iter().map(|(_, work, _)| work);
-        let total = Work::sum(intervals.clone());
+        let total = Work::sum(self.ramp_up_work());
         if total.succeeded == 0.0 {
             return;
         }
         let concurrency = self.usual_concurrency(reference);
-        let has_stalled = intervals
+        let has_stalled = self
+            .ramp_up_work()
             .any(|work| work.backlog(concurrency) > MAX_DELAYED_SHARE * work.sent.max(1.0));
         let has_reliable_reference =
             (!self.reference.is_empty() || self.ends_at_full_rate(reference)) && !has_stalled;
@@ -123,7 +130,12 @@ impl Workflow {
         };
         let mut so_far = Work::default();
         let (mut backlog, mut delayed) = (0.0, 0.0);
-        for (index, work, clients) in &self.ramp_up {
+        for RampUpInterval {
+            buffer_index,
+            work,
+            busy_clients,
+        } in &self.ramp_up
+        {
             // A closed loop starts all its iterations in the first interval.
             so_far.append(work);
             let mut expected = so_far.expected_rate(reference) * work.seconds;
@@ -136,8 +148,8 @@ impl Workflow {
             }
             uncertain += expected * missing_share;
             expected += expected * missing_share;
-            let lost =
-                expected * (work.waiting_share(reference, *clients) + work.failed_share(reference));
+            let lost = expected
+                * (work.waiting_share(reference, *busy_clients) + work.failed_share(reference));
             let pending = (backlog + work.sent).max(1.0);
             backlog = work.backlog(concurrency);
             delayed = (delayed + expected) * (backlog / pending).min(1.0);
@@ -146,15 +158,15 @@ impl Workflow {
                 true => (0.0, 0.0),
                 false => (lost, delayed),
             };
-            let margin = 2.0 * delayed - min_delayed;
+            let delay_margin = 2.0 * delayed - min_delayed;
             let credits = [
                 (
                     expected - min_lost - min_delayed - work.amount,
-                    uncertain + lost - min_lost + margin,
+                    uncertain + lost - min_lost + delay_margin,
                 ),
-                (min_delayed, -margin),
+                (min_delayed, -delay_margin),
             ];
-            for (slice, (credit, margin)) in slices.iter_mut().skip(*index).zip(credits) {
+            for (slice, (credit, margin)) in slices.iter_mut().skip(*buffer_index).zip(credits) {
                 slice.not_yet_due += credit;
                 slice.uncertain_credit += if has_reliable_reference {
                     margin
@@ -235,9 +247,11 @@ impl RampUp {
             {
                 Some(starting) => {
                     workflow.is_open_loop |= starting.is_open_loop;
-                    workflow
-                        .ramp_up
-                        .push((self.buffered.len(), work, starting.clients));
+                    workflow.ramp_up.push(RampUpInterval {
+                        buffer_index: self.buffered.len(),
+                        work,
+                        busy_clients: starting.clients,
+                    });
                     workflow.reference.clear();
                 }
                 // The first steps are missing in the drain period.
@@ -250,7 +264,7 @@ impl RampUp {
         }
         self.track_outage(&slice, waiting);
         self.buffered.push(slice);
-        // No credit can make such a window pass, so an abort need not wait for the reference period.
+        // An outage of this length gets no credit, so that an abort need not wait for the reference period.
         if self.outage > self.window.saturating_sub(step.tolerance) {
             self.workflows.clear();
         }
