@@ -2,6 +2,7 @@
 //! its rows are in the tests on real nodes.
 
 use kperf_host::process::exit_code::Exit;
+use kperf_tests::report_assertions::metric;
 use serde_json::{Value, json};
 
 use super::{
@@ -78,6 +79,67 @@ fn stored_report_has_the_result_of_the_run() {
                 Counts::sum([&live.report["overall"]]),
             );
         }
+    });
+}
+
+#[derive(Debug, PartialEq)]
+enum RampUp {
+    Plain,
+    LateStart,
+    FailedChecks,
+}
+
+impl RampUp {
+    /// 30 iterations per second, which send at least 90 requests per second once their later steps are due.
+    fn profile(&self) -> Value {
+        let path = "/api/v1/nodes/node-$id";
+        let mut first_step = json!({"path": path, "capture": {"node": "/metadata/name"}});
+        let mut stages = vec![
+            json!({"duration": 0, "rate": 30}),
+            json!({"duration": "10s", "rate": 30}),
+        ];
+        match self {
+            Self::Plain => {}
+            Self::LateStart => stages.insert(0, json!({"duration": "1s", "rate": 0})),
+            // Two thirds of the iterations fail.
+            Self::FailedChecks => first_step["check"] = json!({"node": {"equals": "node-0"}}),
+        }
+        let mut steps = vec![first_step, json!({"think": "4s"})];
+        steps.extend((1..=6).map(|step| json!({"name": format!("later-{step}"), "path": path})));
+        let workflow = json!({"name": "flow", "variables": {"id": "$random(3)"}, "steps": steps});
+        json!({"version": 1, "specs": [{"stages": stages, "client": 200, "requests": [workflow]}]})
+    }
+}
+
+#[test]
+fn window_in_a_ramp_up_passes_live_and_stored() {
+    let rows = [RampUp::Plain, RampUp::LateStart, RampUp::FailedChecks];
+    check_rows(&rows, &rows[1..], |row, violations| {
+        let kperf = binary();
+        kperf.write("load.yaml", &row.profile().to_string());
+        let live = kperf.run(&[
+            "run",
+            "load.yaml",
+            "--sim=nodes=3,pods=0",
+            "--threshold=achieved_rate > 45 over 3s",
+            "--output=live.json",
+        ]);
+        violations.record(&live);
+        let report = kperf.json("live.json");
+        // A long pause of the load generator may make a window inconclusive, and stored intervals do not show it.
+        let max_send_lag = metric(&report["phases"][0], "send_lag_max", &[]).unwrap();
+        if max_send_lag > 0.5 && report["thresholds"][0]["measured"].is_null() {
+            return;
+        }
+        violations.require_eq("exit code of `run`", live.code, Some(0));
+        // `merge` would reuse the live result of the same expression.
+        let stored = kperf.run(&[
+            "merge",
+            "live.json",
+            "--threshold=achieved_rate >= 45 over 3s",
+        ]);
+        violations.record(&stored);
+        violations.require_eq("exit code of `merge`", stored.code, Some(0));
     });
 }
 
