@@ -196,6 +196,8 @@ pub struct Interval {
     pub start: SystemTime,
     /// The measured length; the last interval of a phase is shorter than the others.
     pub length: Duration,
+    /// The part of the length before the drain period. `None` if it is unknown, as for a runner of an earlier release.
+    pub sending: Option<Duration>,
     /// Only the series with at least one request, response or watch event in the interval.
     pub series: Vec<Series>,
     /// The workflows that started or ended an iteration in the interval; see [`PhaseResult::workflows`].

@@ -143,6 +143,34 @@ fn window_in_a_ramp_up_passes_live_and_stored() {
     });
 }
 
+/// The simulator stalls for the last 2.5 s of the load, so the last window has no response.
+#[test]
+fn outage_in_the_last_window_fails_live_and_stored() {
+    let rows = ["client: 2", "rate: 5", "rate: 20, arrivals: poisson"];
+    check_rows(&rows, &rows[..2], |load, violations| {
+        let kperf = binary();
+        let spec =
+            format!("{{{load}, duration: 5s, requests: [request: {{path: /api/v1/nodes}}]}}");
+        kperf.write("load.yaml", &format!("version: 1\nspecs: [{spec}]"));
+        let live = kperf.run(&[
+            "run",
+            "load.yaml",
+            "--sim=nodes=1,pods=0",
+            "--sim-faults=latency=50ms,stall=4s@2500ms",
+            "--threshold=request_throughput > 0.1 over 2s",
+            "--output=live.json",
+        ]);
+        violations.record(&live);
+        violations.require_eq("exit code of `run`", live.code, Some(3));
+        let threshold = "--threshold=request_throughput >= 0.1 over 2s";
+        let stored = kperf.run(&["merge", "live.json", threshold, "--output=stored.json"]);
+        violations.record(&stored);
+        let report = kperf.json("stored.json");
+        let passed = Vec::from_iter(items(&report["thresholds"]).map(|result| &result["passed"]));
+        violations.require_eq("passed", passed, vec![&json!(false); 2]);
+    });
+}
+
 #[test]
 fn stored_report_of_a_rejected_configuration_has_exit_code_2() {
     let kperf = binary();

@@ -70,6 +70,7 @@ struct PendingInterval {
     counters: ShardCounters,
     in_flight: u64,
     max_send_lag_ns: u64,
+    sending_end_ns: u64,
     end_ns: u64,
 }
 
@@ -264,6 +265,8 @@ impl Merger {
         add_counters(&mut pending.counters, recorder.counters);
         pending.in_flight += interval.in_flight;
         pending.end_ns = pending.end_ns.max(interval.end_ns);
+        let sending_end_ns = interval.closed_ns.unwrap_or(interval.end_ns);
+        pending.sending_end_ns = pending.sending_end_ns.max(sending_end_ns);
         if let (Some(samples), Some(raw)) = (&mut self.raw, &recorder.raw) {
             raw.append_to(samples, &state.series, self.start);
         }
@@ -301,12 +304,15 @@ impl Merger {
             self.deliveries.count_missing();
             let series: Vec<Series> = pending.series.into_values().collect();
             let start_ns = std::mem::replace(&mut self.last_end_ns, pending.end_ns);
+            let sending_end = Duration::from_nanos(pending.sending_end_ns)
+                .min(self.duration.unwrap_or(Duration::MAX));
             self.next_index += 1;
             on_interval(Interval {
                 phase: self.name.clone(),
                 index,
                 start: self.start + Duration::from_nanos(start_ns),
                 length: Duration::from_nanos(pending.end_ns.saturating_sub(start_ns)),
+                sending: Some(sending_end.saturating_sub(Duration::from_nanos(start_ns))),
                 counters: phase_counters(pending.counters, &series),
                 series,
                 workflows: pending.workflows.into_values().collect(),

@@ -20,6 +20,8 @@ pub(crate) struct ShardInterval {
     pub(crate) in_flight: u64,
     /// Relative to the start of the phase.
     pub(crate) end_ns: u64,
+    /// The start of the drain period, if it has started.
+    pub(crate) closed_ns: Option<u64>,
 }
 
 pub(super) struct IntervalSplitter {
@@ -83,6 +85,7 @@ impl IntervalSplitter {
             server_messages: phase.templates.server_messages.borrow().clone(),
             in_flight: u64::from(phase.busy_clients()),
             end_ns: phase.progress().at_ns,
+            closed_ns: phase.progress_at_close().map(|progress| progress.at_ns),
         }
     }
 }

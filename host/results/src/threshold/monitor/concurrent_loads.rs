@@ -106,7 +106,8 @@ impl ConcurrentLoads {
         }
         let load = self.loads.values_mut().find(|load| is_short(load))?;
         let (mut interval, mut step) = load.queue.pop_front()?;
-        (interval.length, step.sending) = (Duration::ZERO, Duration::ZERO);
+        interval.length = Duration::ZERO;
+        (step.sending, step.span) = (Duration::ZERO, Duration::ZERO);
         Some((interval, step))
     }
 
@@ -129,6 +130,7 @@ impl ConcurrentLoads {
             sum.workflows.extend(interval.workflows);
             step.phases.extend(other.phases);
             step.sending = step.sending.max(other.sending);
+            step.span = step.span.max(other.span);
             step.pause = step.pause.max(other.pause);
             step.ramping_up.extend(other.ramping_up);
             step.reveals_backlog |= other.reveals_backlog;

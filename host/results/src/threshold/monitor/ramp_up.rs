@@ -255,7 +255,7 @@ impl RampUp {
                     workflow.reference.clear();
                 }
                 // The first steps are missing in the drain period.
-                None if step.sending.saturating_add(step.tolerance) < interval.length => {}
+                None if step.span.saturating_add(step.tolerance) < interval.length => {}
                 None => workflow.reference.push(work),
             }
         }

@@ -14,7 +14,10 @@ use kperf_report::{self as report, Report, Threshold};
 use run_result::{rates::is_concurrent, workflow::Workflow};
 
 use super::{Monitor, target::is_step_of};
-use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
+use crate::{
+    names::metric,
+    threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec},
+};
 
 /// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
 const MAX_COUNT: u64 = 1 << 40;
@@ -224,12 +227,30 @@ fn interval(stored: &report::Interval, report: &Report) -> Interval {
         index: stored.index,
         start: UNIX_EPOCH + Duration::from_micros(stored.start_unix_us),
         length: Duration::from_nanos(stored.length_ns),
+        sending: sending(stored, report),
         series: series.collect(),
         workflows: workflows(stored, report),
         counters: parse_counters(&stored.counters),
         in_flight: stored.counters.get("in_flight").copied().unwrap_or(0),
         max_send_lag: Duration::ZERO,
     }
+}
+
+fn sending(stored: &report::Interval, report: &Report) -> Option<Duration> {
+    let phase = report
+        .phases
+        .iter()
+        .rfind(|phase| phase.name == stored.phase && phase.start_unix_us <= stored.start_unix_us)?;
+    let period = Duration::try_from_secs_f64(phase.metric(metric::ARRIVAL_PERIOD)?).ok()?;
+    let duration = phase.setting("duration_ns").and_then(|ns| ns.parse().ok());
+    let end = match duration.map(Duration::from_nanos) {
+        Some(duration) if duration <= period => duration,
+        // The period of a closed loop is an estimate that includes a part of the drain period.
+        _ if phase.setting("rate") == Some("0") => return None,
+        _ => period,
+    };
+    let start = Duration::from_micros(stored.start_unix_us - phase.start_unix_us);
+    Some(end.saturating_sub(start))
 }
 
 /// The windows of a rate need only these two statistics.

@@ -47,6 +47,7 @@ fn interval(series: Vec<Series>) -> Interval {
         counters: Counters::from([(counter::SENT, sent), (counter::SCHEDULED, sent)]),
         in_flight: 0,
         max_send_lag: Duration::ZERO,
+        sending: None,
     }
 }
 
@@ -273,6 +274,37 @@ fn drain_period_has_no_window_of_its_own() {
     assert!(!result("response max < 1s over 1s", &load).passed);
 }
 
+/// The interval in which a phase closes, with requests that get no response.
+fn closing(sent: u64, sending_ms: u64) -> Vec<Interval> {
+    let mut last = interval(vec![Series {
+        sent,
+        ..Series::empty("get")
+    }]);
+    last.counters.insert(counter::IN_FLIGHT_AT_END, 2);
+    last.sending = Some(Duration::from_millis(sending_ms));
+    vec![last]
+}
+
+#[test]
+fn outage_at_the_end_of_a_load_fills_a_window() {
+    // A closed loop, a uniform open loop that closes at its last arrival, and few random arrivals.
+    for (sent, sending_ms) in [(0, 1000), (8, 800), (3, 1000)] {
+        let load = [healthy(5), stall("get", 1), closing(sent, sending_ms)];
+        let result = result("request_throughput > 1 over 2s", &load);
+        assert_eq!(result.measured, Some(0.0), "{sent}: {result:?}");
+    }
+}
+
+#[test]
+fn last_interval_keeps_the_rate_of_a_slow_load() {
+    // A stored report has the planned end, and a live run the last arrival.
+    for (sent, sending_ms) in [(4, 1000), (4, 800), (2, 500), (2, 400), (0, 0)] {
+        let load = [seconds(5, 5, 0, 10), closing(sent, sending_ms)];
+        let result = result("achieved_rate > 4.9 over 1s", &load);
+        assert!(result.passed, "{sent} in {sending_ms} ms: {result:?}");
+    }
+}
+
 #[test]
 fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
     let with_pause = |latency_ms| {
@@ -420,6 +452,7 @@ fn memory_does_not_grow_with_the_window() {
                 start: SECOND * second,
                 end: SECOND * (second + 1),
                 length: SECOND,
+                span: SECOND,
                 pause: Duration::ZERO,
                 series: series("get", 1, 0, 10),
                 counters: Counters::new(),

@@ -24,6 +24,9 @@ pub(super) struct Step {
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
+    /// Like `sending`, but until the next arrival would have been due. Otherwise, the last interval of a slow load would
+    /// be too short to complete a window.
+    pub(super) span: Duration,
     /// The longest delay of the load generator that can affect the interval.
     pub(super) pause: Duration,
     /// True if the interval ended during a pause. Only the send lag of the next interval shows the length of that pause.
@@ -146,18 +149,13 @@ impl Timeline {
         let started = count(counter::SENT).saturating_sub(count(counter::FOLLOW_UP_STEPS));
         let arrivals = scheduled.max(started) as f64;
 
-        // The engine counts the requests in flight when a phase stops sending. The interval does not show the instant, so
-        // it is estimated from the previous rate.
+        // The engine counts the requests in flight when a phase stops sending.
         phase.is_draining |= count(counter::IN_FLIGHT_AT_END) > 0;
-        let estimate = |rate: f64| Duration::try_from_secs_f64(arrivals / rate).ok();
-        let sending = if !phase.is_draining {
-            phase.rate = Some(arrivals / interval.length.as_secs_f64());
-            interval.length
-        } else if arrivals == 0.0 {
-            Duration::ZERO
+        let (sending, span) = if phase.is_draining {
+            sending_before_drain(interval, arrivals, phase.rate)
         } else {
-            let estimate = phase.rate.and_then(estimate);
-            estimate.map_or(interval.length, |estimate| estimate.min(interval.length))
+            phase.rate = Some(arrivals / interval.length.as_secs_f64());
+            (interval.length, interval.length)
         };
 
         // An interval that ends late shows a pause even if no request was due.
@@ -187,6 +185,7 @@ impl Timeline {
             starts_phase,
             ramping_up,
             sending,
+            span,
             pause,
             ends_in_pause: overrun >= MIN_LAG,
             reveals_backlog,
@@ -196,4 +195,28 @@ impl Timeline {
             phases: vec![(phase.series_names.clone(), interval.counters.clone())],
         }
     }
+}
+
+/// Returns [`Step::sending`] and [`Step::span`] of an interval that ends in the drain period.
+fn sending_before_drain(
+    interval: &Interval,
+    arrivals: f64,
+    previous_rate: Option<f64>,
+) -> (Duration, Duration) {
+    let time_for = |count: f64| Duration::try_from_secs_f64(count / previous_rate?).ok();
+    let estimate = if arrivals == 0.0 {
+        Duration::ZERO
+    } else {
+        time_for(arrivals).map_or(interval.length, |time| time.min(interval.length))
+    };
+    // A phase that closes in its first interval may be a burst, whose sending period says nothing about its rate.
+    let Some(measured) = interval.sending.filter(|_| previous_rate.is_some()) else {
+        return (estimate, estimate);
+    };
+    let measured = measured.min(interval.length);
+    let gap = Duration::try_from_secs_f64(measured.as_secs_f64() / arrivals)
+        .map_or(Duration::ZERO, |gap| gap.min(time_for(1.0).unwrap_or(gap)));
+    // An arrival at the start of the interval counts in the previous one, which must not lower the rate.
+    let sending = estimate.clamp(measured.saturating_sub(gap), measured);
+    (sending, measured.saturating_add(gap).min(interval.length))
 }

@@ -209,14 +209,16 @@ impl Tracker {
         // Errors and watch events also occur after the last request was sent.
         let includes_drain =
             spec.is_count() && spec.is_upper_bound() || spec.is_on(counter::WATCH_EVENTS);
+        let (length, span) = if includes_drain {
+            (interval.length, interval.length)
+        } else {
+            (step.sending, step.span)
+        };
         let slice = Slice {
             start: step.start,
             end: step.end,
-            length: if includes_drain {
-                interval.length
-            } else {
-                step.sending
-            },
+            length,
+            span,
             phase_starts: step.starts_phase.into(),
             pause: step.pause,
             ends_in_pause: step.ends_in_pause && !includes_drain,

@@ -12,8 +12,10 @@ const MAX_SLICES: u32 = 60;
 pub(super) struct Slice {
     pub(super) start: Duration,
     pub(super) end: Duration,
-    /// The part of the time from `start` to `end` that counts towards the length of a window.
+    /// The part of the time from `start` to `end` that a rate refers to.
     pub(super) length: Duration,
+    /// The part that counts towards the length of a window; see [`Step::span`](super::timeline::Step::span).
+    pub(super) span: Duration,
     /// The number of phases that start in the slice.
     pub(super) phase_starts: u32,
     /// The longest delay of the load generator.
@@ -37,6 +39,7 @@ impl Slice {
     pub(super) fn append(&mut self, next: &Self) {
         self.end = next.end;
         self.length = self.length.saturating_add(next.length);
+        self.span = self.span.saturating_add(next.span);
         self.phase_starts += next.phase_starts;
         self.pause = self.pause.max(next.pause);
         self.ends_in_pause = next.ends_in_pause;
@@ -83,8 +86,7 @@ impl Window {
             .map_or(Duration::MAX, |length| length / MAX_SLICES);
         match self.slices.back_mut() {
             Some(last)
-                if last.length < min_slice.saturating_sub(tolerance)
-                    || slice.length <= tolerance =>
+                if last.span < min_slice.saturating_sub(tolerance) || slice.span <= tolerance =>
             {
                 last.append(&slice);
             }
@@ -93,12 +95,12 @@ impl Window {
         let Some(length) = self.length else {
             return;
         };
-        let lengths = self.slices.iter().map(|slice| slice.length);
-        let mut total = lengths.fold(Duration::ZERO, Duration::saturating_add);
+        let spans = self.slices.iter().map(|slice| slice.span);
+        let mut total = spans.fold(Duration::ZERO, Duration::saturating_add);
         let min_total = length.saturating_sub(tolerance);
         self.is_full |= total >= min_total;
         while let Some(oldest) = self.slices.front().filter(|_| self.slices.len() > 1) {
-            let rest = total.saturating_sub(oldest.length);
+            let rest = total.saturating_sub(oldest.span);
             let has_expired = match self.rounding {
                 Rounding::Down => total > length.saturating_add(tolerance),
                 Rounding::Up => rest >= min_total,

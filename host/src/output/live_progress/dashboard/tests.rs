@@ -30,6 +30,7 @@ fn dashboard_shows_progress_errors_and_messages() {
             counters: Counters::new(),
             in_flight: 0,
             max_send_lag: Duration::ZERO,
+            sending: None,
         };
         state.record_interval(&interval, &summary);
     }

@@ -82,6 +82,7 @@ impl BulkIntervals {
             in_flight: 0,
             // As in a load, the wait for credentials is a delay of the load generator.
             max_send_lag: max_credential_wait,
+            sending: None,
         });
     }
 }

@@ -94,6 +94,7 @@ impl IntervalSums {
 fn add_interval(sum: &mut Interval, interval: Interval) {
     sum.start = sum.start.max(interval.start);
     sum.length = sum.length.max(interval.length);
+    sum.sending = sum.sending.zip(interval.sending).map(|(a, b)| a.max(b));
     sum.max_send_lag = sum.max_send_lag.max(interval.max_send_lag);
     sum.in_flight += interval.in_flight;
     add_series(&mut sum.series, interval.series);

@@ -67,6 +67,8 @@ pub(super) struct IntervalFields {
     index: u32,
     start: SystemTime,
     length: Duration,
+    #[serde(default)]
+    sending: Option<Duration>,
     #[serde(serialize_with = "write_series", deserialize_with = "read_series")]
     series: Vec<Series>,
     #[serde(serialize_with = "write_series", deserialize_with = "read_series")]

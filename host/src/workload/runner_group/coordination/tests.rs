@@ -26,6 +26,7 @@ fn interval(index: u32, sent: u64) -> TimedEvent {
         counters: BTreeMap::new(),
         in_flight: 0,
         max_send_lag: Duration::ZERO,
+        sending: None,
     };
     TimedEvent {
         phase: "load".to_owned(),
