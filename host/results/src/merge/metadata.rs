@@ -86,12 +86,18 @@ pub(super) struct DistinctValues<const N: usize> {
     values: OrderedMap<String, RunnerNames>,
     /// Runners that reported further values.
     overflow: RunnerNames,
+    /// A runner adds its values one after another, and counts only once in the overflow.
+    last_overflowing_runner: Option<String>,
 }
 
 impl<const N: usize> DistinctValues<N> {
     pub(super) fn add(&mut self, runner: &str, text: &str) {
-        let names = self.values.entry(text.to_owned(), N);
-        names.unwrap_or(&mut self.overflow).add(runner);
+        if let Some(names) = self.values.entry(text.to_owned(), N) {
+            names.add(runner);
+        } else if self.last_overflowing_runner.as_deref() != Some(runner) {
+            self.last_overflowing_runner = Some(runner.to_owned());
+            self.overflow.add(runner);
+        }
     }
 
     /// The value, if all runners reported the same one.

@@ -11,6 +11,10 @@ fn deduplicates_findings_and_summarises_similar_findings_beyond_limit() {
         let warning = Finding::new("warning", "self-check/shard-cpu", message);
         findings.add(&name, warning);
     }
+    findings.add(
+        "r9",
+        Finding::new("warning", "self-check/shard-cpu", "another shard used 9 %"),
+    );
     findings.add("r3", Finding::new("error", "plugin/trap", "it trapped"));
     let texts: Vec<String> = findings
         .finish(10)
