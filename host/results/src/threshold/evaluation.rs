@@ -1,13 +1,14 @@
 //! Evaluates the values of a threshold, and converts the result to the report's format.
 
 use kperf_report::{Finding, Report, Threshold};
+use kperf_text::Amount;
 use run_result::InvalidMeasurement;
 
 use super::{Failures, Measurement, Operator, ThresholdSpec, Unit, api_slos};
 use crate::{
     estimate::{Decision, Estimate, GeneratorEffect, MissingCause, Uncertainty},
     names::code,
-    terminal_summary::format_value,
+    terminal_summary::number_format,
 };
 
 /// The result of one threshold.
@@ -188,7 +189,7 @@ impl Evaluation {
         threshold.reason = match self.uncertainty() {
             // Without a reason, a lower bound would look like the true value.
             None if self.decision == Decision::Fail && measurement.is_lower_bound() => {
-                describe_bounds(measurement)
+                describe_bounds(measurement, spec.limit)
             }
             None => String::new(),
             Some(_) if self.decision == Decision::Fail && self.value.is_none() => {
@@ -200,7 +201,10 @@ impl Evaluation {
                 // A bound of a scraped metric is not a measured value.
                 None => {
                     threshold.measured = None;
-                    format!("{}, because {reason}", describe_bounds(measurement))
+                    format!(
+                        "{}, because {reason}",
+                        describe_bounds(measurement, spec.limit)
+                    )
                 }
             },
         };
@@ -253,7 +257,10 @@ impl Evaluation {
                 Uncertainty::HistogramBucket,
             )
         };
-        let (bounds, remedy) = (describe_bounds(&measurement), reason.remedy());
+        let (bounds, remedy) = (
+            describe_bounds(&measurement, self.spec.limit),
+            reason.remedy(),
+        );
         let message =
             format!("threshold `{expression}` {problem}: {bounds}, because {reason}; {remedy}");
         Some(Finding::warning(code, message))
@@ -300,14 +307,15 @@ fn describe_missing(spec: &ThresholdSpec, missing: Uncertainty) -> String {
     }
 }
 
-fn describe_bounds(measurement: &Measurement) -> String {
+fn describe_bounds(measurement: &Measurement, limit: f64) -> String {
     let Estimate {
         value,
         lower,
         upper,
         ..
     } = measurement.estimate;
-    let format = |value| format_value(value, &measurement.unit);
+    let format =
+        |value| number_format::amount(&Amount::distinct_from(value, limit, &measurement.unit));
     let subject = match &measurement.component {
         Some(component) => format!("the value for {component}"),
         None => "the value".to_owned(),
