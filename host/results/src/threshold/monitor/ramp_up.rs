@@ -108,7 +108,7 @@ impl Workflow {
         values[(values.len() - 1) / 2]
     }
 
-    fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool) {
+    fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool, window: Duration) {
         let measured = (!self.reference.is_empty()).then(|| Work::sum(&self.reference));
         let Some(reference) = &measured.or_else(|| self.latest_work()) else {
             return;
@@ -128,6 +128,10 @@ impl Workflow {
             true => reference.missing_steps_share(counts_sent_requests),
             false => 0.0,
         };
+        // A lasting slowdown delays the later steps, which lowers the rate once and looks like a longer ramp-up.
+        let first = self.since_first_success().next();
+        let slowdown = first.map_or(0.0, |first| first.latency_increase(reference));
+        let postponed_share = (2.0 * slowdown / window.as_secs_f64()).min(1.0);
         let mut so_far = Work::default();
         let (mut backlog, mut delayed) = (0.0, 0.0);
         for RampUpInterval {
@@ -146,7 +150,7 @@ impl Workflow {
                 expected = expected.min(highest);
                 uncertain = (expected - lowest).max(0.0);
             }
-            uncertain += expected * missing_share;
+            uncertain += expected * (missing_share + postponed_share);
             expected += expected * missing_share;
             let lost = expected
                 * (work.waiting_share(reference, *busy_clients) + work.failed_share(reference));
@@ -277,7 +281,7 @@ impl RampUp {
             let seconds: f64 = workflow.reference.iter().map(|work| work.seconds).sum();
             let has_reference = seconds > min_seconds;
             if has_reference {
-                workflow.add_credit(&mut self.buffered, self.counts_sent_requests);
+                workflow.add_credit(&mut self.buffered, self.counts_sent_requests, self.window);
             }
             !has_reference
         });
@@ -301,7 +305,7 @@ impl RampUp {
     /// Returns the buffered intervals, with the credit that is known so far.
     pub(super) fn flush(&mut self) -> Vec<Slice> {
         for workflow in std::mem::take(&mut self.workflows).into_values() {
-            workflow.add_credit(&mut self.buffered, self.counts_sent_requests);
+            workflow.add_credit(&mut self.buffered, self.counts_sent_requests, self.window);
         }
         std::mem::take(&mut self.buffered)
     }

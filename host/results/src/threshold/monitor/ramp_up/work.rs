@@ -99,6 +99,16 @@ impl Work {
         (self.service_seconds() - usual.sum::<f64>()).max(0.0)
     }
 
+    /// How much slower these steps are in the reference period, on average.
+    pub(super) fn latency_increase(&self, reference: &Self) -> f64 {
+        let increases = self
+            .service
+            .iter()
+            .filter(|(step, _)| reference.service.contains_key(*step))
+            .map(|(step, (count, seconds))| count * reference.latency(step) - seconds);
+        (increases.sum::<f64>() / self.succeeded.max(1.0)).max(0.0)
+    }
+
     /// The share of the rate that was lost to clients that waited for slow responses.
     pub(super) fn waiting_share(&self, reference: &Self, clients: f64) -> f64 {
         self.lost_seconds(reference) / (clients * self.seconds)

@@ -403,3 +403,20 @@ fn brief_errors_of_a_middle_step_do_not_end_the_ramp_up() {
 fn workflow_that_starts_late_gets_the_credit() {
     assert_passes(true, |load| load.insert(0, seconds(1, 300, 0, 1).remove(0)));
 }
+
+#[test]
+fn lasting_slowdown_is_inconclusive_near_the_limit() {
+    let mut load = load();
+    for interval in &mut load[1..] {
+        interval.series[FIRST_STEP] = series("flow/get", 100, 0, 400);
+    }
+    for (limit, passes) in [(205, true), (280, false)] {
+        let threshold = format!("request_throughput > {limit} over 2s");
+        let result = result(&threshold, &[load.clone()]);
+        assert_eq!(
+            (result.passed, result.measured.is_some()),
+            (passes, passes),
+            "{result:?}"
+        );
+    }
+}
