@@ -14,11 +14,15 @@ const MAX_DRAIN_SERVICE_TIMES: u64 = 2;
 
 /// Successful requests per second of the schedule, of one load or of all. `None` for a closed loop and after a backlog.
 pub(crate) fn served_rate(report: &Report, load: Option<&str>) -> Option<f64> {
-    rate_over(report, load, schedule_ns)
+    rate_over(report, load, |phase| phase.overall.succeeded, schedule_ns)
 }
 
 /// Like [`served_rate`], without the time after the last arrival that even the fastest iteration of a workflow needs.
-pub(crate) fn steady_rate(report: &Report, load: Option<&str>) -> Option<f64> {
+pub(crate) fn steady_rate(
+    report: &Report,
+    load: Option<&str>,
+    count: fn(&Phase) -> u64,
+) -> Option<f64> {
     let workflows = report
         .distributions
         .iter()
@@ -27,7 +31,7 @@ pub(crate) fn steady_rate(report: &Report, load: Option<&str>) -> Option<f64> {
         .map(|latency| latency.times.min_ns)
         .max()
         .unwrap_or(0);
-    rate_over(report, load, |phase| {
+    rate_over(report, load, count, |phase| {
         let period_ns = schedule_ns(phase);
         period_ns
             .saturating_sub(iteration_ns)
@@ -39,6 +43,7 @@ pub(crate) fn steady_rate(report: &Report, load: Option<&str>) -> Option<f64> {
 fn rate_over(
     report: &Report,
     load: Option<&str>,
+    count: fn(&Phase) -> u64,
     period_ns: impl Fn(&Phase) -> u64,
 ) -> Option<f64> {
     let phases = measured::phases(&report.phases);
@@ -48,7 +53,7 @@ fn rate_over(
         .iter()
         .any(|finding| finding.code == code::TARGET_BACKLOG);
     let is_served = !has_backlog && !phases.is_empty() && phases.iter().copied().all(has_kept_up);
-    is_served.then(|| rate(&phases, |phase| phase.overall.succeeded, period_ns))
+    is_served.then(|| rate(&phases, count, period_ns))
 }
 
 fn has_kept_up(phase: &Phase) -> bool {

@@ -41,7 +41,7 @@ pub enum Uncertainty {
     PartialPeriod,
     /// The scrapes also cover time before and after the work, which matters in a short run.
     IdleTime,
-    /// The throughput includes the wait for the last response, which matters in a short run.
+    /// A rate includes the wait for the last response or iteration, which matters in a short run.
     LastResponse,
     /// A window lacks the later steps of a workflow, because they were not yet due.
     WorkflowRampUp,
@@ -129,7 +129,9 @@ impl Uncertainty {
             }
             Self::Restart => "find the cause of the restart, and repeat the run",
             Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
-            Self::LastResponse => "run the load for much longer than its latency",
+            Self::LastResponse => {
+                "run the load for much longer than its latency and its think times"
+            }
             Self::WorkflowRampUp => {
                 "make the spec outlast its first iteration by more than one window"
             }
@@ -208,9 +210,7 @@ impl fmt::Display for Uncertainty {
             Self::WorkflowRampUp => f.write_str("a workflow was still ramping up"),
             Self::UncertainRampUp => f.write_str("the effect of a workflow's ramp-up is uncertain"),
             Self::NoFreeClient => f.write_str("no client was free to send a request"),
-            Self::LastResponse => {
-                f.write_str("the throughput includes the wait for the last response")
-            }
+            Self::LastResponse => f.write_str("the rate includes the wait for the last response"),
             Self::RecoveryNotObserved => {
                 f.write_str("the run ended before a recovery was observed")
             }

@@ -1,6 +1,6 @@
 //! Finds the values that a threshold applies to, and their bounds.
 
-use kperf_report::{Histogram, Metric, Report, Series};
+use kperf_report::{Histogram, Metric, Phase, Report, Series};
 
 use super::{
     Statistic, Subject, ThresholdSpec,
@@ -160,10 +160,19 @@ impl ThresholdSpec {
         values
     }
 
-    /// Without a backlog, the throughput of an open loop may be as high as its scheduled rate.
+    /// Without a backlog, the rates of an open loop may be as high as those of its schedule.
     fn bound_by_last_response(&self, estimate: Estimate, report: &Report) -> Estimate {
-        if self.is_min_throughput()
-            && let Some(rate) = steady_rate(report, self.load())
+        let count: fn(&Phase) -> u64 = if self.is_on(metric::REQUEST_THROUGHPUT) {
+            |phase| phase.overall.succeeded
+        } else if self.is_on(metric::ACHIEVED_RATE) {
+            |phase| phase.overall.sent
+        } else if self.is_on(metric::RECEIVED_RATE) {
+            |phase| phase.overall.received_bytes
+        } else {
+            return estimate;
+        };
+        if !self.is_upper_bound()
+            && let Some(rate) = steady_rate(report, self.load(), count)
         {
             let value = estimate.value;
             return estimate.widen(value, rate, Uncertainty::LastResponse);

@@ -82,6 +82,29 @@ fn validate_states_the_limit_of_steps() {
     ]);
 }
 
+/// 80 requests are scheduled in 2 s, and the last one is sent 2 s later.
+#[test]
+fn think_time_after_the_last_arrival_fails_no_rate() {
+    let kperf = kperf!();
+    let steps = "[{name: a, path: /version}, {think: 2s}, {name: b, path: /version}]";
+    let spec = format!("{{rate: 20, total: 40, requests: [{{name: flow, steps: {steps}}}]}}");
+    kperf.write("p.yaml", &format!("version: 1\nspecs: [{spec}]"));
+    let thresholds = [
+        "--threshold=achieved_rate > 22",
+        "--threshold=request_throughput > 22",
+    ];
+    let run = ["run", "p.yaml", "--sim=pods=0", "--output=r.json"];
+    let _ = kperf
+        .run(&[&run[..], &thresholds].concat())
+        .assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(
+        report["answer"]["outcome"], "no-answer",
+        "{}",
+        report["thresholds"]
+    );
+}
+
 #[test]
 fn window_that_only_sees_the_ramp_up_is_inconclusive_live_and_stored() {
     let kperf = kperf!();
