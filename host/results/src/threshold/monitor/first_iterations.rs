@@ -1,4 +1,4 @@
-//! Detects the end of a workflow's ramp-up: an iteration has succeeded, or all iterations keep failing.
+//! Detects the end of a workflow's ramp-up: an iteration has succeeded, or almost all iterations keep failing.
 
 use std::time::Duration;
 

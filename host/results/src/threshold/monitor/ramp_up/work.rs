@@ -21,10 +21,18 @@ pub(super) struct Work {
     pub(super) sent: f64,
     pub(super) succeeded: f64,
     pub(super) failed: f64,
-    /// The number of successful requests and the sum of their service times, for each step that has any.
-    pub(super) service: BTreeMap<String, (f64, f64)>,
+    /// Only the steps with a successful request.
+    pub(super) service: BTreeMap<String, ServiceTimes>,
     /// The requests without a response at the end.
     pub(super) in_flight: f64,
+}
+
+/// The service times of one step's successful requests, in seconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ServiceTimes {
+    count: f64,
+    sum: f64,
+    min: f64,
 }
 
 impl Work {
@@ -44,10 +52,15 @@ impl Work {
         self.sent += next.sent;
         self.succeeded += next.succeeded;
         self.failed += next.failed;
-        for (step, (count, seconds)) in &next.service {
-            let (total_count, total_seconds) = self.service.entry(step.clone()).or_default();
-            *total_count += count;
-            *total_seconds += seconds;
+        for (step, times) in &next.service {
+            self.service
+                .entry(step.clone())
+                .and_modify(|total| {
+                    total.count += times.count;
+                    total.sum += times.sum;
+                    total.min = total.min.min(times.min);
+                })
+                .or_insert(*times);
         }
         self.in_flight = next.in_flight;
     }
@@ -79,13 +92,13 @@ impl Work {
     }
 
     fn service_seconds(&self) -> f64 {
-        self.service.values().map(|(_, seconds)| seconds).sum()
+        self.service.values().map(|times| times.sum).sum()
     }
 
     /// The mean service time of a step, or of all steps if that step has no successful request.
     fn latency(&self, step: &str) -> f64 {
         match self.service.get(step) {
-            Some((count, seconds)) => seconds / count,
+            Some(times) => times.sum / times.count,
             None => self.service_seconds() / self.succeeded.max(1.0),
         }
     }
@@ -95,18 +108,17 @@ impl Work {
         let usual = self
             .service
             .iter()
-            .map(|(step, (count, _))| count * reference.latency(step));
+            .map(|(step, times)| times.count * reference.latency(step));
         (self.service_seconds() - usual.sum::<f64>()).max(0.0)
     }
 
-    /// How much slower these steps are in the reference period, on average.
+    /// The largest increase of a step's shortest latency until the reference period. A mean would be biased, because the
+    /// first interval has only the fastest responses.
     pub(super) fn latency_increase(&self, reference: &Self) -> f64 {
-        let increases = self
-            .service
+        self.service
             .iter()
-            .filter(|(step, _)| reference.service.contains_key(*step))
-            .map(|(step, (count, seconds))| count * reference.latency(step) - seconds);
-        (increases.sum::<f64>() / self.succeeded.max(1.0)).max(0.0)
+            .filter_map(|(step, times)| Some(reference.service.get(step)?.min - times.min))
+            .fold(0.0, f64::max)
     }
 
     /// The share of the rate that was lost to clients that waited for slow responses.
@@ -161,10 +173,12 @@ pub(super) fn measure(
         .filter(|series| series.succeeded > 0)
         .map(|series| {
             let count = series.succeeded as f64;
-            (
-                series.name.clone(),
-                (count, count * series.service_time.mean() / 1e9),
-            )
+            let times = ServiceTimes {
+                count,
+                sum: count * series.service_time.mean() / 1e9,
+                min: series.service_time.min() as f64 / 1e9,
+            };
+            (series.name.clone(), times)
         });
     let waiting = step
         .waiting_requests

@@ -420,3 +420,16 @@ fn lasting_slowdown_is_inconclusive_near_the_limit() {
         );
     }
 }
+
+#[test]
+fn jitter_is_not_a_slowdown() {
+    assert_passes(true, |load| {
+        // The first interval has only the fast responses.
+        load[0].series[FIRST_STEP].succeeded = 50;
+        for interval in &mut load[1..] {
+            let mut step = series("flow/get", 50, 0, 1);
+            step.merge(&series("", 50, 0, 1000));
+            interval.series[FIRST_STEP] = step;
+        }
+    });
+}
