@@ -236,18 +236,23 @@ fn interval(stored: &report::Interval, report: &Report) -> Interval {
     }
 }
 
+/// Derives [`Interval::sending`] from the arrival period of the phase.
 fn sending(stored: &report::Interval, report: &Report) -> Option<Duration> {
     let phase = report
         .phases
         .iter()
         .rfind(|phase| phase.name == stored.phase && phase.start_unix_us <= stored.start_unix_us)?;
     let period = Duration::try_from_secs_f64(phase.metric(metric::ARRIVAL_PERIOD)?).ok()?;
-    let duration = phase.setting("duration_ns").and_then(|ns| ns.parse().ok());
-    let end = match duration.map(Duration::from_nanos) {
-        Some(duration) if duration <= period => duration,
+    let rate: f64 = phase.setting("rate")?.parse().ok()?;
+    let end = if rate == 0.0 {
         // The period of a closed loop is an estimate that includes a part of the drain period.
-        _ if phase.setting("rate") == Some("0") => return None,
-        _ => period,
+        let duration = Duration::from_nanos(phase.setting("duration_ns")?.parse().ok()?);
+        (duration <= period).then_some(duration)?
+    } else if phase.setting("stages").is_none() && phase.setting("arrivals") != Some("poisson") {
+        // The period of a uniform schedule includes the gap after its last arrival.
+        period.saturating_sub(Duration::try_from_secs_f64(rate.recip()).ok()?)
+    } else {
+        period
     };
     let start = Duration::from_micros(stored.start_unix_us - phase.start_unix_us);
     Some(end.saturating_sub(start))

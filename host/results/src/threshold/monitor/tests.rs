@@ -297,12 +297,22 @@ fn outage_at_the_end_of_a_load_fills_a_window() {
 
 #[test]
 fn last_interval_keeps_the_rate_of_a_slow_load() {
-    // A stored report has the planned end, and a live run the last arrival.
-    for (sent, sending_ms) in [(4, 1000), (4, 800), (2, 500), (2, 400), (0, 0)] {
+    // The last row is the pause between two bursts of a closed loop.
+    for (sent, sending_ms) in [(4, 1000), (4, 800), (2, 400), (0, 0), (0, 500)] {
         let load = [seconds(5, 5, 0, 10), closing(sent, sending_ms)];
         let result = result("achieved_rate > 4.9 over 1s", &load);
         assert!(result.passed, "{sent} in {sending_ms} ms: {result:?}");
     }
+}
+
+#[test]
+fn wait_for_only_the_last_request_is_a_drain_period() {
+    let mut drain = idle(2);
+    for interval in &mut drain {
+        interval.sending = Some(Duration::ZERO);
+    }
+    let load = [seconds(5, 1, 0, 10), stall("get", 1), drain];
+    assert!(result("achieved_rate > 0.1 over 1s", &load).passed);
 }
 
 #[test]

@@ -149,10 +149,15 @@ impl Timeline {
         let started = count(counter::SENT).saturating_sub(count(counter::FOLLOW_UP_STEPS));
         let arrivals = scheduled.max(started) as f64;
 
-        // The engine counts the requests in flight when a phase stops sending.
-        phase.is_draining |= count(counter::IN_FLIGHT_AT_END) > 0;
+        // The engine counts the requests in flight when a phase stops sending, but not the last request itself.
+        let tolerance = self.interval / 10;
+        let full_length = interval.length.max(self.interval) - tolerance;
+        phase.is_draining |= count(counter::IN_FLIGHT_AT_END) > 0
+            || interval
+                .sending
+                .is_some_and(|time| time.saturating_add(tolerance) < interval.length);
         let (sending, span) = if phase.is_draining {
-            sending_before_drain(interval, arrivals, phase.rate)
+            sending_before_drain(interval, arrivals, phase.rate, full_length)
         } else {
             phase.rate = Some(arrivals / interval.length.as_secs_f64());
             (interval.length, interval.length)
@@ -189,7 +194,7 @@ impl Timeline {
             pause,
             ends_in_pause: overrun >= MIN_LAG,
             reveals_backlog,
-            tolerance: self.interval / 10,
+            tolerance,
             waiting_requests,
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),
             phases: vec![(phase.series_names.clone(), interval.counters.clone())],
@@ -197,11 +202,13 @@ impl Timeline {
     }
 }
 
-/// Returns [`Step::sending`] and [`Step::span`] of an interval that ends in the drain period.
+/// Returns [`Step::sending`] and [`Step::span`] of an interval that ends in the drain period. Both are estimated from the
+/// previous rate, unless the phase is known to have sent for at least `full_length`.
 fn sending_before_drain(
     interval: &Interval,
     arrivals: f64,
     previous_rate: Option<f64>,
+    full_length: Duration,
 ) -> (Duration, Duration) {
     let time_for = |count: f64| Duration::try_from_secs_f64(count / previous_rate?).ok();
     let estimate = if arrivals == 0.0 {
@@ -209,14 +216,14 @@ fn sending_before_drain(
     } else {
         time_for(arrivals).map_or(interval.length, |time| time.min(interval.length))
     };
-    // A phase that closes in its first interval may be a burst, whose sending period says nothing about its rate.
-    let Some(measured) = interval.sending.filter(|_| previous_rate.is_some()) else {
-        return (estimate, estimate);
-    };
-    let measured = measured.min(interval.length);
+    let measured = interval.sending.unwrap_or_default();
+    // An open loop closes at its last arrival, one gap before its planned end.
     let gap = Duration::try_from_secs_f64(measured.as_secs_f64() / arrivals)
         .map_or(Duration::ZERO, |gap| gap.min(time_for(1.0).unwrap_or(gap)));
-    // An arrival at the start of the interval counts in the previous one, which must not lower the rate.
-    let sending = estimate.clamp(measured.saturating_sub(gap), measured);
-    (sending, measured.saturating_add(gap).min(interval.length))
+    // A part of an interval may fall between two bursts of a closed loop, so its own rate means nothing.
+    if measured.saturating_add(gap) < full_length {
+        return (estimate, estimate);
+    }
+    let sending = estimate.max(interval.length.saturating_sub(gap));
+    (sending, interval.length)
 }
