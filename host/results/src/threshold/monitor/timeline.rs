@@ -149,14 +149,14 @@ impl Timeline {
         let started = count(counter::SENT).saturating_sub(count(counter::FOLLOW_UP_STEPS));
         let arrivals = scheduled.max(started) as f64;
 
-        // The engine counts the requests in flight when a phase stops sending, but not the last request itself.
         let tolerance = self.interval / 10;
-        let full_length = interval.length.max(self.interval) - tolerance;
+        // The engine counts the requests in flight when a phase stops sending, but not the last request itself.
         phase.is_draining |= count(counter::IN_FLIGHT_AT_END) > 0
             || interval
                 .sending
                 .is_some_and(|time| time.saturating_add(tolerance) < interval.length);
         let (sending, span) = if phase.is_draining {
+            let full_length = interval.length.max(self.interval) - tolerance;
             sending_before_drain(interval, arrivals, phase.rate, full_length)
         } else {
             phase.rate = Some(arrivals / interval.length.as_secs_f64());
