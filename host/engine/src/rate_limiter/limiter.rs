@@ -63,6 +63,11 @@ impl RateLimiter {
         }
     }
 
+    /// False in a closed loop.
+    pub(crate) fn has_schedule(&self) -> bool {
+        self.arrivals.is_some()
+    }
+
     pub(crate) fn replay_mut(&mut self) -> Option<&mut Replay> {
         match &mut self.arrivals {
             Some(Arrivals::Replay(replay)) => Some(replay),
@@ -214,6 +219,16 @@ impl RateLimiter {
             }
             _ => false,
         }
+    }
+
+    /// `u64::MAX` if the schedule has no end.
+    pub(crate) fn schedule_end_ns(&self) -> u64 {
+        self.duration_ns
+    }
+
+    /// Moves the end of the schedule to `now_ns`, if that is earlier. Earlier arrivals can still be sent.
+    pub(crate) fn end_schedule(&mut self, now_ns: u64) {
+        self.duration_ns = self.duration_ns.min(now_ns);
     }
 
     /// Drops all unsent arrivals that were scheduled up to `now_ns`.

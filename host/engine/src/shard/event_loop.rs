@@ -303,20 +303,26 @@ async fn drive(
     let interval = assignment.config.interval.max(MIN_INTERVAL);
     let mut next_interval = start + interval;
     let mut next_heartbeat = Instant::now() + HEARTBEAT;
-    let grace = match phase_config.pacing {
-        Pacing::OpenLoop { .. } | Pacing::Staged(_) => END_GRACE,
-        Pacing::ClosedLoop => Duration::ZERO,
+    let has_schedule = phase.borrow().rate_limiter.has_schedule();
+    let grace = if has_schedule {
+        END_GRACE
+    } else {
+        Duration::ZERO
     };
     let mut end = phase_config
         .duration
         .map(|duration| start + duration + grace);
     let mut stop = Some(assignment.stop.clone());
+    let mut pending_stop: Option<PendingStop> = None;
     let mut end_reason = EndReason::Completed;
     // Reset the outage timer: opening the sources may already have taken longer than the maximum outage.
     if let Some(outage) = &assignment.outage {
         outage.is_exceeded(start, true);
     }
     loop {
+        if let Some(due) = pending_stop.take_if(|pending| pending.is_due(&phase.borrow())) {
+            with_phase(phase, |phase| due.apply(phase));
+        }
         phase
             .borrow_mut()
             .publish_last_writes(assignment.context.shard);
@@ -326,7 +332,8 @@ async fn drive(
         let next_timer = phase.borrow().timers.next_expiry();
         let (is_closed, is_stopped) = (phase.borrow().is_closed(), phase.borrow().is_stopped());
         let next_poll = phase.borrow().next_credentials_poll();
-        let timers = [next_timer, end, Some(next_interval)];
+        let stop_deadline = pending_stop.as_ref().map(|pending| pending.deadline);
+        let timers = [next_timer, end, stop_deadline, Some(next_interval)];
         read_coalescing::set_next_timer(timers.into_iter().flatten().min());
         tokio::select! {
             biased;
@@ -350,17 +357,15 @@ async fn drive(
                     if !is_closed || is_interrupt && end_reason == EndReason::Completed {
                         end_reason = EndReason::Interrupted;
                     }
-                    with_phase(phase, if is_interrupt { Phase::interrupt } else { Phase::stop });
+                    with_phase(phase, Phase::end_schedule);
+                    pending_stop = Some(PendingStop { deadline: Instant::now() + grace, is_interrupt });
                 }
                 None => stop = None,
             },
+            () = sleep_until(stop_deadline) => {}
             () = assignment.stop_all.stopped(), if !is_stopped => with_phase(phase, Phase::stop),
             () = sleep_until(end) => {
                 end = None;
-                // After a pause of the load generator, idle clients still send the requests that became due meanwhile.
-                if !grace.is_zero() {
-                    with_phase(phase, Phase::release);
-                }
                 with_phase(phase, Phase::on_duration_elapsed);
             }
             () = sleep_until(next_timer) => with_phase(phase, Phase::fire_timers),
@@ -389,6 +394,27 @@ async fn drive(
     }
     pacer.abort();
     end_reason
+}
+
+/// A stop that waits for the backlog to be sent, for at most the same grace period as the planned end.
+struct PendingStop {
+    deadline: Instant,
+    is_interrupt: bool,
+}
+
+impl PendingStop {
+    fn is_due(&self, phase: &Phase) -> bool {
+        phase.is_closed() || self.deadline <= Instant::now()
+    }
+
+    fn apply(self, phase: &mut Phase) {
+        phase.release_overdue();
+        if self.is_interrupt {
+            phase.interrupt();
+        } else {
+            phase.stop();
+        }
+    }
 }
 
 /// The period of the timer that detects a pause of the process, and the shortest delay of that timer that counts as one.
@@ -438,9 +464,7 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
 /// may take another minute, which must not distort the rate or the CPU usage.
 fn sending_period(phase: &Phase, phase_config: &PhaseConfig, end: Progress) -> (Progress, u64) {
     let closed = phase.progress_at_close().unwrap_or(end);
-    let closed_ns = closed
-        .at_ns
-        .min(phase_config.duration.map_or(u64::MAX, as_ns));
+    let closed_ns = closed.at_ns.min(phase.rate_limiter.schedule_end_ns());
     let is_replay = phase.feed.owns_arrivals();
     match phase_config.pacing {
         Pacing::OpenLoop { .. } | Pacing::Staged(_) if !is_replay => (closed, closed_ns),

@@ -166,8 +166,7 @@ impl Phase {
         let recorder = Recorder::new(workload.templates.keys.len(), RawMode::from_config(config));
         let credentials = Credentials::new(pool, base_headers(config), start);
         credentials.prepare(&mut workload.templates);
-        let has_schedule = phase_config.pacing.is_open_loop() || workload.feed.owns_arrivals();
-        let rotates = has_schedule && config.protocol == Protocol::Http2;
+        let rotates = workload.rate_limiter.has_schedule() && config.protocol == Protocol::Http2;
         let clients = ClientPool::new(assignment, connections, pool.connections(), rotates);
         clients.replace_outdated_connections();
         let drain = DrainPeriod::new(config.drain, phase_config, start);

@@ -8,6 +8,7 @@
 )]
 
 mod credentials;
+mod end_of_schedule;
 mod idle_sources;
 mod low_rates;
 mod misbehaving_server;
@@ -1494,8 +1495,9 @@ impl Source for ReplaySource {
     fn owns_arrivals(&self) -> bool {
         true
     }
-    fn schedule(&mut self, _: u32) -> Result<Vec<u64>, SourceError> {
-        Ok(std::mem::take(&mut self.times_ns))
+    fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
+        let count = self.times_ns.len().min(limit as usize);
+        Ok(self.times_ns.drain(..count).collect())
     }
 }
 

@@ -124,6 +124,22 @@ fn end_of_duration_drops_unsent_arrivals() {
 }
 
 #[test]
+fn ended_schedule_releases_only_earlier_arrivals() {
+    for (duration_ns, arrivals) in [(u64::MAX, 5), (3 * MS, 3)] {
+        let limits = ShardLimits {
+            duration_ns,
+            tick_ns: 100 * MS,
+            ..limits()
+        };
+        let mut limiter = open_loop(1000.0, limits);
+        limiter.end_schedule(5 * MS);
+        assert_eq!(drain(&mut limiter, 30 * MS, 99).len() as u64, arrivals);
+        assert_eq!(limiter.counts(), (arrivals, 0));
+        assert!(limiter.is_exhausted());
+    }
+}
+
+#[test]
 fn releases_last_tick_before_phase_ends() {
     let mut limiter = open_loop(
         10_000.0,

@@ -1,6 +1,7 @@
 //! The ways to end a phase.
 //!
 //! - `close`: send no more requests.
+//! - `end_schedule`: schedule no more arrivals, and `close` when the backlog has been sent.
 //! - `end`: drop the backlog, then `close`.
 //! - `on_duration_elapsed`: `end` at the planned time, and close watches.
 //! - `stop`: `end` early, close watches, and disable retries.
@@ -63,6 +64,7 @@ impl Phase {
     }
 
     pub(in crate::shard) fn on_duration_elapsed(&mut self) {
+        self.release_overdue();
         self.lifecycle.cut_off(Cutoff::DurationElapsed);
         self.end();
         for (client_id, client) in (0..).zip(self.clients.iter()) {
@@ -74,22 +76,37 @@ impl Phase {
         self.set_timer(DRAIN_TIMER, self.lifecycle.drain.end());
     }
 
+    pub(in crate::shard) fn end_schedule(&mut self) {
+        let now_ns = self.clock.to_ns(Instant::now());
+        self.rate_limiter.end_schedule(now_ns);
+        self.release();
+    }
+
     fn end(&mut self) {
         if self.is_closed() {
             return;
         }
-        let now = Instant::now();
-        let now_ns = self.clock.to_ns(now);
-        self.rate_limiter.drop_backlog(now_ns);
-        // Arrival times are fetched from the source in batches, so fetch the remaining times up to now.
-        while self.rate_limiter.needs_replay_times() && now.elapsed() < FINAL_SCHEDULE_TIMEOUT {
+        let now_ns = self.clock.to_ns(Instant::now());
+        self.for_remaining_arrivals(|phase| phase.rate_limiter.drop_backlog(now_ns));
+        self.rate_limiter.end(now_ns);
+        self.close();
+    }
+
+    /// After a pause of the load generator, idle clients still send the requests that became due meanwhile.
+    pub(in crate::shard) fn release_overdue(&mut self) {
+        self.for_remaining_arrivals(Self::release);
+    }
+
+    /// Arrival times are fetched from the source in batches. Repeats `handle` while it uses up all fetched times.
+    fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) {
+        let started = Instant::now();
+        handle(self);
+        while self.rate_limiter.needs_replay_times() && started.elapsed() < FINAL_SCHEDULE_TIMEOUT {
             if self.reschedule().is_err() || self.rate_limiter.needs_replay_times() {
                 break;
             }
-            self.rate_limiter.drop_backlog(now_ns);
+            handle(self);
         }
-        self.rate_limiter.end(now_ns);
-        self.close();
     }
 
     pub(in crate::shard) fn fail(&mut self, error: SourceError) {

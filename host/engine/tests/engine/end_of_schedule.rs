@@ -1,0 +1,194 @@
+//! Tests which arrivals count as dropped when a phase with a schedule ends.
+
+use kperf_engine::config::{ArrivalProcess, Growth};
+
+use super::*;
+
+const RATE: f64 = 2000.0;
+const ENDINGS: [fn(&StopSignal); 2] = [StopSignal::end, StopSignal::stop];
+
+/// A phase that lasts until it is stopped, and always has an idle client.
+fn endless(pacing: Pacing) -> PhaseConfig {
+    PhaseConfig {
+        pacing,
+        total: None,
+        duration: Some(Duration::from_secs(60)),
+        growth: Growth::Clients,
+        ..closed_loop(0, 50_000)
+    }
+}
+
+/// A replay of `RATE` requests per second for 20 seconds.
+fn steady_replay(path: &'static str) -> SourceFactory {
+    replay(path, (0..40_000).map(|index| index * 500_000).collect())
+}
+
+/// Ends the phase after its first interval, which lasts 100 ms.
+fn run_until(
+    ending: fn(&StopSignal),
+    tick: Duration,
+    phase: &PhaseConfig,
+    source: &SourceFactory,
+) -> PhaseResult {
+    let server = Server::start(Options::default());
+    let config = EngineConfig {
+        tick,
+        drain: Some(Duration::from_millis(100)),
+        ..config(2, Protocol::Http2)
+    };
+    let mut engine = Engine::connect(server.target(), config).unwrap();
+    let stop = StopSignal::new();
+    let result = engine.run(phase, source, &stop, &mut |_| ending(&stop));
+    assert_eq!(result.end_reason, EndReason::Interrupted);
+    result
+}
+
+fn scheduled_and_dropped(result: &PhaseResult) -> (u64, u64) {
+    (
+        count(result, counter::SCHEDULED),
+        count(result, counter::DROPPED),
+    )
+}
+
+#[test]
+fn early_end_drops_nothing_while_clients_are_idle() {
+    let uniform = endless(Pacing::new(RATE));
+    let poisson = PhaseConfig {
+        arrivals: ArrivalProcess::Poisson { seed: 1 },
+        ..uniform.clone()
+    };
+    let source = repeat(vec![template("/a")]);
+    let loads = [
+        ("uniform", uniform, source.clone()),
+        ("Poisson", poisson, source),
+        ("replay", endless(Pacing::ClosedLoop), steady_replay("/a")),
+    ];
+    for (name, phase, source) in &loads {
+        for ending in ENDINGS {
+            for tick in [Duration::ZERO, Duration::from_millis(70)] {
+                let result = run_until(ending, tick, phase, source);
+                let sent = result.series[0].sent;
+                assert!(sent > 0, "{name}, {tick:?}");
+                assert_eq!(
+                    scheduled_and_dropped(&result),
+                    (sent, 0),
+                    "{name}, {tick:?}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn early_end_drops_the_backlog_of_a_stalled_server() {
+    let loads = [
+        (Pacing::new(RATE), repeat(vec![template("/stall")])),
+        (Pacing::ClosedLoop, steady_replay("/stall")),
+    ];
+    for (pacing, source) in loads {
+        let phase = PhaseConfig {
+            clients: 2,
+            growth: Growth::Fixed,
+            ..endless(pacing)
+        };
+        for ending in ENDINGS {
+            let result = run_until(ending, Duration::ZERO, &phase, &source);
+            let dropped = count(&result, counter::DROPPED);
+            assert_eq!(dropped, count(&result, counter::SCHEDULED) - 2);
+            // The first interval has 200 arrivals.
+            assert!(dropped >= 198, "{dropped}");
+        }
+    }
+}
+
+/// The backlog grows until the stop, so the first interval reports arrivals that are later dropped.
+#[test]
+fn early_end_accounts_for_every_arrival_of_a_slow_server() {
+    let phase = PhaseConfig {
+        clients: 2,
+        growth: Growth::Fixed,
+        ..endless(Pacing::new(RATE))
+    };
+    let source = repeat(vec![template("/slow")]);
+    for ending in ENDINGS {
+        let result = run_until(ending, Duration::ZERO, &phase, &source);
+        let dropped = count(&result, counter::DROPPED);
+        assert!(dropped > 0);
+        let sent = result.series[0].sent;
+        assert_eq!(count(&result, counter::SCHEDULED), sent + dropped);
+    }
+}
+
+/// Runs a replay of two requests at `scheduled_ns`, for one client that needs 5 ms per request.
+fn sends_both_requests(scheduled_ns: u64, stop: &StopSignal) -> bool {
+    let phase = PhaseConfig {
+        total: None,
+        duration: Some(Duration::from_millis(100)),
+        ..closed_loop(0, 1)
+    };
+    let source = replay("/slow", vec![scheduled_ns; 2]);
+    let server = Server::start(Options::default());
+    let mut engine = Engine::connect(server.target(), config(1, Protocol::Http2)).unwrap();
+    // A busy machine can delay the first response beyond the grace period.
+    (0..50)
+        .any(|_| scheduled_and_dropped(&engine.run(&phase, &source, stop, &mut |_| {})) == (2, 0))
+}
+
+#[test]
+fn early_end_has_a_grace_period() {
+    for ending in ENDINGS {
+        let stop = StopSignal::new();
+        ending(&stop);
+        assert!(sends_both_requests(0, &stop));
+    }
+}
+
+#[test]
+fn planned_end_of_a_replay_has_a_grace_period() {
+    assert!(sends_both_requests(99_000_000, &StopSignal::new()));
+}
+
+/// A replay that blocks its thread once, when it has provided 512 arrival times.
+struct PausingReplay {
+    replay: Box<dyn Source>,
+    provided: usize,
+}
+
+impl Source for PausingReplay {
+    fn templates(&self) -> &[Template] {
+        self.replay.templates()
+    }
+    fn next(&mut self, _: u32) -> Result<Batch, SourceError> {
+        // The requests run out together with a batch of arrival times.
+        self.replay.next(1)
+    }
+    fn owns_arrivals(&self) -> bool {
+        true
+    }
+    fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
+        if self.provided == 512 {
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        let times_ns = self.replay.schedule(limit)?;
+        self.provided += times_ns.len();
+        Ok(times_ns)
+    }
+}
+
+#[test]
+fn replay_drops_nothing_after_a_pause_across_its_planned_end() {
+    let phase = PhaseConfig {
+        duration: Some(Duration::from_secs(1)),
+        ..endless(Pacing::ClosedLoop)
+    };
+    let replay = steady_replay("/a");
+    let source: SourceFactory = Arc::new(move |context| {
+        let replay = replay(context)?;
+        Ok(Box::new(PausingReplay {
+            replay,
+            provided: 0,
+        }) as Box<dyn Source>)
+    });
+    let (result, _) = run_with(Options::default(), 1, &phase, &source);
+    assert_eq!(scheduled_and_dropped(&result), (2000, 0));
+}
