@@ -336,3 +336,19 @@ fn describe_bounds(measurement: &Measurement, limit: f64) -> String {
         (false, false) => format!("{subject} may be higher or lower than {}", format(value)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bounds_have_enough_digits_to_differ_from_the_limit() {
+        let mut measurement = Measurement::new(17.996, "per-second");
+        measurement.estimate =
+            (measurement.estimate).widen(17.996, 18.004, Uncertainty::LastResponse);
+        assert_eq!(
+            describe_bounds(&measurement, 18.0),
+            "the value is between 17.996/s and 18.004/s"
+        );
+    }
+}

@@ -103,6 +103,15 @@ fn think_time_after_the_last_arrival_fails_no_rate() {
         "{}",
         report["thresholds"]
     );
+
+    let response_bytes = report["overall"]["received_bytes"].as_u64().unwrap() / 80;
+    for (requests_per_second, outcome) in [(22, "no-answer"), (60, "missed")] {
+        let limit = requests_per_second * response_bytes;
+        let threshold = format!("--threshold=received_rate > {limit}");
+        let merge = ["merge", "r.json", "--output=m.json", &threshold];
+        let _ = kperf.run(&merge).assert_exit_code(3);
+        assert_eq!(kperf.json("m.json")["answer"]["outcome"], outcome);
+    }
 }
 
 #[test]

@@ -45,6 +45,18 @@ fn pop_sent(sums: &mut IntervalSums, awaited: &[u32]) -> Option<u64> {
     }
 }
 
+/// Runners of an earlier release do not send the field `sending`.
+#[test]
+fn interval_without_its_sending_period_is_accepted() {
+    let mut json = serde_json::to_value(interval(0, 7).event).unwrap();
+    let fields = json["Interval"].as_object_mut().unwrap();
+    fields.remove("sending").unwrap();
+    let PhaseEvent::Interval(received) = serde_json::from_value(json).unwrap() else {
+        panic!("the event is not an interval");
+    };
+    assert_eq!((received.sending, received.series[0].sent), (None, 7));
+}
+
 #[test]
 fn sum_waits_for_awaited_runners_and_keeps_late_requests() {
     let mut sums = IntervalSums::default();
