@@ -288,7 +288,7 @@
 # Server metrics and Prometheus
 - inputs:
     --server-metrics: {value: "off", effect: {fewer: request /metrics}}
-    --server-metrics-interval: {value: 100ms, given: {length: 40}, effect: {more: request /metrics}}
+    --server-metrics-interval: {value: 100ms, given: {length: 80}, effect: {more: request /metrics}}
     --observe: {value: "marker=http://127.0.0.1:HTTP_PORT/metrics", effect: {more: http /metrics}}
     --allow-token:
       value: ns-0/default=https://localhost:HTTPS_PORT

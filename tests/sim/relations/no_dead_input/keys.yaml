@@ -76,7 +76,7 @@
     common.observe.url: {value: "http://127.0.0.1:HTTP_PORT/marker", effect: {more: http marker}}
     common.observe.metrics: {value: [queue_depth], effect: {more: report/metrics/labels queue_depth}}
     common.observe.pprof: {value: [heap], effect: {more: http /debug/pprof/heap}}
-    common.observe.interval: {value: 100ms, given: {length: 40}, effect: {more: http /metrics}}
+    common.observe.interval: {value: 100ms, given: {length: 80}, effect: {more: http /metrics}}
     common.observe.pod: {value: ns-0/marker, change: {common/observe/0/url: null}, effect: *marker}
     common.observe.service: {value: ns-0/marker, change: {common/observe/0/url: null}, effect: *marker}
     common.observe.pods: {value: {namespace: marker}, change: {common/observe/0/url: null}, effect: *marker}
@@ -582,7 +582,7 @@
     operator.metrics.url: {value: "http://127.0.0.1:HTTP_PORT/marker", effect: {more: http marker}}
     operator.metrics.metrics: {value: [queue_depth], effect: {more: report/metrics/labels queue_depth}}
     operator.metrics.controller: {value: idle, effect: {more: report/metrics name=controller_reconciles value=0}}
-    operator.metrics.interval: {value: 100ms, given: {length: 40}, effect: {more: http /metrics}}
+    operator.metrics.interval: {value: 100ms, given: {length: 80}, effect: {more: http /metrics}}
     operator.metrics.pod: {value: "ns-0/marker:80", change: {operator/metrics/url: null}, effect: *marker}
     operator.metrics.service: {value: "ns-0/marker:80", change: {operator/metrics/url: null}, effect: *marker}
     operator.metrics.pods: {value: {namespace: marker}, change: {operator/metrics/url: null}, effect: *marker}
