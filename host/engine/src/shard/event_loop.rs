@@ -487,8 +487,8 @@ fn sending_period(phase: &Phase, phase_config: &PhaseConfig, end: Progress) -> (
     }
 }
 
-/// Requests scheduled just before the end of a phase may be sent up to this much later, because such a delay is caused
-/// by the load generator and not by the server.
+/// Requests scheduled just before the planned end of a phase, or before a stop, may be sent up to this much later,
+/// because such a delay is caused by the load generator and not by the server.
 const END_GRACE: Duration = Duration::from_millis(20);
 /// With shorter intervals, rotating the recorder would itself take a noticeable part of each interval.
 const MIN_INTERVAL: Duration = Duration::from_millis(10);

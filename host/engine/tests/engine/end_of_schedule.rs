@@ -148,10 +148,10 @@ fn planned_end_of_a_replay_has_a_grace_period() {
     assert!(sends_both_requests(99_000_000, &StopSignal::new()));
 }
 
-/// A replay that blocks its thread once, when it has provided 512 arrival times.
+/// A replay that blocks its thread once, in the third call for arrival times.
 struct PausingReplay {
     replay: Box<dyn Source>,
-    provided: usize,
+    calls: u32,
 }
 
 impl Source for PausingReplay {
@@ -166,12 +166,11 @@ impl Source for PausingReplay {
         true
     }
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
-        if self.provided == 512 {
+        self.calls += 1;
+        if self.calls == 3 {
             std::thread::sleep(Duration::from_secs(1));
         }
-        let times_ns = self.replay.schedule(limit)?;
-        self.provided += times_ns.len();
-        Ok(times_ns)
+        self.replay.schedule(limit)
     }
 }
 
@@ -184,10 +183,7 @@ fn replay_drops_nothing_after_a_pause_across_its_planned_end() {
     let replay = steady_replay("/a");
     let source: SourceFactory = Arc::new(move |context| {
         let replay = replay(context)?;
-        Ok(Box::new(PausingReplay {
-            replay,
-            provided: 0,
-        }) as Box<dyn Source>)
+        Ok(Box::new(PausingReplay { replay, calls: 0 }) as Box<dyn Source>)
     });
     let (result, _) = run_with(Options::default(), 1, &phase, &source);
     assert_eq!(scheduled_and_dropped(&result), (2000, 0));

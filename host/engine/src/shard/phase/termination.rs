@@ -1,9 +1,9 @@
 //! The ways to end a phase.
 //!
 //! - `close`: send no more requests.
-//! - `end_schedule`: schedule no more arrivals, and `close` when the backlog has been sent.
+//! - `end_schedule`: schedule no more arrivals. An open loop then calls `close` when its backlog is empty.
 //! - `end`: drop the backlog, then `close`.
-//! - `on_duration_elapsed`: `end` at the planned time, and close watches.
+//! - `on_duration_elapsed`: send overdue arrivals, `end` at the planned time, and close watches.
 //! - `stop`: `end` early, close watches, and disable retries.
 //! - `interrupt`: `stop` at the user's request, with a shorter drain period.
 //! - `abort`: `stop`, and cancel the in-flight requests.
@@ -97,7 +97,8 @@ impl Phase {
         self.for_remaining_arrivals(Self::release);
     }
 
-    /// Arrival times are fetched from the source in batches. Repeats `handle` while it uses up all fetched times.
+    /// Arrival times are fetched from the source in batches. Calls `handle`, and again for each further batch that
+    /// the rate limiter needs.
     fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) {
         let started = Instant::now();
         handle(self);
