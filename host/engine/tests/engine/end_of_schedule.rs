@@ -152,6 +152,8 @@ fn planned_end_of_a_replay_has_a_grace_period() {
 struct PausingReplay {
     replay: Box<dyn Source>,
     calls: u32,
+    /// The result of all later calls for arrival times.
+    error_after_pause: Option<SourceError>,
 }
 
 impl Source for PausingReplay {
@@ -170,21 +172,42 @@ impl Source for PausingReplay {
         if self.calls == 3 {
             std::thread::sleep(Duration::from_secs(1));
         }
-        self.replay.schedule(limit)
+        match &self.error_after_pause {
+            Some(error) if self.calls > 3 => Err(error.clone()),
+            _ => self.replay.schedule(limit),
+        }
     }
 }
 
-#[test]
-fn replay_drops_nothing_after_a_pause_across_its_planned_end() {
+fn run_with_pause_across_planned_end(error_after_pause: Option<SourceError>) -> PhaseResult {
     let phase = PhaseConfig {
         duration: Some(Duration::from_secs(1)),
         ..endless(Pacing::ClosedLoop)
     };
     let replay = steady_replay("/a");
     let source: SourceFactory = Arc::new(move |context| {
-        let replay = replay(context)?;
-        Ok(Box::new(PausingReplay { replay, calls: 0 }) as Box<dyn Source>)
+        Ok(Box::new(PausingReplay {
+            replay: replay(context)?,
+            calls: 0,
+            error_after_pause: error_after_pause.clone(),
+        }) as Box<dyn Source>)
     });
-    let (result, _) = run_with(Options::default(), 1, &phase, &source);
+    run_with(Options::default(), 1, &phase, &source).0
+}
+
+#[test]
+fn replay_drops_nothing_after_a_pause_across_its_planned_end() {
+    let result = run_with_pause_across_planned_end(None);
     assert_eq!(scheduled_and_dropped(&result), (2000, 0));
+}
+
+#[test]
+fn source_error_while_sending_overdue_arrivals_fails_the_phase() {
+    let trap = SourceError {
+        code: "trap".to_owned(),
+        message: "unreachable".to_owned(),
+    };
+    let result = run_with_pause_across_planned_end(Some(trap.clone()));
+    let counts = scheduled_and_dropped(&result);
+    assert_eq!(result.end_reason, EndReason::Failed(trap), "{counts:?}");
 }

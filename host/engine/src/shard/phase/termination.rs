@@ -87,27 +87,32 @@ impl Phase {
             return;
         }
         let now_ns = self.clock.to_ns(Instant::now());
-        self.for_remaining_arrivals(|phase| phase.rate_limiter.drop_backlog(now_ns));
+        // An error only makes the count of dropped arrivals too low: the phase has a backlog, or has been cut short.
+        let _ = self.for_remaining_arrivals(|phase| phase.rate_limiter.drop_backlog(now_ns));
         self.rate_limiter.end(now_ns);
         self.close();
     }
 
     /// After a pause of the load generator, idle clients still send the requests that became due meanwhile.
     pub(in crate::shard) fn release_overdue(&mut self) {
-        self.for_remaining_arrivals(Self::release);
+        if let Err(error) = self.for_remaining_arrivals(Self::release) {
+            self.fail(error);
+        }
     }
 
     /// Arrival times are fetched from the source in batches. Calls `handle`, and again for each further batch that
     /// the rate limiter needs.
-    fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) {
+    fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) -> Result<(), SourceError> {
         let started = Instant::now();
         handle(self);
         while self.rate_limiter.needs_replay_times() && started.elapsed() < FINAL_SCHEDULE_TIMEOUT {
-            if self.reschedule().is_err() || self.rate_limiter.needs_replay_times() {
+            self.reschedule()?;
+            if self.rate_limiter.needs_replay_times() {
                 break;
             }
             handle(self);
         }
+        Ok(())
     }
 
     pub(in crate::shard) fn fail(&mut self, error: SourceError) {
