@@ -63,7 +63,7 @@ impl RateLimiter {
         }
     }
 
-    /// False in a closed loop.
+    /// Returns true if a rate or the source determines the arrival times, and false in a closed loop.
     pub(crate) fn has_schedule(&self) -> bool {
         self.arrivals.is_some()
     }
@@ -221,7 +221,7 @@ impl RateLimiter {
         }
     }
 
-    /// `u64::MAX` if the schedule has no end.
+    /// Returns the end of the schedule, or `u64::MAX` if the schedule has no end.
     pub(crate) fn schedule_end_ns(&self) -> u64 {
         self.duration_ns
     }

@@ -1,5 +1,6 @@
 //! The thread of a shard, which runs each phase from opening the source to sending the report.
 
+mod pending_stop;
 mod preparation;
 
 use std::{
@@ -17,6 +18,7 @@ use tokio::{
     task::{spawn_local, yield_now},
 };
 
+use self::pending_stop::PendingStop;
 use super::{
     measurement_intervals::{IntervalSplitter, ShardInterval},
     outage_detection::OutageDetector,
@@ -394,27 +396,6 @@ async fn drive(
     }
     pacer.abort();
     end_reason
-}
-
-/// A stop that waits for the backlog to be sent, for at most the same grace period as the planned end.
-struct PendingStop {
-    deadline: Instant,
-    is_interrupt: bool,
-}
-
-impl PendingStop {
-    fn is_due(&self, phase: &Phase) -> bool {
-        phase.is_closed() || self.deadline <= Instant::now()
-    }
-
-    fn apply(self, phase: &mut Phase) {
-        phase.release_overdue();
-        if self.is_interrupt {
-            phase.interrupt();
-        } else {
-            phase.stop();
-        }
-    }
 }
 
 /// The period of the timer that detects a pause of the process, and the shortest delay of that timer that counts as one.
