@@ -32,6 +32,10 @@
       severity: [warning, error]
       meaning: "0.1% of the scheduled requests were never sent (error: 10%)."
       fix: "Use `--client auto`, or lower the rate to the server's capacity."
+    - code: self-check/uncounted-drops
+      severity: [warning]
+      meaning: "At the end of a replay, the plugin did not list all unsent requests within 1 s. `dropped` is a lower bound, so no threshold on the load can pass."
+      fix: "Add clients, or lower the speed."
     - code: self-check/feed-starved
       severity: [warning, error]
       meaning: "The generator plugin had no request ready for 1% of the sends (error: 25%)."

@@ -21,5 +21,6 @@ mod shutdown;
 mod tenant;
 mod time_limits;
 mod uncertainty;
+mod uncounted_drops;
 mod unfinished_work;
 mod unmeasured_work;

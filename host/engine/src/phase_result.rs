@@ -259,6 +259,9 @@ pub struct ShardReport {
     pub slowest_dial: SlowestDial,
     pub concurrency: Concurrency,
     pub held_watches: HeldWatchUsage,
+    /// True if the source did not provide the times of all arrivals that were due at the end of the phase. The counts of
+    /// scheduled and dropped arrivals are then lower bounds.
+    pub has_uncounted_drops: bool,
 }
 
 /// The watches that a shard held for the whole phase, and reopened if they ended.

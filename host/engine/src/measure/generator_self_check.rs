@@ -2,6 +2,7 @@
 
 mod connection_waits;
 mod stream_wait;
+mod uncounted_drops;
 
 use std::time::Duration;
 
@@ -139,6 +140,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
     }
     check_feed(result, &mut findings);
     check_dropped(result, phase, lacks_streams, &mut findings);
+    findings.extend(uncounted_drops::check(result));
     check_rate(result, phase, &mut findings);
     check_end(result, &mut findings);
     check_abandoned(result, &mut findings);

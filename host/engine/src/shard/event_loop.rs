@@ -276,6 +276,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         slowest_dial: pool.take_slowest_dial(),
         concurrency,
         held_watches: phase.totals.held_watches,
+        has_uncounted_drops: phase.totals.has_uncounted_drops,
     });
     let _ = assignment.messages.send(ShardMessage::Done {
         shard,

@@ -23,8 +23,8 @@ fn steady_replay(path: &'static str) -> SourceFactory {
     replay(path, (0..40_000).map(|index| index * 500_000).collect())
 }
 
-/// Ends the phase after its first interval, which lasts 100 ms.
-fn run_until(
+/// Calls `ending` after each interval, which lasts 100 ms.
+fn run_with_ending(
     ending: fn(&StopSignal),
     tick: Duration,
     phase: &PhaseConfig,
@@ -38,7 +38,17 @@ fn run_until(
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
     let stop = StopSignal::new();
-    let result = engine.run(phase, source, &stop, &mut |_| ending(&stop));
+    engine.run(phase, source, &stop, &mut |_| ending(&stop))
+}
+
+/// Ends the phase after its first interval.
+fn run_until(
+    ending: fn(&StopSignal),
+    tick: Duration,
+    phase: &PhaseConfig,
+    source: &SourceFactory,
+) -> PhaseResult {
+    let result = run_with_ending(ending, tick, phase, source);
     assert_eq!(result.end_reason, EndReason::Interrupted);
     result
 }
@@ -148,15 +158,17 @@ fn planned_end_of_a_replay_has_a_grace_period() {
     assert!(sends_both_requests(99_000_000, &StopSignal::new()));
 }
 
-/// A replay that blocks its thread once, in the third call for arrival times.
-struct PausingReplay {
+/// Runs before each call for arrival times, and receives the number of that call, starting at 1.
+type ScheduleHook = fn(u32) -> Result<(), SourceError>;
+
+/// A replay that can pause or fail when it is asked for arrival times.
+struct FaultyReplay {
     replay: Box<dyn Source>,
     calls: u32,
-    /// The result of all later calls for arrival times.
-    error_after_pause: Option<SourceError>,
+    hook: ScheduleHook,
 }
 
-impl Source for PausingReplay {
+impl Source for FaultyReplay {
     fn templates(&self) -> &[Template] {
         self.replay.templates()
     }
@@ -169,45 +181,86 @@ impl Source for PausingReplay {
     }
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         self.calls += 1;
-        if self.calls == 3 {
-            std::thread::sleep(Duration::from_secs(1));
-        }
-        match &self.error_after_pause {
-            Some(error) if self.calls > 3 => Err(error.clone()),
-            _ => self.replay.schedule(limit),
-        }
+        (self.hook)(self.calls)?;
+        self.replay.schedule(limit)
     }
 }
 
-fn run_with_pause_across_planned_end(error_after_pause: Option<SourceError>) -> PhaseResult {
+fn with_hook(replay: SourceFactory, hook: ScheduleHook) -> SourceFactory {
+    Arc::new(move |context| {
+        Ok(Box::new(FaultyReplay {
+            replay: replay(context)?,
+            calls: 0,
+            hook,
+        }) as Box<dyn Source>)
+    })
+}
+
+fn trap() -> SourceError {
+    SourceError {
+        code: "trap".to_owned(),
+        message: "unreachable".to_owned(),
+    }
+}
+
+fn pause_in_third_call(call: u32) -> Result<(), SourceError> {
+    if call == 3 {
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    Ok(())
+}
+
+fn run_for_one_second(hook: ScheduleHook) -> PhaseResult {
     let phase = PhaseConfig {
         duration: Some(Duration::from_secs(1)),
         ..endless(Pacing::ClosedLoop)
     };
-    let replay = steady_replay("/a");
-    let source: SourceFactory = Arc::new(move |context| {
-        Ok(Box::new(PausingReplay {
-            replay: replay(context)?,
-            calls: 0,
-            error_after_pause: error_after_pause.clone(),
-        }) as Box<dyn Source>)
-    });
+    let source = with_hook(steady_replay("/a"), hook);
     run_with(Options::default(), 1, &phase, &source).0
 }
 
 #[test]
 fn replay_drops_nothing_after_a_pause_across_its_planned_end() {
-    let result = run_with_pause_across_planned_end(None);
+    let result = run_for_one_second(pause_in_third_call);
     assert_eq!(scheduled_and_dropped(&result), (2000, 0));
 }
 
 #[test]
 fn source_error_while_sending_overdue_arrivals_fails_the_phase() {
-    let trap = SourceError {
-        code: "trap".to_owned(),
-        message: "unreachable".to_owned(),
-    };
-    let result = run_with_pause_across_planned_end(Some(trap.clone()));
+    let result = run_for_one_second(|call| match call {
+        ..=3 => pause_in_third_call(call),
+        _ => Err(trap()),
+    });
     let counts = scheduled_and_dropped(&result);
-    assert_eq!(result.end_reason, EndReason::Failed(trap), "{counts:?}");
+    assert_eq!(result.end_reason, EndReason::Failed(trap()), "{counts:?}");
+}
+
+/// The only client is stalled, so the later batches of arrival times are first needed to count the dropped arrivals.
+#[test]
+fn backlog_that_cannot_be_counted_is_reported() {
+    let healthy: ScheduleHook = |_| Ok(());
+    let failing: ScheduleHook = |call| if call == 1 { Ok(()) } else { Err(trap()) };
+    let phase = PhaseConfig {
+        total: None,
+        duration: Some(Duration::from_millis(300)),
+        ..closed_loop(0, 1)
+    };
+    let planned_end: fn(&StopSignal) = |_| {};
+    for (hook, is_counted, has_failed) in [
+        (healthy, true, false),
+        (pause_in_third_call, false, false),
+        (failing, false, true),
+    ] {
+        let source = with_hook(replay("/stall", vec![0; 1000]), hook);
+        for ending in [planned_end, StopSignal::end] {
+            let result = run_with_ending(ending, Duration::ZERO, &phase, &source);
+            let (counts, codes) = (
+                scheduled_and_dropped(&result),
+                finding_codes(&result, &phase),
+            );
+            assert_eq!(counts == (1000, 999), is_counted, "{counts:?}");
+            assert_eq!(codes.contains(&"uncounted-drops"), !is_counted, "{codes:?}");
+            assert_eq!(result.end_reason == EndReason::Failed(trap()), has_failed);
+        }
+    }
 }

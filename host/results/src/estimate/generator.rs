@@ -78,6 +78,8 @@ pub struct GeneratorEffect {
     fastest: f64,
     /// Present if `reason` is the wait for credentials.
     credential_waits: Option<CredentialWaits>,
+    /// The count of dropped requests is only a lower bound.
+    has_uncounted_drops: bool,
 }
 
 impl GeneratorEffect {
@@ -118,6 +120,7 @@ impl GeneratorEffect {
         let is_saturated = report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
             && !report.is_server_behind();
         let credential_waits = CredentialWaits::of(phases);
+        let has_uncounted_drops = has_warning(report, code::SELF_CHECK_UNCOUNTED_DROPS);
         let reason = if GeneratorState::of(report) == Some(GeneratorState::Failed) {
             Uncertainty::GeneratorFailed
         } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
@@ -126,7 +129,10 @@ impl GeneratorEffect {
             Uncertainty::StreamWait
         } else if credential_waits.is_some() {
             Uncertainty::CredentialWait
-        } else if is_saturated || (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max) {
+        } else if is_saturated
+            || has_uncounted_drops
+            || (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max)
+        {
             Uncertainty::SendLag { seconds: lag.max }
         } else {
             return None;
@@ -145,7 +151,18 @@ impl GeneratorEffect {
                 .sum(),
             fastest: fastest_ns.unwrap_or(0) as f64 / 1e9,
             credential_waits: credential_waits.filter(|_| reason == Uncertainty::CredentialWait),
+            has_uncounted_drops,
         })
+    }
+
+    /// Why no threshold that depends on the load can pass: an unknown part of the planned load was not sent.
+    pub(crate) fn reason_against_pass(&self) -> Option<Uncertainty> {
+        if self.is_load_delivered() {
+            self.has_uncounted_drops
+                .then_some(Uncertainty::UndeliveredLoad)
+        } else {
+            Some(self.reason)
+        }
     }
 
     pub fn is_load_delivered(&self) -> bool {

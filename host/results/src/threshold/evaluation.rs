@@ -71,10 +71,10 @@ impl ThresholdSpec {
                 self.unit.as_str().clone_into(&mut measurement.unit);
             }
             measurement.estimate = measurement.estimate.divide(divisor);
-            if let Some(generator) = generator.filter(|generator| !generator.is_load_delivered()) {
+            if let Some(reason) = generator.and_then(|generator| generator.reason_against_pass()) {
                 let (value, worst) = (measurement.value(), self.worst_value());
                 let (lower, upper) = (value.min(worst), value.max(worst));
-                measurement.estimate = measurement.estimate.widen(lower, upper, generator.reason);
+                measurement.estimate = measurement.estimate.widen(lower, upper, reason);
             }
             let value = measurement.value();
             if !value.is_nan() && (evaluation.value).is_none_or(|worst| self.is_worse(value, worst))

@@ -71,10 +71,10 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
     }
     let generator = GeneratorEffect::of(scope);
     let undelivered = generator
-        .filter(|generator| !generator.is_load_delivered())
+        .and_then(|generator| generator.reason_against_pass())
         .filter(|_| spec.is_load_threshold() && live.measured.is_some())
         .filter(|_| live.passed || !is_certain_failure(&spec, scope))
-        .and_then(|generator| Some((generator.reason, invalid_measurement(generator.reason)?)));
+        .and_then(|reason| Some((reason, invalid_measurement(reason)?)));
     let explanation = match undelivered {
         Some((reason, invalid)) => {
             (live.passed, live.reason) = (false, invalid.reason().to_owned());

@@ -46,6 +46,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             send_lag,
             concurrency: Default::default(),
             held_watches: Default::default(),
+            has_uncounted_drops: false,
             streams: StreamUsage::default(),
             connection_waits: Default::default(),
             credential_waits: Default::default(),

@@ -38,6 +38,7 @@ pub(in crate::shard) struct Totals {
     /// When the last watch with a planned end was closed.
     pub(in crate::shard) last_watch_end_ns: u64,
     pub(in crate::shard) held_watches: HeldWatchUsage,
+    pub(in crate::shard) has_uncounted_drops: bool,
     /// Half of the planned duration; `None` once that time has passed.
     halfway_ns: Option<u64>,
 }

@@ -87,32 +87,39 @@ impl Phase {
             return;
         }
         let now_ns = self.clock.to_ns(Instant::now());
-        // An error only makes the count of dropped arrivals too low: the phase has a backlog, or has been cut short.
-        let _ = self.for_remaining_arrivals(|phase| phase.rate_limiter.drop_backlog(now_ns));
+        self.totals.has_uncounted_drops =
+            !self.for_remaining_arrivals(|phase| phase.rate_limiter.drop_backlog(now_ns));
         self.rate_limiter.end(now_ns);
         self.close();
     }
 
     /// After a pause of the load generator, idle clients still send the requests that became due meanwhile.
     pub(in crate::shard) fn release_overdue(&mut self) {
-        if let Err(error) = self.for_remaining_arrivals(Self::release) {
-            self.fail(error);
-        }
+        self.for_remaining_arrivals(Self::release);
     }
 
     /// Arrival times are fetched from the source in batches. Calls `handle`, and again for each further batch that
-    /// the rate limiter needs.
-    fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) -> Result<(), SourceError> {
+    /// the rate limiter needs. Returns false if the time limit or a source error prevented that.
+    fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) -> bool {
         let started = Instant::now();
         handle(self);
-        while self.rate_limiter.needs_replay_times() && started.elapsed() < FINAL_SCHEDULE_TIMEOUT {
-            self.reschedule()?;
+        while self.rate_limiter.needs_replay_times() {
+            if let Err(error) = self.reschedule() {
+                // `fail` would call this function again. The phase is already ending.
+                self.lifecycle.failure.get_or_insert(error);
+                return false;
+            }
             if self.rate_limiter.needs_replay_times() {
+                // The next arrival depends on a response.
                 break;
             }
             handle(self);
+            if self.rate_limiter.needs_replay_times() && started.elapsed() >= FINAL_SCHEDULE_TIMEOUT
+            {
+                return false;
+            }
         }
-        Ok(())
+        true
     }
 
     pub(in crate::shard) fn fail(&mut self, error: SourceError) {
