@@ -34,8 +34,8 @@
       fix: "Use `--client auto`, or lower the rate to the server's capacity."
     - code: self-check/uncounted-drops
       severity: [warning]
-      meaning: "At the end of a replay, the plugin did not list all unsent requests within 1 s. `dropped` is a lower bound, so no threshold on the load can pass."
-      fix: "Add clients, or lower the speed."
+      meaning: "At the end of a replay, the plugin failed, or needed over 1 s to list the unsent requests. `dropped` is a lower bound, so no threshold on the load can pass."
+      fix: "Add clients, or lower the load."
     - code: self-check/feed-starved
       severity: [warning, error]
       meaning: "The generator plugin had no request ready for 1% of the sends (error: 25%)."

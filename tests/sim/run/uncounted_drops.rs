@@ -33,3 +33,41 @@ fn lower_bound_of_dropped_requests_passes_no_threshold() {
         }
     }
 }
+
+/// An incident discards most self-check findings of its disruptions.
+#[test]
+fn uncounted_drops_of_a_disruption_affect_only_thresholds_that_include_it() {
+    let kperf = kperf!();
+    kperf.write("trace.log", &trace(20_000));
+    kperf.write(
+        "incident.yaml",
+        r#"
+incident: replay
+loads: [{name: healthy, rate: 20, requests: [{shares: 1, request: {path: /version}}]}]
+disruptions:
+  - name: overloaded
+    client: 1
+    requests: [{shares: 1, plugin: replay, config: {log: trace.log, speed: 1000, scale_users: {"*": 1000}}}]
+periods: {before: 8s, during: 8s, after: 8s}
+thresholds:
+  - errors count < 15000000
+  - errors count < 15000000 in "overloaded"
+  - errors count < 15000000 in "healthy during"
+"#,
+    );
+    let args = [
+        "run",
+        "incident.yaml",
+        "--sim",
+        "--sim-faults=latency=5ms",
+        "--plugin-memory=2048",
+        "--output=json=r.json",
+    ];
+    let _ = kperf.run(&args).assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert!(finding(&report, "self-check/uncounted-drops").is_some());
+    for (index, passes) in [false, false, true].into_iter().enumerate() {
+        let threshold = &report["thresholds"][index];
+        assert_eq!(threshold["passed"], passes, "{threshold}");
+    }
+}

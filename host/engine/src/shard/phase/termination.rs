@@ -99,7 +99,7 @@ impl Phase {
     }
 
     /// Arrival times are fetched from the source in batches. Calls `handle`, and again for each further batch that
-    /// the rate limiter needs. Returns false if the time limit or a source error prevented that.
+    /// the rate limiter needs. Returns false if it gives up because of the time limit or a source error.
     fn for_remaining_arrivals(&mut self, handle: impl Fn(&mut Self)) -> bool {
         let started = Instant::now();
         handle(self);

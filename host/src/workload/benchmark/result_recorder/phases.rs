@@ -148,7 +148,7 @@ impl Recorder {
 }
 
 /// Leaves only the self-check of the deciding part. The watches of a concurrent load are among the conditions of that part, so
-/// it still matters if they are missing.
+/// it still matters if they are missing. Thresholds count the dropped requests of every load, so an incomplete count matters too.
 pub(super) fn discard_other_self_checks(phases: &mut [MeasuredPhase], part: &str) {
     let (deciding, others): (Vec<_>, Vec<_>) = phases
         .iter_mut()
@@ -158,11 +158,12 @@ pub(super) fn discard_other_self_checks(phases: &mut [MeasuredPhase], part: &str
         let is_concurrent = deciding
             .iter()
             .any(|phase| overlap(sending_span(&phase.report), span) > MIN_CONCURRENT_RATIO);
-        let mut findings = other.findings.iter().filter(|_| is_concurrent);
-        let missing_watches = findings
-            .find(|finding| finding.code == code::LOAD_WATCHES_NOT_HELD)
-            .cloned();
+        let still_matters = |finding: &&report::Finding| {
+            finding.code == code::SELF_CHECK_UNCOUNTED_DROPS
+                || is_concurrent && finding.code == code::LOAD_WATCHES_NOT_HELD
+        };
+        let kept = Vec::from_iter(other.findings.iter().filter(still_matters).cloned());
         other.discard_self_check();
-        other.findings.extend(missing_watches);
+        other.findings.extend(kept);
     }
 }
