@@ -162,7 +162,8 @@ impl Evidence {
         let mut is_in_error = false;
         let printed = self.stderr.lines().filter(move |line| {
             is_in_error |= line.starts_with("error");
-            is_in_error || line.starts_with("warning")
+            // A busy machine causes the warning about a slow plugin call, whatever the input.
+            is_in_error || line.starts_with("warning") && !line.contains("calls longer than")
         });
         let failures = self.matches("report/findings code=plugin/failure");
         printed.chain(failures.map(|fact| fact.text.as_str()))
