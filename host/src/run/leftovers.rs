@@ -28,6 +28,8 @@ pub async fn delete(
         Some(_) => DeletionOutcome::default(),
         None => delete_groups(cluster, run, timeout, live).await,
     };
+    // The run may have just been killed, and the last requests of its runners may still be in flight.
+    cleanup::wait_for_pending_creations(timeout).await;
     let report = with_progress(timeout, live.is_plain(), |on_progress| {
         cleanup::clean_up(cluster, run, scope.as_ref(), timeout, on_progress)
     })

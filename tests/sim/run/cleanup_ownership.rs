@@ -3,7 +3,8 @@
 use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
-    time::UNIX_EPOCH,
+    thread,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use kperf_control_plane::Client;
@@ -233,6 +234,46 @@ fn deletes_the_owners_of_unlabelled_objects_with_finalizers_before_the_setup() {
         cli.run("run p.yaml --cleanup-timeout 60s")
             .assert_exit_code(0)
             .assert_stderr_contains(&["deleted 1 configmap"]);
+        assert_eq!(cluster_state(client), before);
+    });
+}
+
+#[test]
+fn cleanup_command_deletes_a_late_object_before_the_secret_that_its_finalizer_needs() {
+    /// How long the last request of the killed run is still in flight.
+    const REQUEST_DELAY: Duration = Duration::from_millis(500);
+    with_simulator(|cli, client| {
+        gadget_operator::install(client);
+        let before = cluster_state(client);
+        let _operator = GadgetOperator::start(cli.kubeconfig.as_ref(), false);
+        let profile = json!({
+            "version": 1, "setup": [{"manifest": credentials("default")}],
+            "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}],
+        });
+        cli.kperf.write("p.yaml", &profile.to_string());
+        cli.run("run p.yaml --namespace default --keep")
+            .assert_exit_code(0);
+        let secret = client
+            .get("/api/v1/namespaces/default/secrets/credentials")
+            .unwrap()
+            .json();
+        let labels = &secret["metadata"]["labels"];
+        let mut late = gadget("late", "no");
+        late["metadata"]["labels"] = labels.clone();
+
+        let run = labels["kperf-host.io/run"].as_str().unwrap();
+        let mut cleanup = cli.kperf.start(&[
+            "cleanup",
+            "--run",
+            run,
+            "--timeout=40s",
+            "--kubeconfig",
+            cli.kubeconfig,
+        ]);
+        thread::sleep(REQUEST_DELAY);
+        let gadgets = format!("{}/namespaces/default/gadgets", gadget_operator::API);
+        assert_eq!(client.post(&gadgets, &late).unwrap().status, 201);
+        cleanup.wait().assert_exit_code(0);
         assert_eq!(cluster_state(client), before);
     });
 }

@@ -101,6 +101,12 @@ pub struct CleanupProgress {
     pub blocker: Option<String>,
 }
 
+/// Gives the server time to finish creations. An object that appears after the first listing is deleted last, when
+/// the objects that its finalizer needs are gone. `timeout` is that of the cleanup.
+pub async fn wait_for_pending_creations(timeout: Duration) {
+    tokio::time::sleep(SETTLE_DELAY.min(timeout / 4)).await;
+}
+
 /// Deletes all objects of a run. `recorded` lists the kinds that the run created; without it, every kind on the server
 /// is searched, which takes one request per kind.
 pub async fn clean_up(
@@ -112,7 +118,7 @@ pub async fn clean_up(
 ) -> CleanupReport {
     let deadline = Instant::now() + timeout;
     if recorded.is_some_and(RunObjects::has_pending_creations) {
-        tokio::time::sleep(SETTLE_DELAY.min(timeout / 4)).await;
+        wait_for_pending_creations(timeout).await;
     }
     let mut recorded = recorded.cloned();
     let search = match &mut recorded {
