@@ -380,6 +380,6 @@ impl Outcome {
     /// A busy machine may slow the simulator down while an incident is running.
     pub(super) fn has_degraded_load(&self) -> bool {
         let mut metrics = self.report["metrics"].as_array().into_iter().flatten();
-        metrics.any(|metric| metric["name"] == "incident_degraded" && metric["value"] == 1)
+        metrics.any(|metric| metric["name"] == "incident_degraded" && metric["value"] == 1.0)
     }
 }
