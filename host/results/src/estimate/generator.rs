@@ -156,7 +156,7 @@ impl GeneratorEffect {
     }
 
     /// Why no threshold that depends on the load can pass: an unknown part of the planned load was not sent.
-    pub(crate) fn reason_against_pass(&self) -> Option<Uncertainty> {
+    pub(crate) fn incomplete_load_reason(&self) -> Option<Uncertainty> {
         if self.is_load_delivered() {
             self.has_uncounted_drops
                 .then_some(Uncertainty::UndeliveredLoad)

@@ -71,7 +71,7 @@ impl ThresholdSpec {
                 self.unit.as_str().clone_into(&mut measurement.unit);
             }
             measurement.estimate = measurement.estimate.divide(divisor);
-            if let Some(reason) = generator.and_then(|generator| generator.reason_against_pass()) {
+            if let Some(reason) = generator.and_then(|generator| generator.incomplete_load_reason()) {
                 let (value, worst) = (measurement.value(), self.worst_value());
                 let (lower, upper) = (value.min(worst), value.max(worst));
                 measurement.estimate = measurement.estimate.widen(lower, upper, reason);

@@ -72,7 +72,7 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
     let generator = GeneratorEffect::of(scope);
     let undelivered = generator
         .filter(|generator| live.passed || !generator.is_load_delivered())
-        .and_then(|generator| generator.reason_against_pass())
+        .and_then(|generator| generator.incomplete_load_reason())
         .filter(|_| spec.is_load_threshold() && live.measured.is_some())
         .filter(|_| live.passed || !is_certain_failure(&spec, scope))
         .and_then(|reason| Some((reason, invalid_measurement(reason)?)));

@@ -162,8 +162,8 @@ pub(super) fn discard_other_self_checks(phases: &mut [MeasuredPhase], part: &str
             finding.code == code::SELF_CHECK_UNCOUNTED_DROPS
                 || is_concurrent && finding.code == code::LOAD_WATCHES_NOT_HELD
         };
-        let kept = Vec::from_iter(other.findings.iter().filter(still_matters).cloned());
+        let retained = Vec::from_iter(other.findings.iter().filter(still_matters).cloned());
         other.discard_self_check();
-        other.findings.extend(kept);
+        other.findings.extend(retained);
     }
 }
