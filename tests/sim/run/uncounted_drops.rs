@@ -31,6 +31,11 @@ fn lower_bound_of_dropped_requests_passes_no_threshold() {
             let threshold = &report["thresholds"][index];
             assert_eq!(threshold["passed"], is_counted, "{threshold}");
         }
+        let table = kperf.run(&["report", "r.json", "--by=clients", "--column=errors count"]);
+        let has_footnote = table
+            .stdout
+            .contains("not all dropped requests were counted");
+        assert_eq!(has_footnote, !is_counted, "{}", table.stdout);
     }
 }
 

@@ -79,7 +79,7 @@ pub struct GeneratorEffect {
     /// Present if `reason` is the wait for credentials.
     credential_waits: Option<CredentialWaits>,
     /// The count of dropped requests is only a lower bound.
-    has_uncounted_drops: bool,
+    pub(crate) has_uncounted_drops: bool,
 }
 
 impl GeneratorEffect {
@@ -159,7 +159,7 @@ impl GeneratorEffect {
     pub(crate) fn incomplete_load_reason(&self) -> Option<Uncertainty> {
         if self.is_load_delivered() {
             self.has_uncounted_drops
-                .then_some(Uncertainty::UndeliveredLoad)
+                .then_some(Uncertainty::UncountedDrops)
         } else {
             Some(self.reason)
         }

@@ -13,6 +13,8 @@ pub enum Uncertainty {
     CredentialWait,
     /// The load generator was the bottleneck, so the server did not receive the planned load.
     UndeliveredLoad,
+    /// A replay ended with more unsent requests than it could count.
+    UncountedDrops,
     /// A load ended with an error of its generator plugin.
     GeneratorFailed,
     /// This fraction of the requests, iterations or objects has no latency.
@@ -87,6 +89,7 @@ impl Uncertainty {
             Self::UndeliveredLoad => {
                 "follow the warnings of the load generator, lower the rate, or add runners"
             }
+            Self::UncountedDrops => "add clients, or lower the load",
             Self::StreamWait => "raise --conns (`conns` in a profile)",
             Self::CredentialWait => {
                 "use credentials that outlast the run, or limit the service time"
@@ -161,6 +164,7 @@ impl fmt::Display for Uncertainty {
             Self::UndeliveredLoad => {
                 f.write_str("the load generator did not deliver the planned load")
             }
+            Self::UncountedDrops => f.write_str("not all dropped requests were counted"),
             Self::StreamWait => f.write_str("requests waited for an HTTP/2 stream"),
             Self::CredentialWait => {
                 f.write_str("requests waited while the credentials were renewed")

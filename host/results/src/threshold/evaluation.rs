@@ -71,7 +71,8 @@ impl ThresholdSpec {
                 self.unit.as_str().clone_into(&mut measurement.unit);
             }
             measurement.estimate = measurement.estimate.divide(divisor);
-            if let Some(reason) = generator.and_then(|generator| generator.incomplete_load_reason()) {
+            if let Some(reason) = generator.and_then(|generator| generator.incomplete_load_reason())
+            {
                 let (value, worst) = (measurement.value(), self.worst_value());
                 let (lower, upper) = (value.min(worst), value.max(worst));
                 measurement.estimate = measurement.estimate.widen(lower, upper, reason);
@@ -146,7 +147,9 @@ impl Evaluation {
                 .filter(|_| self.is_within_limit() || measurement.lacks_all_samples())
                 .find(is_missing),
             Decision::Inconclusive => reasons.min_by_key(|reason| match reason {
-                Uncertainty::GeneratorFailed | Uncertainty::UndeliveredLoad => 0,
+                Uncertainty::GeneratorFailed
+                | Uncertainty::UndeliveredLoad
+                | Uncertainty::UncountedDrops => 0,
                 Uncertainty::MissingSamples {
                     cause:
                         MissingCause::Failed
@@ -270,9 +273,9 @@ impl Evaluation {
 /// The report's code for an inconclusive threshold that has a measured value.
 pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurement> {
     match reason {
-        Uncertainty::SendLag { .. } | Uncertainty::UndeliveredLoad => {
-            Some(InvalidMeasurement::GeneratorSaturated)
-        }
+        Uncertainty::SendLag { .. }
+        | Uncertainty::UndeliveredLoad
+        | Uncertainty::UncountedDrops => Some(InvalidMeasurement::GeneratorSaturated),
         Uncertainty::GeneratorFailed => Some(InvalidMeasurement::GeneratorFailed),
         Uncertainty::MissingSamples { .. } => Some(InvalidMeasurement::MissingSamples),
         Uncertainty::HistogramBucket

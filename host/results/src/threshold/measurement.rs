@@ -253,12 +253,17 @@ impl ThresholdSpec {
     /// Extends the bounds of a count, a ratio or a rate towards the value that a punctual load generator would have measured.
     fn bound_by_generator(
         &self,
-        estimate: Estimate,
+        mut estimate: Estimate,
         is_rate: bool,
         generator: &GeneratorEffect,
         report: &Report,
     ) -> Estimate {
         let value = estimate.value;
+        if generator.has_uncounted_drops && self.is_on_errors() {
+            let is_count = self.statistic == Statistic::Count;
+            let upper = if is_count { f64::INFINITY } else { 1.0 };
+            estimate = estimate.widen(value, upper, Uncertainty::UncountedDrops);
+        }
         let is_on_failures = self.is_on_errors() || self.is_on_workflow_failures();
         if is_on_failures && self.is_upper_bound() {
             if may_have_caused_failures(generator, report) {
