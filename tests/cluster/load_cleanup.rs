@@ -2,8 +2,13 @@
 
 use std::time::UNIX_EPOCH;
 
-use kperf_control_plane::{ControlPlane, Options};
-use kperf_tests::{ClusterCli, cleanup_checks, eventually, kperf, plugin_build::scripted};
+use kperf_control_plane::{Client, ControlPlane, Options};
+use kperf_tests::{
+    ClusterCli, cleanup_checks, eventually,
+    gadget_operator::{self, GadgetOperator, cluster_state, credentials, gadget},
+    kperf,
+    plugin_build::scripted,
+};
 use serde_json::{Value, json};
 
 use crate::admin_kubeconfig;
@@ -103,8 +108,10 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
     };
     cleanup_checks::check_ownership_and_order(cli);
 
-    // All of these objects are newer than the run, so only `managedFields` shows who set the label.
     let client = plane.client().unwrap();
+    check_policy_that_denies_deletion(cli, &client);
+
+    // All of these objects are newer than the run, so only `managedFields` shows who set the label.
     let labels = json!({"kperf-host.io/run": "r60000000-000000"});
     let objects = [
         (
@@ -155,4 +162,36 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
     for (path, is_kept) in objects {
         assert_eq!(client.get(&path).unwrap().status == 200, is_kept, "{path}");
     }
+}
+
+/// The cleanup must delete the run's admission policy, then the Gadget that the policy protects, and only then the Secret.
+fn check_policy_that_denies_deletion(cli: ClusterCli<'_>, client: &Client) {
+    let before = cluster_state(client);
+    let _operator = GadgetOperator::start(cli.kubeconfig.as_ref(), false);
+    let admission = |kind: &str, spec: Value| json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": "protect"}, "spec": spec});
+    let rule = json!({"apiGroups": ["example.com"], "apiVersions": ["v1"], "operations": ["DELETE"], "resources": ["gadgets"]});
+    let policy = json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "false"}]});
+    let binding = json!({"policyName": "protect", "validationActions": ["Deny"]});
+    let setup = [
+        admission("ValidatingAdmissionPolicy", policy),
+        admission("ValidatingAdmissionPolicyBinding", binding),
+        credentials("default"),
+        gadget("protected", "no"),
+    ]
+    .map(|manifest| json!({"manifest": manifest}));
+    let profile = json!({"version": 1, "setup": setup, "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}]});
+    cli.kperf.write("protected.yaml", &profile.to_string());
+    let report = cli.run_json("run protected.yaml --namespace default --keep");
+    eventually("the policy denies the deletion", || {
+        let path = format!(
+            "{}/namespaces/default/gadgets/protected?dryRun=All",
+            gadget_operator::API
+        );
+        let status = client.delete(&path).unwrap().status;
+        (status == 422).then_some(()).ok_or(status.to_string())
+    });
+    let run = report["run_id"].as_str().unwrap();
+    cli.run(&format!("cleanup --run {run} --timeout 120s"))
+        .assert_exit_code(0);
+    assert_eq!(cluster_state(client), before);
 }

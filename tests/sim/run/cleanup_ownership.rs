@@ -3,8 +3,7 @@
 use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
-    thread,
-    time::{Duration, UNIX_EPOCH},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use kperf_control_plane::Client;
@@ -239,41 +238,32 @@ fn deletes_the_owners_of_unlabelled_objects_with_finalizers_before_the_setup() {
 }
 
 #[test]
-fn cleanup_command_deletes_a_late_object_before_the_secret_that_its_finalizer_needs() {
-    /// How long the last request of the killed run is still in flight.
-    const REQUEST_DELAY: Duration = Duration::from_millis(500);
-    with_simulator(|cli, client| {
-        gadget_operator::install(client);
-        let before = cluster_state(client);
-        let _operator = GadgetOperator::start(cli.kubeconfig.as_ref(), false);
-        let profile = json!({
-            "version": 1, "setup": [{"manifest": credentials("default")}],
-            "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}],
-        });
-        cli.kperf.write("p.yaml", &profile.to_string());
-        cli.run("run p.yaml --namespace default --keep")
-            .assert_exit_code(0);
-        let secret = client
-            .get("/api/v1/namespaces/default/secrets/credentials")
-            .unwrap()
-            .json();
-        let labels = &secret["metadata"]["labels"];
-        let mut late = gadget("late", "no");
-        late["metadata"]["labels"] = labels.clone();
+fn retains_the_secret_if_an_object_with_a_finalizer_cannot_be_deleted() {
+    let kperf = kperf!();
+    let mut held = manifest("ConfigMap", "held");
+    held["metadata"]["finalizers"] = json!([gadget_operator::FINALIZER]);
+    let setup = [credentials("default"), held].map(|manifest| json!({"manifest": manifest}));
+    let profile = json!({"version": 1, "setup": setup, "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}]});
+    kperf.write("p.yaml", &profile.to_string());
+    let _ = kperf
+        .run(&[
+            "run",
+            "p.yaml",
+            "--sim",
+            "--namespace=default",
+            "--cleanup-timeout=8s",
+            "--sim-faults=respond=500:delete:configmaps",
+        ])
+        .assert_exit_code(7)
+        .assert_stderr_contains(&["secrets default/credentials: not deleted yet"]);
+}
 
-        let run = labels["kperf-host.io/run"].as_str().unwrap();
-        let mut cleanup = cli.kperf.start(&[
-            "cleanup",
-            "--run",
-            run,
-            "--timeout=40s",
-            "--kubeconfig",
-            cli.kubeconfig,
-        ]);
-        thread::sleep(REQUEST_DELAY);
-        let gadgets = format!("{}/namespaces/default/gadgets", gadget_operator::API);
-        assert_eq!(client.post(&gadgets, &late).unwrap().status, 201);
-        cleanup.wait().assert_exit_code(0);
-        assert_eq!(cluster_state(client), before);
+#[test]
+fn cleanup_command_waits_for_the_last_requests_of_a_killed_run() {
+    with_simulator(|cli, _| {
+        let start = Instant::now();
+        cli.run("cleanup --run r60000000-000000")
+            .assert_exit_code(0);
+        assert!(start.elapsed() >= Duration::from_secs(2));
     });
 }

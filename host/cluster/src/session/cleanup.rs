@@ -14,6 +14,7 @@
 //! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
 //! deadline.
 
+mod batch;
 mod container_contents;
 mod count_objects;
 mod delete_loop;
@@ -101,8 +102,8 @@ pub struct CleanupProgress {
     pub blocker: Option<String>,
 }
 
-/// Gives the server time to finish creations. An object that appears after the first listing is deleted last, when
-/// the objects that its finalizer needs are gone. `timeout` is that of the cleanup.
+/// Gives the server time to finish creations. An object that appears after the last listing of its kind would remain,
+/// or lack the objects that its finalizer needs. `timeout` is that of the cleanup.
 pub async fn wait_for_pending_creations(timeout: Duration) {
     tokio::time::sleep(SETTLE_DELAY.min(timeout / 4)).await;
 }

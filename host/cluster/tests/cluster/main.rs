@@ -10,6 +10,7 @@ mod access_policy;
 mod api;
 mod bulk;
 mod cleanup;
+mod cleanup_order;
 mod dataset;
 mod fault_proxy;
 mod harness;

@@ -2,7 +2,7 @@
 //! record, and their finalizers may need an object that is deleted before the namespace or the CRD.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{
     label_search::{MATCH_ALL, deletable_resources, fold_metadata, map_concurrently, retry_until},
-    listed_object::ListedObject,
+    listed_object::{ListedObject, owners_of_finalizer_objects},
     listing::Cleaner,
 };
 use crate::api::{ApiFailure, Code, Resource, Scope};
@@ -47,7 +47,10 @@ impl Cleaner {
             }
         })
         .await;
-        self.owner_uids = Arc::new(find_owners(&kinds));
+        let objects = kinds
+            .iter()
+            .flat_map(|(_, contents)| contents.values().flatten());
+        self.owner_uids = Arc::new(owners_of_finalizer_objects(objects));
         let mut found = Vec::new();
         for (resource, mut contents) in kinds {
             contents.retain(|_, objects| {
@@ -110,26 +113,4 @@ impl Cleaner {
             result => result,
         }
     }
-}
-
-/// Returns the UIDs of the direct and indirect owners of the objects with finalizers. A controller would recreate an
-/// object whose owner still exists.
-fn find_owners(kinds: &[(Resource, Contents)]) -> HashSet<String> {
-    let objects = || {
-        kinds
-            .iter()
-            .flat_map(|(_, contents)| contents.values().flatten())
-    };
-    let by_uid: HashMap<&String, &ListedObject> =
-        objects().map(|object| (&object.uid, object)).collect();
-    let mut pending: Vec<&ListedObject> = objects().filter(|object| object.has_finalizer).collect();
-    let mut owners = HashSet::new();
-    while let Some(object) = pending.pop() {
-        for uid in &object.owner_uids {
-            if owners.insert(uid.clone()) {
-                pending.extend(by_uid.get(uid));
-            }
-        }
-    }
-    owners
 }

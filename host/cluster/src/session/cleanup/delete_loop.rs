@@ -6,7 +6,8 @@ use tokio::time::Instant;
 
 use super::{
     CleanupProgress, CleanupReport, RunObjects,
-    deletion_order::{Batch, DeletionOrder, Stage, Step},
+    batch::Batch,
+    deletion_order::{DeletionOrder, Stage, Step},
     inventory::{Inventory, KindState},
     label_search::{BACKOFF, is_transient, map_concurrently},
     listing::Cleaner,
@@ -181,21 +182,33 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             .await;
     }
 
-    /// Returns false if the deadline passed while objects had to be kept for finalizers.
+    /// Returns false if objects had to be retained for finalizers.
     async fn delete_in_order(&mut self) -> bool {
-        let mut order = DeletionOrder::new(&self.inventory, self.share_of_time(0.5));
+        let containers = Arc::clone(&self.cleaner.containers);
+        let mut order = DeletionOrder::new(containers, self.share_of_time(0.5));
         let mut backoff = BACKOFF;
         loop {
             let delay = backoff.next_delay();
             match order.next_step(&self.inventory) {
                 Step::Done => return true,
+                Step::Blocked => return false,
                 Step::Delete(batch) => {
                     self.delete_batch(&batch).await;
                     backoff.reset();
                 }
-                Step::Wait if Instant::now() + 2 * delay >= self.cleaner.deadline => return false,
-                Step::Wait => {
+                Step::Relist => {
+                    let targets = self.inventory.targets(|_| true);
+                    self.repeat(Pass::ListOnly, targets, self.share_of_time(0.25))
+                        .await;
+                }
+                Step::Wait { .. } if Instant::now() + 2 * delay >= self.cleaner.deadline => {
+                    return false;
+                }
+                Step::Wait { retries } => {
                     tokio::time::sleep(delay).await;
+                    for batch in &retries {
+                        self.delete_batch_once(batch).await;
+                    }
                     let targets = self.inventory.targets(|state| {
                         state
                             .listing
@@ -210,37 +223,46 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         }
     }
 
-    /// A later step retries a deletion that fails here, and reports its error.
+    /// Retries only briefly, because the cause of an error may be an object that is deleted later, such as a webhook
+    /// configuration. A later step repeats a deletion that fails here.
     async fn delete_batch(&mut self, batch: &Batch) {
-        let cleaner = self.cleaner_until(self.share_of_time(0.5));
         let mut backoff = BACKOFF;
         let mut retry_deadline = None;
-        while let Some(state) = self.inventory.kinds.get(&batch.resource.to_string()) {
-            let (target, listing) = (state.target.clone(), state.listing.clone());
-            let deletion = cleaner.delete(&target.resource, &listing, |object| {
-                batch.names.contains(&object.full_name())
-            });
-            // The deletion of many objects takes minutes, even as a single request.
-            let poll = async {
-                loop {
-                    tokio::time::sleep(PROGRESS_INTERVAL).await;
-                    self.pass(Pass::ListOnly, vec![target.clone()], cleaner.deadline)
-                        .await;
-                }
-            };
-            let result = tokio::select! {
-                result = deletion => result,
-                never = poll => never,
-            };
-            self.repeat(Pass::ListOnly, vec![target], self.share_of_time(0.5))
-                .await;
-            // The cause of the error may be an object that is deleted later, such as a webhook configuration.
-            let retry_deadline = *retry_deadline.get_or_insert(self.share_of_time(0.1));
-            if !result.as_ref().is_err_and(is_transient) || Instant::now() >= retry_deadline {
+        while self.delete_batch_once(batch).await {
+            if Instant::now() >= *retry_deadline.get_or_insert(self.share_of_time(0.1)) {
                 return;
             }
             tokio::time::sleep(backoff.next_delay()).await;
         }
+    }
+
+    /// Requests the deletion, and lists the kind again. Returns whether the deletion failed with a transient error.
+    async fn delete_batch_once(&mut self, batch: &Batch) -> bool {
+        let Some(state) = self.inventory.kinds.get(&batch.resource.to_string()) else {
+            return false;
+        };
+        let (target, listing) = (state.target.clone(), state.listing.clone());
+        let cleaner = self.cleaner_until(self.share_of_time(0.5));
+        let deletion = cleaner.delete(&target.resource, &listing, |object| {
+            batch.uids.contains(&object.uid)
+        });
+        // The deletion of many objects takes minutes, even as a single request.
+        let poll = async {
+            loop {
+                tokio::time::sleep(PROGRESS_INTERVAL).await;
+                self.pass(Pass::ListOnly, vec![target.clone()], cleaner.deadline)
+                    .await;
+            }
+        };
+        let result = tokio::select! {
+            result = deletion => result,
+            never = poll => never,
+        };
+        let may_succeed_later = result.as_ref().is_err_and(is_transient);
+        self.inventory.add(target.clone()).batch_error = result.err();
+        self.repeat(Pass::ListOnly, vec![target], self.share_of_time(0.5))
+            .await;
+        may_succeed_later
     }
 
     /// Waits until the objects are gone, and deletes dependent objects, CRDs and namespaces.
@@ -334,6 +356,9 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         for (target, listed, error) in results.await {
             let state = self.inventory.add(target.clone());
             state.error = error;
+            if pass == Pass::DeleteAll {
+                state.batch_error = None;
+            }
             if let Ok(listing) = listed {
                 state.update(listing);
             }

@@ -22,6 +22,8 @@ pub(super) struct KindState {
     /// The latest successful listing.
     pub(super) listing: Listing,
     pub(super) error: Option<ApiFailure>,
+    /// Why the latest deletion of a batch failed. A pass that deletes all objects sets `error` instead.
+    pub(super) batch_error: Option<ApiFailure>,
     /// The objects of the run that an earlier listing had.
     deleted: BTreeSet<String>,
 }
@@ -47,6 +49,12 @@ impl KindState {
 
     pub(super) fn has_transient_error(&self) -> bool {
         self.error.as_ref().is_some_and(is_transient)
+    }
+
+    /// Returns the error of the latest pass, or else why the objects of a batch still exist.
+    fn blocking_error(&self) -> Option<&ApiFailure> {
+        let batch_error = self.batch_error.as_ref().filter(|_| !self.is_clean());
+        self.error.as_ref().or(batch_error)
     }
 
     fn foreign_objects_note(&self) -> Option<String> {
@@ -119,6 +127,23 @@ impl Inventory {
         })
     }
 
+    fn batch_error(&self, resource: &Resource) -> Option<&ApiFailure> {
+        self.kinds.get(&resource.to_string())?.batch_error.as_ref()
+    }
+
+    /// Returns whether the latest deletion of this kind failed with an error that is not transient.
+    pub(super) fn is_deletion_rejected(&self, resource: &Resource) -> bool {
+        self.batch_error(resource)
+            .is_some_and(|error| !is_transient(error))
+    }
+
+    /// Admission control also responds with 403, so only the message identifies a denial by the authorizer.
+    pub(super) fn lacks_delete_permission(&self, resource: &Resource) -> bool {
+        self.batch_error(resource).is_some_and(|error| {
+            error.code == Code::Forbidden && error.message.contains("cannot delete resource")
+        })
+    }
+
     /// Returns whether the run's namespaces were listed and none remains.
     pub(super) fn are_namespaces_gone(&self) -> bool {
         self.kinds
@@ -144,7 +169,7 @@ impl Inventory {
 
     pub(super) fn progress(&self) -> CleanupProgress {
         let error = self.kinds.iter().find_map(|(resource, state)| {
-            let error = state.error.as_ref().filter(|error| is_transient(error))?;
+            let error = state.blocking_error().filter(|error| is_transient(error))?;
             Some(format!("{resource}: {error}"))
         });
         let terminating = self
@@ -188,7 +213,9 @@ impl Inventory {
                     .leftovers
                     .push(to_leftover(&state.target.resource, object));
             }
-            if let Some(error) = state.error.filter(|_| report.errors.len() < MAX_ERRORS) {
+            if let Some(error) = state.blocking_error()
+                && report.errors.len() < MAX_ERRORS
+            {
                 report.errors.push(format!("{resource}: {error}"));
             }
         }

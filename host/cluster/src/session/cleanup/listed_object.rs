@@ -1,5 +1,7 @@
 //! An object that the cleanup has listed, and the reason why it still exists.
 
+use std::collections::{HashMap, HashSet};
+
 use serde_json::Value;
 
 use crate::{
@@ -64,6 +66,29 @@ impl ListedObject {
             self.resource_version,
         )
     }
+}
+
+/// Returns the UIDs of the direct and indirect owners of the objects with finalizers. A controller would recreate an
+/// object whose owner still exists.
+pub(super) fn owners_of_finalizer_objects<'a>(
+    objects: impl Iterator<Item = &'a ListedObject>,
+) -> HashSet<String> {
+    let by_uid: HashMap<&String, &ListedObject> =
+        objects.map(|object| (&object.uid, object)).collect();
+    let mut pending: Vec<&ListedObject> = by_uid
+        .values()
+        .copied()
+        .filter(|object| object.has_finalizer)
+        .collect();
+    let mut owners = HashSet::new();
+    while let Some(object) = pending.pop() {
+        for uid in &object.owner_uids {
+            if owners.insert(uid.clone()) {
+                pending.extend(by_uid.get(uid));
+            }
+        }
+    }
+    owners
 }
 
 /// Kubernetes' own finalizers need no object of the run. Some, such as that of a PersistentVolumeClaim, even wait for

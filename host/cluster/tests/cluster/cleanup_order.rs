@@ -1,0 +1,259 @@
+//! The cleanup retains the Secret that a finalizer needs, also if a deletion fails or an object appears late.
+
+use std::{
+    convert::Infallible,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::{
+    RUN_LABEL,
+    api::{Cluster, PatchType},
+    session::cleanup::{CleanupReport, RunObjects, clean_up},
+};
+use serde_json::{Value, json};
+use tokio::sync::mpsc;
+
+use crate::{
+    fault_proxy::{ProxyAction, proxied_cluster},
+    harness::{TestCluster, configmap},
+};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const WEBHOOK_DENIAL: &str = "admission webhook denied the request";
+const RBAC_DENIAL: &str = "configmaps is forbidden: User tester cannot delete resource configmaps";
+
+fn secret() -> Value {
+    json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "ns-0", "name": "credentials"}})
+}
+
+fn service_account() -> Value {
+    json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": "ns-0", "name": "operator"}})
+}
+
+/// A ConfigMap of the run with a finalizer.
+fn held(namespace: &str, name: &str) -> Value {
+    let mut object = configmap(namespace, name);
+    object["metadata"]["finalizers"] = json!(["example.io/release"]);
+    object["metadata"]["labels"] = json!({RUN_LABEL: "r1"});
+    object
+}
+
+/// Creates the run's namespace `mine`, and then the manifests.
+async fn set_up(test: &TestCluster, manifests: &[Value]) -> RunObjects {
+    let session = test.session("r1", "create:*.*@ns-0 create:secrets@ns-0");
+    session.create_namespace("mine", &[]).await.unwrap();
+    for manifest in manifests {
+        session.create(&manifest.to_string()).await.unwrap();
+    }
+    session.objects()
+}
+
+async fn create_config_map(test: &TestCluster, object: &Value) -> Value {
+    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
+    let created = test.cluster.create(&config_maps, "ns-0", object).await;
+    created.unwrap()
+}
+
+async fn has_secret(test: &TestCluster) -> bool {
+    let names = test.names("v1", "Secret").await;
+    names.contains(&"credentials".to_owned())
+}
+
+/// Removes the finalizers of terminating ConfigMaps. In `ns-0`, it needs the Secret for that.
+async fn run_operator(test: &TestCluster) -> Infallible {
+    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
+    let release = r#"{"metadata": {"finalizers": null}}"#;
+    loop {
+        let scope = Default::default();
+        let list = test.cluster.list(&config_maps, &scope, Default::default());
+        for object in list.await.unwrap() {
+            let text = |key: &str| object["metadata"][key].as_str().unwrap_or_default();
+            let (namespace, name) = (text("namespace"), text("name"));
+            if !text("deletionTimestamp").is_empty()
+                && (namespace != "ns-0" || has_secret(test).await)
+            {
+                let patch = test.cluster.patch(
+                    &config_maps,
+                    namespace,
+                    name,
+                    "",
+                    PatchType::Merge,
+                    release,
+                );
+                patch.await.ok();
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn clean_up_with_operator(
+    test: &TestCluster,
+    cluster: &Cluster,
+    recorded: Option<&RunObjects>,
+) -> CleanupReport {
+    let run = "r1".parse().unwrap();
+    tokio::select! {
+        report = clean_up(cluster, &run, recorded, TIMEOUT, |_| {}) => report,
+        never = run_operator(test) => match never {},
+    }
+}
+
+async fn via_proxy(
+    test: &TestCluster,
+    rule: impl Fn(&str) -> ProxyAction + Send + Sync + 'static,
+) -> Cluster {
+    proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await
+}
+
+async fn denying_deletion_of_config_maps(test: &TestCluster, message: &'static str) -> Cluster {
+    via_proxy(test, move |request| {
+        if request.starts_with("DELETE") && request.contains("/configmaps") {
+            ProxyAction::ForbidWith(message)
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await
+}
+
+/// Checks that the cleanup retains the Secret and reports the denial, and that it succeeds without the denial.
+async fn assert_repeatable_after(
+    denial: &'static str,
+    test: &TestCluster,
+    recorded: Option<&RunObjects>,
+) {
+    let cluster = denying_deletion_of_config_maps(test, denial).await;
+    let start = Instant::now();
+    let report = clean_up_with_operator(test, &cluster, recorded).await;
+    assert!(start.elapsed() < TIMEOUT / 2, "waited for the timeout");
+    assert_eq!(report.errors, [format!("configmaps: {denial}")]);
+    assert!(has_secret(test).await, "{report:?}");
+
+    let report = clean_up_with_operator(test, &test.cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert!(!has_secret(test).await);
+}
+
+#[tokio::test]
+async fn rejected_deletion_retains_the_secret() {
+    let check = async |denial, namespace| {
+        let test = TestCluster::start_plain().await;
+        let objects = set_up(&test, &[secret(), held(namespace, "held")]).await;
+        assert_repeatable_after(denial, &test, Some(&objects)).await;
+    };
+    let check_owner = async {
+        let test = TestCluster::start_plain().await;
+        set_up(&test, &[secret()]).await;
+        let mut owner = held("ns-0", "owner");
+        owner["metadata"]["finalizers"].take();
+        let owner = create_config_map(&test, &owner).await;
+        create_config_map(&test, &held_dependent_of(&owner)).await;
+        assert_repeatable_after(WEBHOOK_DENIAL, &test, None).await;
+    };
+    tokio::join!(
+        check(RBAC_DENIAL, "ns-0"),
+        check(WEBHOOK_DENIAL, "ns-0"),
+        check(WEBHOOK_DENIAL, "mine"),
+        check_owner,
+    );
+}
+
+fn held_dependent_of(owner: &Value) -> Value {
+    let mut dependent = held("ns-0", "dependent");
+    dependent["metadata"]["ownerReferences"] = json!([{
+        "apiVersion": "v1", "kind": owner["kind"], "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"],
+    }]);
+    dependent
+}
+
+#[tokio::test]
+async fn object_is_deleted_with_its_namespace_without_the_delete_permission() {
+    let test = TestCluster::start_plain().await;
+    let objects = set_up(&test, &[secret(), held("mine", "held")]).await;
+    let cluster = denying_deletion_of_config_maps(&test, RBAC_DENIAL).await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+    assert!(report.is_complete(), "{report:?}");
+}
+
+#[tokio::test]
+async fn owner_of_an_object_with_a_finalizer_is_deleted_before_a_newer_secret() {
+    let test = TestCluster::start_plain().await;
+    let mut owner = held("ns-0", "owner");
+    owner["metadata"]["finalizers"].take();
+    let owner = create_config_map(&test, &owner).await;
+    create_config_map(&test, &held_dependent_of(&owner)).await;
+    set_up(&test, &[secret()]).await;
+    let report = clean_up_with_operator(&test, &test.cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+}
+
+#[tokio::test]
+async fn object_that_appears_after_the_first_list_is_deleted_before_the_secret() {
+    let test = TestCluster::start_plain().await;
+    set_up(&test, &[secret()]).await;
+    let (hold, mut responses) = mpsc::unbounded_channel();
+    let first_list = Mutex::new(Some(hold));
+    let cluster = via_proxy(&test, move |request| {
+        if request.starts_with("GET /api/v1/configmaps?")
+            && let Some(hold) = first_list.lock().unwrap().take()
+        {
+            ProxyAction::HoldResponse(hold)
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let create_late = async {
+        let release = responses.recv().await.unwrap();
+        create_config_map(&test, &held("ns-0", "late")).await;
+        release.send(()).unwrap();
+    };
+    let (report, ()) = tokio::join!(clean_up_with_operator(&test, &cluster, None), create_late);
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(report.deleted["configmaps"], 1);
+}
+
+#[tokio::test]
+async fn operator_that_recreates_its_object_is_deleted() {
+    let test = TestCluster::start_plain().await;
+    set_up(&test, &[service_account(), held("ns-0", "held")]).await;
+    let (hold, mut responses) = mpsc::unbounded_channel();
+    let is_operator_running = AtomicBool::new(true);
+    let cluster = via_proxy(&test, move |request| {
+        if !request.starts_with("DELETE") {
+            return ProxyAction::Forward;
+        }
+        is_operator_running.fetch_and(!request.contains("/serviceaccounts"), Ordering::Relaxed);
+        if is_operator_running.load(Ordering::Relaxed) {
+            ProxyAction::HoldResponse(hold.clone())
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    // The finalizer completes, because this Secret is not part of the run.
+    let secrets = test.cluster.resolve_kind("v1", "Secret").await.unwrap();
+    test.cluster
+        .create(&secrets, "ns-0", &secret())
+        .await
+        .unwrap();
+    let recreate = async {
+        for generation in 0.. {
+            let release = responses.recv().await.unwrap();
+            create_config_map(&test, &held("ns-0", &format!("held-{generation}"))).await;
+            release.send(()).unwrap();
+        }
+    };
+    let report = tokio::select! {
+        report = clean_up_with_operator(&test, &cluster, None) => report,
+        () = recreate => unreachable!(),
+    };
+    assert!(report.is_complete(), "{report:?}");
+    assert!(report.deleted["configmaps"] > 1, "{report:?}");
+}
