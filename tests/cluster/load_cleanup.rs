@@ -109,7 +109,7 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
     cleanup_checks::check_ownership_and_order(cli);
 
     let client = plane.client().unwrap();
-    check_policy_that_denies_deletion(cli, &client);
+    check_policy_that_denies_deletion(cli, client);
 
     // All of these objects are newer than the run, so only `managedFields` shows who set the label.
     let labels = json!({"kperf-host.io/run": "r60000000-000000"});
