@@ -255,7 +255,10 @@ fn retains_the_secret_if_an_object_with_a_finalizer_cannot_be_deleted() {
             "--sim-faults=respond=500:delete:configmaps",
         ])
         .assert_exit_code(7)
-        .assert_stderr_contains(&["secrets default/credentials: not deleted yet"]);
+        .assert_stderr_contains(&[
+            "secrets default/credentials: not deleted yet",
+            "resolve the error",
+        ]);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     fault_proxy::{ProxyAction, proxied_cluster},
-    harness::{TestCluster, configmap},
+    harness::{TestCluster, configmap, widget, widget_crd},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -35,12 +35,23 @@ fn service_account() -> Value {
     json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": "ns-0", "name": "operator"}})
 }
 
-/// A ConfigMap of the run with a finalizer.
+fn labelled(mut object: Value) -> Value {
+    object["metadata"]["labels"] = json!({RUN_LABEL: "r1"});
+    object
+}
+
+/// A ConfigMap with a finalizer.
 fn held(namespace: &str, name: &str) -> Value {
     let mut object = configmap(namespace, name);
     object["metadata"]["finalizers"] = json!(["example.io/release"]);
-    object["metadata"]["labels"] = json!({RUN_LABEL: "r1"});
     object
+}
+
+fn owned_by(owner: &Value, mut object: Value) -> Value {
+    object["metadata"]["ownerReferences"] = json!([{
+        "apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"],
+    }]);
+    labelled(object)
 }
 
 /// Creates the run's namespace `mine`, and then the manifests.
@@ -53,10 +64,22 @@ async fn set_up(test: &TestCluster, manifests: &[Value]) -> RunObjects {
     session.objects()
 }
 
-async fn create_config_map(test: &TestCluster, object: &Value) -> Value {
-    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
-    let created = test.cluster.create(&config_maps, "ns-0", object).await;
-    created.unwrap()
+/// Creates an object without a record.
+async fn create(test: &TestCluster, object: &Value) -> Value {
+    let text = |pointer| {
+        object
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    };
+    let resource = test
+        .cluster
+        .resolve_kind(text("/apiVersion"), text("/kind"));
+    let (resource, namespace) = (resource.await.unwrap(), text("/metadata/namespace"));
+    test.cluster
+        .create(&resource, namespace, object)
+        .await
+        .unwrap()
 }
 
 async fn has_secret(test: &TestCluster) -> bool {
@@ -64,7 +87,7 @@ async fn has_secret(test: &TestCluster) -> bool {
     names.contains(&"credentials".to_owned())
 }
 
-/// Removes the finalizers of terminating ConfigMaps. In `ns-0`, it needs the Secret for that.
+/// Removes the finalizers of terminating ConfigMaps, as long as the Secret exists.
 async fn run_operator(test: &TestCluster) -> Infallible {
     let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     let release = r#"{"metadata": {"finalizers": null}}"#;
@@ -74,9 +97,7 @@ async fn run_operator(test: &TestCluster) -> Infallible {
         for object in list.await.unwrap() {
             let text = |key: &str| object["metadata"][key].as_str().unwrap_or_default();
             let (namespace, name) = (text("namespace"), text("name"));
-            if !text("deletionTimestamp").is_empty()
-                && (namespace != "ns-0" || has_secret(test).await)
-            {
+            if !text("deletionTimestamp").is_empty() && has_secret(test).await {
                 let patch = test.cluster.patch(
                     &config_maps,
                     namespace,
@@ -133,6 +154,7 @@ async fn assert_repeatable_after(
     let report = clean_up_with_operator(test, &cluster, recorded).await;
     assert!(start.elapsed() < TIMEOUT / 2, "waited for the timeout");
     assert_eq!(report.errors, [format!("configmaps: {denial}")]);
+    assert!(report.notes[0].contains("resolve the error"), "{report:?}");
     assert!(has_secret(test).await, "{report:?}");
 
     let report = clean_up_with_operator(test, &test.cluster, None).await;
@@ -150,10 +172,8 @@ async fn rejected_deletion_retains_the_secret() {
     let check_owner = async {
         let test = TestCluster::start_plain().await;
         set_up(&test, &[secret()]).await;
-        let mut owner = held("ns-0", "owner");
-        owner["metadata"]["finalizers"].take();
-        let owner = create_config_map(&test, &owner).await;
-        create_config_map(&test, &held_dependent_of(&owner)).await;
+        let owner = create(&test, &labelled(configmap("ns-0", "owner"))).await;
+        create(&test, &owned_by(&owner, held("ns-0", "dependent"))).await;
         assert_repeatable_after(WEBHOOK_DENIAL, &test, None).await;
     };
     tokio::join!(
@@ -164,18 +184,41 @@ async fn rejected_deletion_retains_the_secret() {
     );
 }
 
-fn held_dependent_of(owner: &Value) -> Value {
-    let mut dependent = held("ns-0", "dependent");
-    dependent["metadata"]["ownerReferences"] = json!([{
-        "apiVersion": "v1", "kind": owner["kind"], "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"],
-    }]);
-    dependent
+#[tokio::test]
+async fn webhook_that_rejects_a_deletion_is_deleted_although_its_owner_is_retained() {
+    const GROUP: &str = "admissionregistration.k8s.io";
+    let test = TestCluster::start_plain().await;
+    // The simulator has no admission control, so a custom resource and the proxy stand in for it.
+    let mut definition = widget_crd();
+    definition["metadata"]["name"] = format!("widgets.{GROUP}").into();
+    definition["spec"]["group"] = GROUP.into();
+    create(&test, &definition).await;
+    set_up(&test, &[secret(), held("ns-0", "held")]).await;
+    let owner = create(&test, &labelled(service_account())).await;
+    let mut webhook = widget("ns-0", "webhook");
+    webhook["apiVersion"] = format!("{GROUP}/v1").into();
+    create(&test, &owned_by(&owner, webhook)).await;
+    let has_webhook = AtomicBool::new(true);
+    let cluster = via_proxy(&test, move |request| {
+        let deletes = |path| request.starts_with("DELETE") && request.contains(path);
+        has_webhook.fetch_and(!deletes(GROUP), Ordering::Relaxed);
+        if deletes("/configmaps") && has_webhook.load(Ordering::Relaxed) {
+            ProxyAction::ForbidWith(WEBHOOK_DENIAL)
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let report = clean_up_with_operator(&test, &cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
 }
 
 #[tokio::test]
 async fn object_is_deleted_with_its_namespace_without_the_delete_permission() {
     let test = TestCluster::start_plain().await;
-    let objects = set_up(&test, &[secret(), held("mine", "held")]).await;
+    // The finalizer can complete only because this Secret is not part of the run.
+    create(&test, &secret()).await;
+    let objects = set_up(&test, &[service_account(), held("mine", "held")]).await;
     let cluster = denying_deletion_of_config_maps(&test, RBAC_DENIAL).await;
     let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
     assert!(report.is_complete(), "{report:?}");
@@ -183,40 +226,44 @@ async fn object_is_deleted_with_its_namespace_without_the_delete_permission() {
 
 #[tokio::test]
 async fn owner_of_an_object_with_a_finalizer_is_deleted_before_a_newer_secret() {
-    let test = TestCluster::start_plain().await;
-    let mut owner = held("ns-0", "owner");
-    owner["metadata"]["finalizers"].take();
-    let owner = create_config_map(&test, &owner).await;
-    create_config_map(&test, &held_dependent_of(&owner)).await;
-    set_up(&test, &[secret()]).await;
-    let report = clean_up_with_operator(&test, &test.cluster, None).await;
-    assert!(report.is_complete(), "{report:?}");
+    for owner in [configmap("ns-0", "owner"), service_account()] {
+        let test = TestCluster::start_plain().await;
+        let owner = create(&test, &labelled(owner)).await;
+        create(&test, &owned_by(&owner, held("ns-0", "dependent"))).await;
+        create(&test, &labelled(secret())).await;
+        let report = clean_up_with_operator(&test, &test.cluster, None).await;
+        assert!(report.is_complete(), "{report:?}");
+    }
 }
 
 #[tokio::test]
-async fn object_that_appears_after_the_first_list_is_deleted_before_the_secret() {
-    let test = TestCluster::start_plain().await;
-    set_up(&test, &[secret()]).await;
-    let (hold, mut responses) = mpsc::unbounded_channel();
-    let first_list = Mutex::new(Some(hold));
-    let cluster = via_proxy(&test, move |request| {
-        if request.starts_with("GET /api/v1/configmaps?")
-            && let Some(hold) = first_list.lock().unwrap().take()
-        {
-            ProxyAction::HoldResponse(hold)
-        } else {
-            ProxyAction::Forward
-        }
-    })
-    .await;
-    let create_late = async {
-        let release = responses.recv().await.unwrap();
-        create_config_map(&test, &held("ns-0", "late")).await;
-        release.send(()).unwrap();
-    };
-    let (report, ()) = tokio::join!(clean_up_with_operator(&test, &cluster, None), create_late);
-    assert!(report.is_complete(), "{report:?}");
-    assert_eq!(report.deleted["configmaps"], 1);
+async fn late_object_is_deleted_before_the_secret() {
+    for late in [labelled(held("ns-0", "late")), held("mine", "unlabelled")] {
+        let test = TestCluster::start_plain().await;
+        set_up(&test, &[secret()]).await;
+        let endpoints = json!({"apiVersion": "v1", "kind": "Endpoints", "metadata": {"namespace": "ns-0", "name": "newest"}});
+        create(&test, &labelled(endpoints)).await;
+        let (hold, mut responses) = mpsc::unbounded_channel();
+        let first_deletion = Mutex::new(Some(hold));
+        let cluster = via_proxy(&test, move |request| {
+            if request.starts_with("DELETE")
+                && let Some(hold) = first_deletion.lock().unwrap().take()
+            {
+                ProxyAction::HoldResponse(hold)
+            } else {
+                ProxyAction::Forward
+            }
+        })
+        .await;
+        let create_late = async {
+            let release = responses.recv().await.unwrap();
+            create(&test, &late).await;
+            release.send(()).unwrap();
+        };
+        let (report, ()) = tokio::join!(clean_up_with_operator(&test, &cluster, None), create_late);
+        assert!(report.is_complete(), "{report:?}");
+        assert_eq!(report.deleted["configmaps"], 1);
+    }
 }
 
 #[tokio::test]
@@ -238,15 +285,15 @@ async fn operator_that_recreates_its_object_is_deleted() {
     })
     .await;
     // The finalizer completes, because this Secret is not part of the run.
-    let secrets = test.cluster.resolve_kind("v1", "Secret").await.unwrap();
-    test.cluster
-        .create(&secrets, "ns-0", &secret())
-        .await
-        .unwrap();
+    create(&test, &secret()).await;
     let recreate = async {
         for generation in 0.. {
             let release = responses.recv().await.unwrap();
-            create_config_map(&test, &held("ns-0", &format!("held-{generation}"))).await;
+            create(
+                &test,
+                &labelled(held("ns-0", &format!("held-{generation}"))),
+            )
+            .await;
             release.send(()).unwrap();
         }
     };
@@ -255,5 +302,6 @@ async fn operator_that_recreates_its_object_is_deleted() {
         () = recreate => unreachable!(),
     };
     assert!(report.is_complete(), "{report:?}");
-    assert!(report.deleted["configmaps"] > 1, "{report:?}");
+    // The last object is deleted after the operator.
+    assert_eq!(report.deleted["configmaps"], 7, "{report:?}");
 }

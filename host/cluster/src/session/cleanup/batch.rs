@@ -3,27 +3,32 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::listed_object::{CreationOrder, ListedObject};
+use super::{
+    inventory::Inventory,
+    listed_object::{CreationOrder, ListedObject, owners_of_finalizer_objects},
+};
 use crate::api::Resource;
 
 /// More workloads than this are part of the load, not of an operator.
 const MAX_OPERATOR_WORKLOADS: usize = 20;
 
-/// Separates the batches of one kind.
+/// Where the deletion of an object starts a finalizer. This separates the batches of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finalizers {
     None,
+    OnDependents,
     /// The finalizers of a load's objects may need the recorded objects of the same kind.
     OnRecordedObjects,
-    OnOtherObjects,
+    OnUnrecordedObjects,
 }
 
 impl Finalizers {
-    fn of(object: &ListedObject) -> Self {
+    fn of(object: &ListedObject, owner_uids: &HashSet<String>) -> Self {
         match (object.has_finalizer, object.creation_ns) {
-            (false, _) => Self::None,
             (true, Some(_)) => Self::OnRecordedObjects,
-            (true, None) => Self::OnOtherObjects,
+            (true, None) => Self::OnUnrecordedObjects,
+            (false, _) if owner_uids.contains(&object.uid) => Self::OnDependents,
+            (false, _) => Self::None,
         }
     }
 }
@@ -38,12 +43,18 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    pub(super) fn group<'a>(
-        objects: impl Iterator<Item = (&'a Resource, &'a ListedObject)>,
+    /// Groups the selected objects.
+    pub(super) fn group(
+        inventory: &Inventory,
+        is_selected: impl Fn(&Resource, &ListedObject) -> bool,
     ) -> Vec<Self> {
+        let owner_uids = owners_of_finalizer_objects(inventory.objects().map(|(_, object)| object));
+        let objects = inventory
+            .objects()
+            .filter(|(resource, object)| is_selected(resource, object));
         let mut batches = BTreeMap::new();
         for (resource, object) in objects {
-            let finalizers = Finalizers::of(object);
+            let finalizers = Finalizers::of(object, &owner_uids);
             let batch = batches
                 .entry((resource, finalizers))
                 .or_insert_with(|| Self {
@@ -59,7 +70,10 @@ impl Batch {
     }
 
     pub(super) fn has_finalizers(&self) -> bool {
-        self.finalizers != Finalizers::None
+        matches!(
+            self.finalizers,
+            Finalizers::OnRecordedObjects | Finalizers::OnUnrecordedObjects
+        )
     }
 
     pub(super) fn is_workload(&self) -> bool {
@@ -75,15 +89,15 @@ impl Batch {
         }
     }
 
-    /// Webhooks and admission policies can reject the deletion of other objects.
-    pub(super) fn is_admission_control(&self) -> bool {
-        self.resource.group == "admissionregistration.k8s.io"
-    }
-
     /// Webhooks, admission policies, APF settings and the pods of a load must not outlive the run.
     pub(super) fn affects_other_users(&self) -> bool {
-        self.is_admission_control()
+        is_admission_control(&self.resource)
             || self.resource.group == "flowcontrol.apiserver.k8s.io"
             || (self.is_workload() && !self.may_be_operator_part())
     }
+}
+
+/// Webhooks and admission policies can reject the deletion of other objects.
+pub(super) fn is_admission_control(resource: &Resource) -> bool {
+    resource.group == "admissionregistration.k8s.io"
 }

@@ -50,7 +50,7 @@ impl Cleaner {
         let objects = kinds
             .iter()
             .flat_map(|(_, contents)| contents.values().flatten());
-        self.owner_uids = Arc::new(owners_of_finalizer_objects(objects));
+        Arc::make_mut(&mut self.owner_uids).extend(owners_of_finalizer_objects(objects));
         let mut found = Vec::new();
         for (resource, mut contents) in kinds {
             contents.retain(|_, objects| {

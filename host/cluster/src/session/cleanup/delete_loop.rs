@@ -29,8 +29,10 @@ const MAX_LISTING_DELAY: Duration = Duration::from_secs(5);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of leftover namespaces whose conditions and contents are reported.
 const MAX_INSPECTED_NAMESPACES: usize = 10;
-const FINALIZERS_PENDING: &str = "kept the remaining objects, because pending finalizers may need them; wait for the \
-                                  finalizers or remove them, then repeat the cleanup";
+const FINALIZERS_PENDING: &str = "retained the remaining objects, because pending finalizers may need them; wait for \
+                                  the finalizers or remove them, then repeat the cleanup";
+const DELETION_FAILED: &str = "retained the remaining objects, because the finalizers of objects that could not be \
+                               deleted may need them; resolve the error, then repeat the cleanup";
 
 /// What a pass does after it has listed a kind.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,17 +79,15 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         self.establish_ownership();
         let load_object_count = self.count_load_objects();
         self.add_container_contents().await;
-        let is_blocked = !self.delete_in_order().await;
-        if !is_blocked {
+        let blocked_note = self.delete_in_order().await.err();
+        if blocked_note.is_none() {
             self.delete_remaining().await;
             self.final_pass().await;
         }
         self.inspect_namespaces(MAX_INSPECTED_NAMESPACES).await;
         let mut report = self.inventory.into_report(self.cleaner.recorded.as_deref());
         report.load_object_count = load_object_count;
-        report
-            .notes
-            .extend(is_blocked.then(|| FINALIZERS_PENDING.to_owned()));
+        report.notes.extend(blocked_note.map(str::to_owned));
         report
     }
 
@@ -173,7 +173,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         let deadline = self.share_of_time(0.25);
         for (resource, namespaces) in self.cleaner.search_contents(deadline).await {
             let state = self.inventory.add(CleanupTarget::new(Arc::new(resource)));
-            state.target.contained_in = namespaces;
+            state.target.contained_in.extend(namespaces);
         }
         let targets = self
             .inventory
@@ -182,16 +182,16 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             .await;
     }
 
-    /// Returns false if objects had to be retained for finalizers.
-    async fn delete_in_order(&mut self) -> bool {
+    /// Fails with a note for the report if objects had to be retained for finalizers.
+    async fn delete_in_order(&mut self) -> Result<(), &'static str> {
         let containers = Arc::clone(&self.cleaner.containers);
         let mut order = DeletionOrder::new(containers, self.share_of_time(0.5));
         let mut backoff = BACKOFF;
         loop {
             let delay = backoff.next_delay();
             match order.next_step(&self.inventory) {
-                Step::Done => return true,
-                Step::Blocked => return false,
+                Step::Done => return Ok(()),
+                Step::Blocked => return Err(DELETION_FAILED),
                 Step::Delete(batch) => {
                     self.delete_batch(&batch).await;
                     backoff.reset();
@@ -200,9 +200,14 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     let targets = self.inventory.targets(|_| true);
                     self.repeat(Pass::ListOnly, targets, self.share_of_time(0.25))
                         .await;
+                    self.add_container_contents().await;
                 }
-                Step::Wait { .. } if Instant::now() + 2 * delay >= self.cleaner.deadline => {
-                    return false;
+                Step::Wait { retries } if Instant::now() + 2 * delay >= self.cleaner.deadline => {
+                    return Err(if retries.is_empty() {
+                        FINALIZERS_PENDING
+                    } else {
+                        DELETION_FAILED
+                    });
                 }
                 Step::Wait { retries } => {
                     tokio::time::sleep(delay).await;
@@ -259,7 +264,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             never = poll => never,
         };
         let may_succeed_later = result.as_ref().is_err_and(is_transient);
-        self.inventory.add(target.clone()).batch_error = result.err();
+        self.inventory.add(target.clone()).set_batch_result(result);
         self.repeat(Pass::ListOnly, vec![target], self.share_of_time(0.5))
             .await;
         may_succeed_later

@@ -13,9 +13,9 @@ use std::{
 use tokio::time::Instant;
 
 use super::{
-    batch::{Batch, Finalizers},
+    batch::{Batch, Finalizers, is_admission_control},
     inventory::Inventory,
-    listed_object::{ListedObject, owners_of_finalizer_objects},
+    listed_object::ListedObject,
 };
 use crate::{access::load_objects::Containers, api::Resource};
 
@@ -23,7 +23,8 @@ use crate::{access::load_objects::Containers, api::Resource};
 /// rejected deletion is retried for as long, because the removal of a webhook takes effect with a delay.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often new objects with finalizers of one kind are deleted. An operator may recreate them for as long as it runs.
+/// How often a batch with finalizers is deleted, both before and after [`Step::Relist`]. An operator may recreate its
+/// objects for as long as it runs.
 const MAX_FINALIZER_BATCHES: u32 = 3;
 
 #[derive(Debug)]
@@ -51,7 +52,7 @@ pub(super) struct DeletionOrder {
     /// How many batches of a kind were deleted since all kinds were listed.
     batch_counts: BTreeMap<(String, Finalizers), u32>,
     has_relisted: bool,
-    /// The number of objects whose finalizers are awaited, and when it last changed.
+    /// The number of awaited objects and of webhooks that may block them, and when it last changed.
     last_change: (usize, Instant),
     /// From then on, only the parts of an operator wait for finalizers.
     soft_deadline: Instant,
@@ -78,19 +79,25 @@ impl DeletionOrder {
         }
         let mut pending = self.pending_batches(inventory);
         let mut retries = self.failed_batches(inventory);
-        let finalizing = self.finalizing(inventory, &[]).len();
-        let awaited = self.finalizing(inventory, &retries);
+        let running_finalizers = self.awaited_objects(inventory, &[]).len();
+        let awaited = self.awaited_objects(inventory, &retries);
         // Other failed deletions delay nothing, and the later stages retry them.
-        let has_failed_deletion = awaited.len() > finalizing;
+        let has_failed_deletion = awaited.len() > running_finalizers;
         retries.retain(|_| has_failed_deletion);
+        let may_cause_failure =
+            |resource: &Resource| has_failed_deletion && is_admission_control(resource);
 
         let now = Instant::now();
-        if awaited.len() != self.last_change.0 {
-            self.last_change = (awaited.len(), now);
+        let possible_causes = inventory
+            .objects()
+            .filter(|(resource, _)| may_cause_failure(resource));
+        let blockers = awaited.len() + possible_causes.count();
+        if blockers != self.last_change.0 {
+            self.last_change = (blockers, now);
         }
         let is_stalled = now >= self.last_change.1 + STALL_TIMEOUT;
         let is_rejected = has_failed_deletion
-            && finalizing == 0
+            && running_finalizers == 0
             && is_stalled
             && retries
                 .iter()
@@ -101,7 +108,7 @@ impl DeletionOrder {
         let is_newer = |batch: &Batch| Some(batch.oldest) > oldest;
         let has_operator = pending.iter().any(Batch::may_be_operator_part);
         let is_due = |batch: &Batch| {
-            if awaited.is_empty() || (has_failed_deletion && batch.is_admission_control()) {
+            if awaited.is_empty() || may_cause_failure(&batch.resource) {
                 true
             } else if is_late {
                 !has_operator
@@ -124,7 +131,10 @@ impl DeletionOrder {
     }
 
     fn start_deletion(&mut self, batch: Batch) -> Step {
-        if batch.may_be_operator_part() && !batch.has_finalizers() && !self.has_relisted {
+        if batch.may_be_operator_part()
+            && batch.finalizers == Finalizers::None
+            && !self.has_relisted
+        {
             self.has_relisted = true;
             self.batch_counts.clear();
             return Step::Relist;
@@ -137,32 +147,34 @@ impl DeletionOrder {
 
     /// Returns the batches whose deletion was not yet requested. The next batch is the last.
     fn pending_batches(&self, inventory: &Inventory) -> Vec<Batch> {
-        let mut batches = Batch::group(
-            inventory
-                .objects()
-                .filter(|(resource, object)| self.is_pending(resource, object)),
-        );
+        let mut batches = Batch::group(inventory, |resource, object| {
+            self.is_pending(resource, object)
+        });
         batches.retain(|batch| {
             let key = (batch.resource.to_string(), batch.finalizers);
             let count = self.batch_counts.get(&key).copied().unwrap_or_default();
-            count == 0 || (batch.has_finalizers() && count < MAX_FINALIZER_BATCHES)
+            count == 0 || (batch.finalizers != Finalizers::None && count < MAX_FINALIZER_BATCHES)
         });
-        let owners = owners_of_finalizer_objects(inventory.objects().map(|(_, object)| object));
-        batches.sort_by_cached_key(|batch| {
-            let starts_finalizers = !batch.has_finalizers()
-                && !batch.may_be_operator_part()
-                && !batch.uids.is_disjoint(&owners);
-            (batch.has_finalizers(), starts_finalizers, batch.oldest)
+        batches.sort_by_key(|batch| {
+            let priority = match batch.finalizers {
+                Finalizers::None => 0,
+                Finalizers::OnDependents if batch.may_be_operator_part() => 1,
+                Finalizers::OnDependents => 2,
+                Finalizers::OnRecordedObjects | Finalizers::OnUnrecordedObjects => 3,
+            };
+            (priority, batch.oldest)
         });
         batches
     }
 
     fn is_pending(&self, resource: &Resource, object: &ListedObject) -> bool {
-        // A controller would recreate a dependent object whose owner still exists.
-        let is_dependent = object
-            .owner_uids
-            .iter()
-            .any(|uid| self.known_uids.contains(uid));
+        // A controller would recreate a dependent object whose owner still exists. A webhook cannot wait for its owner,
+        // which may be retained.
+        let is_dependent = !is_admission_control(resource)
+            && object
+                .owner_uids
+                .iter()
+                .any(|uid| self.known_uids.contains(uid));
         let is_deleted_last = match Stage::of(resource) {
             Stage::Objects => false,
             Stage::Definitions => true,
@@ -176,7 +188,7 @@ impl DeletionOrder {
 
     /// Returns the objects that are not terminating although their deletion was requested.
     fn failed_batches(&self, inventory: &Inventory) -> Vec<Batch> {
-        let failed = inventory.objects().filter(|(resource, object)| {
+        Batch::group(inventory, |resource, object| {
             // Without the permission, only the deletion of the namespace or the CRD can remove the object.
             let needs_container_deletion = || {
                 inventory.lacks_delete_permission(resource)
@@ -186,19 +198,22 @@ impl DeletionOrder {
             !object.terminating
                 && self.requested_uids.contains(&object.uid)
                 && !needs_container_deletion()
-        });
-        Batch::group(failed)
+        })
     }
 
-    /// Returns the objects with finalizers that are terminating, or that the garbage collector is about to delete, as
-    /// if the `deleted` batches were gone.
-    fn finalizing<'a>(&self, inventory: &'a Inventory, deleted: &[Batch]) -> Vec<&'a ListedObject> {
+    /// Returns the objects with finalizers that are terminating, or that the garbage collector is about to delete, and
+    /// those that the deletion of the `failed` batches should have finalized.
+    fn awaited_objects<'a>(
+        &self,
+        inventory: &'a Inventory,
+        failed: &[Batch],
+    ) -> Vec<&'a ListedObject> {
         let objects = || inventory.objects().map(|(_, object)| object);
         let mut gone: HashSet<&String> = self.known_uids.iter().collect();
         for object in objects() {
             gone.remove(&object.uid);
         }
-        gone.extend(deleted.iter().flat_map(|batch| &batch.uids));
+        gone.extend(failed.iter().flat_map(|batch| &batch.uids));
         while let Some(orphans) = new_orphans(objects(), &gone) {
             gone.extend(orphans);
         }

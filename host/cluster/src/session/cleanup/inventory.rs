@@ -51,6 +51,16 @@ impl KindState {
         self.error.as_ref().is_some_and(is_transient)
     }
 
+    /// An attempt that the deadline cuts short does not replace a transient error, which is more informative.
+    pub(super) fn set_batch_result(&mut self, result: Result<(), ApiFailure>) {
+        let is_timeout = result
+            .as_ref()
+            .is_err_and(|error| error.code == Code::Timeout);
+        if !(is_timeout && self.batch_error.as_ref().is_some_and(is_transient)) {
+            self.batch_error = result.err();
+        }
+    }
+
     /// Returns the error of the latest pass, or else why the objects of a batch still exist.
     fn blocking_error(&self) -> Option<&ApiFailure> {
         let batch_error = self.batch_error.as_ref().filter(|_| !self.is_clean());
