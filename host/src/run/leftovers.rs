@@ -66,6 +66,16 @@ impl DeletionOutcome {
     }
 }
 
+/// Without a timeout, the retries of an unreachable server take more than half a minute.
+async fn list_within<T>(
+    timeout: Duration,
+    list: impl Future<Output = Result<T, ApiFailure>>,
+) -> Result<T, ApiFailure> {
+    let message = "timed out; check that the API server is reachable, or raise the timeout";
+    let result = tokio::time::timeout(timeout, list).await;
+    result.unwrap_or_else(|_| Err(ApiFailure::new(Code::Timeout, message)))
+}
+
 /// Deletes the runner groups that a run started. Their namespace is deleted with the last group.
 async fn delete_groups(
     cluster: &Cluster,
@@ -73,7 +83,7 @@ async fn delete_groups(
     timeout: Duration,
     live: &LiveView,
 ) -> DeletionOutcome {
-    let groups = match cleanup::started_groups(cluster, Some(run)).await {
+    let groups = match list_within(timeout, cleanup::started_groups(cluster, Some(run))).await {
         Ok(groups) => groups,
         Err(failure) => return DeletionOutcome::list_failed(run, "runner groups", &failure, live),
     };
@@ -103,10 +113,11 @@ async fn delete_pools(
     live: &LiveView,
 ) -> DeletionOutcome {
     let stop = StopSignal::new();
-    let claimed = match nodepool::list_claimed(cluster, Some(run), &stop).await {
-        Ok(claimed) => claimed,
-        Err(failure) => return DeletionOutcome::list_failed(run, "node pools", &failure, live),
-    };
+    let claimed =
+        match list_within(timeout, nodepool::list_claimed(cluster, Some(run), &stop)).await {
+            Ok(claimed) => claimed,
+            Err(failure) => return DeletionOutcome::list_failed(run, "node pools", &failure, live),
+        };
     let mut outcome = DeletionOutcome::default();
     for ClaimedPool { pool, .. } in claimed {
         outcome.found_any = true;
