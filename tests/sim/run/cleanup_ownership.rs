@@ -245,7 +245,7 @@ fn retains_the_secret_if_an_object_with_a_finalizer_cannot_be_deleted() {
     let setup = [credentials("default"), held].map(|manifest| json!({"manifest": manifest}));
     let profile = json!({"version": 1, "setup": setup, "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}]});
     kperf.write("p.yaml", &profile.to_string());
-    let _ = kperf
+    kperf
         .run(&[
             "run",
             "p.yaml",

@@ -120,8 +120,13 @@ impl Containers {
         !self.definitions.is_empty() && self.definitions.contains(&resource.to_string())
     }
 
+    /// Returns whether the objects of a kind in a namespace are deleted with one of the containers.
+    pub(crate) fn holds(&self, resource: &Resource, namespace: &str) -> bool {
+        self.namespaces.contains(namespace) || self.defines(resource)
+    }
+
     pub fn contains(&self, collection: &Collection) -> bool {
-        self.namespaces.contains(&collection.namespace) || self.defines(&collection.resource)
+        self.holds(&collection.resource, &collection.namespace)
     }
 }
 

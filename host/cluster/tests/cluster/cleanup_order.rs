@@ -48,10 +48,13 @@ fn held(namespace: &str, name: &str) -> Value {
 }
 
 fn owned_by(owner: &Value, mut object: Value) -> Value {
-    object["metadata"]["ownerReferences"] = json!([{
+    let owners = object["metadata"]["ownerReferences"].take();
+    let mut owners = owners.as_array().cloned().unwrap_or_default();
+    owners.push(json!({
         "apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"],
-    }]);
-    labelled(object)
+    }));
+    object["metadata"]["ownerReferences"] = owners.into();
+    object
 }
 
 /// Creates the run's namespace `mine`, and then the manifests.
@@ -173,7 +176,11 @@ async fn rejected_deletion_retains_the_secret() {
         let test = TestCluster::start_plain().await;
         set_up(&test, &[secret()]).await;
         let owner = create(&test, &labelled(configmap("ns-0", "owner"))).await;
-        create(&test, &owned_by(&owner, held("ns-0", "dependent"))).await;
+        create(
+            &test,
+            &owned_by(&owner, labelled(held("ns-0", "dependent"))),
+        )
+        .await;
         assert_repeatable_after(WEBHOOK_DENIAL, &test, None).await;
     };
     tokio::join!(
@@ -197,7 +204,7 @@ async fn webhook_that_rejects_a_deletion_is_deleted_although_its_owner_is_retain
     let owner = create(&test, &labelled(service_account())).await;
     let mut webhook = widget("ns-0", "webhook");
     webhook["apiVersion"] = format!("{GROUP}/v1").into();
-    create(&test, &owned_by(&owner, webhook)).await;
+    create(&test, &owned_by(&owner, labelled(webhook))).await;
     let has_webhook = AtomicBool::new(true);
     let cluster = via_proxy(&test, move |request| {
         let deletes = |path| request.starts_with("DELETE") && request.contains(path);
@@ -229,11 +236,45 @@ async fn owner_of_an_object_with_a_finalizer_is_deleted_before_a_newer_secret() 
     for owner in [configmap("ns-0", "owner"), service_account()] {
         let test = TestCluster::start_plain().await;
         let owner = create(&test, &labelled(owner)).await;
-        create(&test, &owned_by(&owner, held("ns-0", "dependent"))).await;
+        create(
+            &test,
+            &owned_by(&owner, labelled(held("ns-0", "dependent"))),
+        )
+        .await;
         create(&test, &labelled(secret())).await;
         let report = clean_up_with_operator(&test, &test.cluster, None).await;
         assert!(report.is_complete(), "{report:?}");
     }
+}
+
+#[tokio::test]
+async fn waits_for_the_unlabelled_dependents_of_a_custom_resource_in_an_existing_namespace() {
+    let test = TestCluster::start_plain().await;
+    create(&test, &widget_crd()).await;
+    let objects = set_up(&test, &[widget("ns-0", "parent"), secret()]).await;
+    let widgets = test
+        .cluster
+        .resolve_kind("example.io/v1", "Widget")
+        .await
+        .unwrap();
+    let parent = test.cluster.get(&widgets, "ns-0", "parent").await.unwrap();
+    let child = create(&test, &owned_by(&parent, configmap("ns-0", "child"))).await;
+    create(&test, &owned_by(&child, held("ns-0", "grandchild"))).await;
+    // These objects remain, because they have an owner that is not part of the run.
+    let foreign = create(&test, &widget("ns-0", "foreign")).await;
+    create(&test, &owned_by(&foreign, held("ns-0", "unrelated"))).await;
+    create(
+        &test,
+        &owned_by(&parent, owned_by(&foreign, held("ns-0", "shared"))),
+    )
+    .await;
+
+    let report = clean_up_with_operator(&test, &test.cluster, Some(&objects)).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(
+        test.names("v1", "ConfigMap").await,
+        ["cm-0", "shared", "unrelated"]
+    );
 }
 
 #[tokio::test]

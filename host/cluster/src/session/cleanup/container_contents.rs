@@ -1,5 +1,5 @@
-//! Finds the objects with finalizers in the run's namespaces and CRDs. Loads and controllers create them without a
-//! record, and their finalizers may need an object that is deleted before the namespace or the CRD.
+//! Finds the objects with finalizers that are deleted with the run's namespaces, CRDs and custom resources. Loads and
+//! controllers create them without a record, and their finalizers may need an object of the run.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,23 +11,43 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
+    batch::Batch,
+    inventory::Inventory,
     label_search::{MATCH_ALL, deletable_resources, fold_metadata, map_concurrently, retry_until},
-    listed_object::{ListedObject, owners_of_finalizer_objects},
+    listed_object::{ListedObject, add_dependents, owners_of_finalizer_objects},
     listing::Cleaner,
 };
-use crate::api::{ApiFailure, Code, Resource, Scope};
+use crate::{
+    api::{ApiFailure, Code, Resource, Scope},
+    server_metrics::is_extension_group,
+};
 
 /// With more namespaces, each kind is listed once for the whole cluster.
 const MAX_NAMESPACES: usize = 16;
 /// The search includes kinds that are unrelated to the run and may be permanently unavailable.
 const RETRY_PERIOD: Duration = Duration::from_secs(5);
 
-/// The objects of one kind in the run's namespaces and CRDs, by the namespace of the list request.
+/// The listed objects of one kind, by the namespace of the list request.
 type Contents = BTreeMap<String, Vec<ListedObject>>;
 
 impl Cleaner {
+    /// Extends the search to the dependents of the run's custom resources, if the run has a possible part of an
+    /// operator that their finalizers may need.
+    pub(super) fn search_dependents_of(&mut self, inventory: &Inventory) {
+        let batches = Batch::group(inventory, |_, _| true);
+        if !batches.iter().any(Batch::may_be_operator_part) {
+            return;
+        }
+        for (resource, object) in inventory.objects() {
+            Arc::make_mut(&mut self.run_uids).insert(object.uid.clone());
+            if is_extension_group(&resource.group) {
+                Arc::make_mut(&mut self.dependent_namespaces).insert(object.namespace.clone());
+            }
+        }
+    }
+
     /// Returns the kinds that have objects with finalizers or their owners, and the namespaces in which to list them.
-    /// Skips the kinds that cannot be listed, because their objects are still deleted with the namespace or the CRD.
+    /// Skips the kinds that cannot be listed, because their objects are still deleted with their namespace, CRD or owner.
     pub(super) async fn search_contents(
         &mut self,
         deadline: Instant,
@@ -47,16 +67,13 @@ impl Cleaner {
             }
         })
         .await;
-        let objects = kinds
-            .iter()
-            .flat_map(|(_, contents)| contents.values().flatten());
-        Arc::make_mut(&mut self.owner_uids).extend(owners_of_finalizer_objects(objects));
+        self.record_ownership(&kinds);
         let mut found = Vec::new();
         for (resource, mut contents) in kinds {
             contents.retain(|_, objects| {
                 objects
                     .iter()
-                    .any(|object| self.needs_ordered_deletion(object))
+                    .any(|object| self.needs_ordered_deletion(&resource, object))
             });
             if !contents.is_empty() {
                 found.push((resource, contents.into_keys().collect()));
@@ -65,18 +82,42 @@ impl Cleaner {
         found
     }
 
-    async fn search_kind(&self, resource: &Resource) -> Contents {
-        let is_defined = self.containers.defines(resource);
-        let mut contents = Contents::new();
-        if !is_defined && !resource.namespaced {
-            return contents;
-        }
-        let namespaces = if is_defined || self.containers.namespaces.len() > MAX_NAMESPACES {
-            BTreeSet::from([String::new()])
-        } else {
-            self.containers.namespaces.clone()
+    /// Extends `run_uids` and `owner_uids`.
+    fn record_ownership(&mut self, kinds: &[(Resource, Contents)]) {
+        let objects = || {
+            kinds.iter().flat_map(|(resource, contents)| {
+                contents
+                    .values()
+                    .flatten()
+                    .map(move |object| (resource, object))
+            })
         };
-        for namespace in namespaces {
+        let run_uids = Arc::make_mut(&mut self.run_uids);
+        let contained = objects()
+            .filter(|(resource, object)| self.containers.holds(resource, &object.namespace));
+        run_uids.extend(contained.map(|(_, object)| object.uid.clone()));
+        add_dependents(run_uids, || objects().map(|(_, object)| object));
+        let of_run = objects()
+            .map(|(_, object)| object)
+            .filter(|object| run_uids.contains(&object.uid));
+        Arc::make_mut(&mut self.owner_uids).extend(owners_of_finalizer_objects(of_run));
+    }
+
+    /// Returns the namespaces of the list requests for a kind.
+    fn search_scopes(&self, resource: &Resource) -> BTreeSet<String> {
+        let mut namespaces = &self.containers.namespaces | &self.dependent_namespaces;
+        if !resource.namespaced {
+            namespaces.retain(String::is_empty);
+        }
+        if self.containers.defines(resource) || namespaces.len() > MAX_NAMESPACES {
+            return BTreeSet::from([String::new()]);
+        }
+        namespaces
+    }
+
+    async fn search_kind(&self, resource: &Resource) -> Contents {
+        let mut contents = Contents::new();
+        for namespace in self.search_scopes(resource) {
             let listed = retry_until(self.retry_deadline(), || {
                 self.list_contents(resource, &namespace)
             });
@@ -90,20 +131,29 @@ impl Cleaner {
         self.deadline.min(Instant::now() + RETRY_PERIOD)
     }
 
-    pub(super) fn needs_ordered_deletion(&self, object: &ListedObject) -> bool {
-        object.has_finalizer || self.owner_uids.contains(&object.uid)
+    pub(super) fn needs_ordered_deletion(
+        &self,
+        resource: &Resource,
+        object: &ListedObject,
+    ) -> bool {
+        let is_of_run = self.containers.holds(resource, &object.namespace)
+            || object.is_owned_only_by(&self.run_uids);
+        is_of_run && (object.has_finalizer || self.owner_uids.contains(&object.uid))
     }
 
+    /// Returns the objects in the run's namespaces and CRDs, and the possible dependents of the run's objects.
     pub(super) async fn list_contents(
         &self,
         resource: &Resource,
         namespace: &str,
     ) -> Result<Vec<ListedObject>, ApiFailure> {
-        let is_defined = self.containers.defines(resource);
         let add = |objects: &mut Vec<_>, metadata: &Value| {
-            let namespace = metadata["namespace"].as_str().unwrap_or_default();
-            if is_defined || self.containers.namespaces.contains(namespace) {
-                objects.push(ListedObject::new(&self.run, metadata));
+            let object = ListedObject::new(&self.run, metadata);
+            let may_be_dependent = !self.dependent_namespaces.is_empty()
+                && !object.owner_uids.is_empty()
+                && !self.start.is_after(object.creation_second);
+            if may_be_dependent || self.containers.holds(resource, &object.namespace) {
+                objects.push(object);
             }
         };
         // The selector identifies these optional requests in an audit log.

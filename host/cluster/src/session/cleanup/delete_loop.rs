@@ -63,6 +63,8 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             recorded: recorded.map(Arc::new),
             start: RunStart::default(),
             containers: Arc::default(),
+            dependent_namespaces: Arc::default(),
+            run_uids: Arc::default(),
             owner_uids: Arc::default(),
             deadline,
         };
@@ -154,9 +156,11 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
     async fn add_container_contents(&mut self) {
+        self.cleaner.search_dependents_of(&self.inventory);
         let Cleaner {
             recorded,
             containers,
+            dependent_namespaces,
             ..
         } = &self.cleaner;
         let may_have_contents = recorded
@@ -167,7 +171,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                 .inventory
                 .objects()
                 .any(|(_, object)| object.has_finalizer);
-        if containers.is_empty() || !may_have_contents {
+        if dependent_namespaces.is_empty() && (containers.is_empty() || !may_have_contents) {
             return;
         }
         let deadline = self.share_of_time(0.25);

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::{
     batch::{Batch, Finalizers, is_admission_control},
     inventory::Inventory,
-    listed_object::ListedObject,
+    listed_object::{ListedObject, add_dependents},
 };
 use crate::{access::load_objects::Containers, api::Resource};
 
@@ -32,7 +32,7 @@ pub(super) enum Step {
     Delete(Batch),
     /// List all kinds again, before the parts of an operator are deleted.
     Relist,
-    /// Wait for finalizers, and repeat the deletions that have failed.
+    /// Wait for finalizers, and delete the objects that should be terminating by now.
     Wait {
         retries: Vec<Batch>,
     },
@@ -126,7 +126,12 @@ impl DeletionOrder {
             Some(index) => self.start_deletion(pending.swap_remove(index)),
             None if pending.is_empty() && (awaited.is_empty() || is_late) => Step::Done,
             None if is_rejected => Step::Blocked,
-            None => Step::Wait { retries },
+            None => {
+                if is_stalled || is_late {
+                    retries.extend(self.orphans(inventory));
+                }
+                Step::Wait { retries }
+            }
         }
     }
 
@@ -192,13 +197,29 @@ impl DeletionOrder {
             // Without the permission, only the deletion of the namespace or the CRD can remove the object.
             let needs_container_deletion = || {
                 inventory.lacks_delete_permission(resource)
-                    && (self.containers.namespaces.contains(&object.namespace)
-                        || self.containers.defines(resource))
+                    && self.containers.holds(resource, &object.namespace)
             };
             !object.terminating
                 && self.requested_uids.contains(&object.uid)
                 && !needs_container_deletion()
         })
+    }
+
+    /// Returns the objects that the garbage collector should have deleted. It discovers new CRDs late, and a test
+    /// environment may have none.
+    fn orphans(&self, inventory: &Inventory) -> Vec<Batch> {
+        let deleted = self.deleted_uids(inventory);
+        Batch::group(inventory, |_, object| {
+            !object.terminating && object.is_owned_only_by(&deleted)
+        })
+    }
+
+    fn deleted_uids(&self, inventory: &Inventory) -> HashSet<String> {
+        let mut deleted = self.known_uids.clone();
+        for (_, object) in inventory.objects() {
+            deleted.remove(&object.uid);
+        }
+        deleted
     }
 
     /// Returns the objects with finalizers that are terminating, or that the garbage collector is about to delete, and
@@ -209,33 +230,15 @@ impl DeletionOrder {
         failed: &[Batch],
     ) -> Vec<&'a ListedObject> {
         let objects = || inventory.objects().map(|(_, object)| object);
-        let mut gone: HashSet<&String> = self.known_uids.iter().collect();
-        for object in objects() {
-            gone.remove(&object.uid);
-        }
-        gone.extend(failed.iter().flat_map(|batch| &batch.uids));
-        while let Some(orphans) = new_orphans(objects(), &gone) {
-            gone.extend(orphans);
-        }
+        let mut gone = self.deleted_uids(inventory);
+        gone.extend(failed.iter().flat_map(|batch| batch.uids.iter().cloned()));
+        add_dependents(&mut gone, objects);
         objects()
             .filter(|object| {
                 object.has_finalizer && (object.terminating || gone.contains(&object.uid))
             })
             .collect()
     }
-}
-
-/// Returns the UIDs of the further objects whose owners are all gone, if there are any.
-fn new_orphans<'a>(
-    objects: impl Iterator<Item = &'a ListedObject>,
-    gone: &HashSet<&String>,
-) -> Option<Vec<&'a String>> {
-    let orphans: Vec<&String> = objects
-        .filter(|object| !object.owner_uids.is_empty() && !gone.contains(&object.uid))
-        .filter(|object| object.owner_uids.iter().all(|uid| gone.contains(uid)))
-        .map(|object| &object.uid)
-        .collect();
-    (!orphans.is_empty()).then_some(orphans)
 }
 
 /// CRDs are deleted after their objects, and namespaces last.

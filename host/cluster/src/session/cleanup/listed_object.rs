@@ -59,12 +59,35 @@ impl ListedObject {
         full_name(&self.namespace, &self.name)
     }
 
+    /// Returns whether the garbage collector deletes the object once the objects with these UIDs are gone.
+    pub(super) fn is_owned_only_by(&self, uids: &HashSet<String>) -> bool {
+        !self.owner_uids.is_empty() && self.owner_uids.iter().all(|uid| uids.contains(uid))
+    }
+
     pub(super) fn creation_order(&self) -> CreationOrder {
         (
             self.creation_second,
             self.creation_ns.unwrap_or(u64::MAX),
             self.resource_version,
         )
+    }
+}
+
+/// Adds the objects that the garbage collector deletes after those in `uids`, directly or indirectly.
+pub(super) fn add_dependents<'a, I>(uids: &mut HashSet<String>, objects: impl Fn() -> I)
+where
+    I: Iterator<Item = &'a ListedObject>,
+{
+    loop {
+        let count = uids.len();
+        for object in objects() {
+            if object.is_owned_only_by(uids) {
+                uids.insert(object.uid.clone());
+            }
+        }
+        if uids.len() == count {
+            return;
+        }
     }
 }
 

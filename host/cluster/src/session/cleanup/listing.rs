@@ -56,7 +56,11 @@ pub(super) struct Cleaner {
     /// `start` and `containers` are derived from the first listing of all kinds.
     pub(super) start: RunStart,
     pub(super) containers: Arc<Containers>,
-    /// The direct and indirect owners of the objects with finalizers in `containers`.
+    /// Where to search for the dependents of the run's objects. An empty name stands for the whole cluster.
+    pub(super) dependent_namespaces: Arc<BTreeSet<String>>,
+    /// The run's objects and their dependents, including those that are gone.
+    pub(super) run_uids: Arc<HashSet<String>>,
+    /// The direct and indirect owners of the objects with finalizers that the search has found.
     pub(super) owner_uids: Arc<HashSet<String>>,
     pub(super) deadline: Instant,
 }
@@ -75,7 +79,7 @@ impl Cleaner {
         let mut listing = Listing::default();
         for namespace in &target.contained_in {
             for object in self.list_contents(resource, namespace).await? {
-                if self.needs_ordered_deletion(&object) {
+                if self.needs_ordered_deletion(resource, &object) {
                     listing.owned.insert(object.full_name(), object);
                 }
             }

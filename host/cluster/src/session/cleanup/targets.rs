@@ -21,7 +21,8 @@ pub(super) struct CleanupTarget {
     pub(super) recorded_in: Option<BTreeSet<String>>,
     /// Where the run label identifies the objects, because their UIDs are unknown.
     pub(super) labelled_in: BTreeSet<String>,
-    /// Where the run's namespaces or CRDs contain objects with finalizers, which may lack the run label.
+    /// Where objects with finalizers are deleted with the run's namespaces, CRDs or custom resources. They may lack the
+    /// run label.
     pub(super) contained_in: BTreeSet<String>,
     /// Whether the kind is only listed because the run's kinds are unknown.
     pub(super) is_speculative: bool,
