@@ -278,6 +278,33 @@ async fn waits_for_the_unlabelled_dependents_of_a_custom_resource_in_an_existing
 }
 
 #[tokio::test]
+async fn never_deletes_a_dependent_outside_the_namespaces_of_the_run() {
+    let test = TestCluster::start_plain().await;
+    create(&test, &widget_crd()).await;
+    let parent = create(&test, &labelled(widget("ns-0", "parent"))).await;
+    create(&test, &owned_by(&parent, labelled(service_account()))).await;
+    create(&test, &owned_by(&parent, held("ns-0", "child"))).await;
+    // The parent remains, and no part of an operator is pending, so the cleanup reaches its last passes.
+    let cluster = via_proxy(&test, |request| {
+        if request.starts_with("DELETE") && request.contains("/widgets") {
+            ProxyAction::ForbidWith(WEBHOOK_DENIAL)
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let report = clean_up_with_operator(&test, &cluster, None).await;
+    assert_eq!(report.leftover_count, 1, "{report:?}");
+    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
+    let child = test
+        .cluster
+        .get(&config_maps, "ns-0", "child")
+        .await
+        .unwrap();
+    assert!(child["metadata"]["deletionTimestamp"].is_null(), "{child}");
+}
+
+#[tokio::test]
 async fn late_object_is_deleted_before_the_secret() {
     for late in [labelled(held("ns-0", "late")), held("mine", "unlabelled")] {
         let test = TestCluster::start_plain().await;

@@ -48,7 +48,9 @@ impl Batch {
         inventory: &Inventory,
         is_selected: impl Fn(&Resource, &ListedObject) -> bool,
     ) -> Vec<Self> {
-        let owner_uids = owners_of_finalizer_objects(inventory.objects().map(|(_, object)| object));
+        let owner_uids = owners_of_finalizer_objects(
+            inventory.objects_and_dependents().map(|(_, object)| object),
+        );
         let objects = inventory
             .objects()
             .filter(|(resource, object)| is_selected(resource, object));

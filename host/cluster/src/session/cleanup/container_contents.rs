@@ -33,7 +33,7 @@ type Contents = BTreeMap<String, Vec<ListedObject>>;
 impl Cleaner {
     /// Extends the search to the dependents of the run's custom resources, if the run has a possible part of an
     /// operator that their finalizers may need.
-    pub(super) fn search_dependents_of(&mut self, inventory: &Inventory) {
+    pub(super) fn extend_search_scope(&mut self, inventory: &Inventory) {
         let batches = Batch::group(inventory, |_, _| true);
         if !batches.iter().any(Batch::may_be_operator_part) {
             return;
@@ -82,7 +82,7 @@ impl Cleaner {
         found
     }
 
-    /// Extends `run_uids` and `owner_uids`.
+    /// Extends `run_uids` and `finalizer_owner_uids`.
     fn record_ownership(&mut self, kinds: &[(Resource, Contents)]) {
         let objects = || {
             kinds.iter().flat_map(|(resource, contents)| {
@@ -100,7 +100,7 @@ impl Cleaner {
         let of_run = objects()
             .map(|(_, object)| object)
             .filter(|object| run_uids.contains(&object.uid));
-        Arc::make_mut(&mut self.owner_uids).extend(owners_of_finalizer_objects(of_run));
+        Arc::make_mut(&mut self.finalizer_owner_uids).extend(owners_of_finalizer_objects(of_run));
     }
 
     /// Returns the namespaces of the list requests for a kind.
@@ -121,8 +121,13 @@ impl Cleaner {
             let listed = retry_until(self.retry_deadline(), || {
                 self.list_contents(resource, &namespace)
             });
-            let Ok(objects) = listed.await else { break };
-            contents.insert(namespace, objects);
+            match listed.await {
+                Ok(Some(objects)) if namespace.is_empty() => {
+                    return Contents::from([(namespace, objects)]);
+                }
+                Ok(objects) => contents.extend(objects.map(|objects| (namespace, objects))),
+                Err(_) => break,
+            }
         }
         contents
     }
@@ -138,15 +143,16 @@ impl Cleaner {
     ) -> bool {
         let is_of_run = self.containers.holds(resource, &object.namespace)
             || object.is_owned_only_by(&self.run_uids);
-        is_of_run && (object.has_finalizer || self.owner_uids.contains(&object.uid))
+        is_of_run && (object.has_finalizer || self.finalizer_owner_uids.contains(&object.uid))
     }
 
     /// Returns the objects in the run's namespaces and CRDs, and the possible dependents of the run's objects.
+    /// Returns `None` if the list is forbidden.
     pub(super) async fn list_contents(
         &self,
         resource: &Resource,
         namespace: &str,
-    ) -> Result<Vec<ListedObject>, ApiFailure> {
+    ) -> Result<Option<Vec<ListedObject>>, ApiFailure> {
         let add = |objects: &mut Vec<_>, metadata: &Value| {
             let object = ListedObject::new(&self.run, metadata);
             let may_be_dependent = !self.dependent_namespaces.is_empty()
@@ -159,8 +165,8 @@ impl Cleaner {
         // The selector identifies these optional requests in an audit log.
         let scope = Scope::namespace(namespace).labels(MATCH_ALL);
         match fold_metadata(&self.cluster, resource, &scope, self.deadline, add).await {
-            Err(failure) if failure.code == Code::Forbidden => Ok(Vec::new()),
-            result => result,
+            Err(failure) if failure.code == Code::Forbidden => Ok(None),
+            result => result.map(Some),
         }
     }
 }

@@ -65,7 +65,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             containers: Arc::default(),
             dependent_namespaces: Arc::default(),
             run_uids: Arc::default(),
-            owner_uids: Arc::default(),
+            finalizer_owner_uids: Arc::default(),
             deadline,
         };
         Self {
@@ -156,7 +156,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
     async fn add_container_contents(&mut self) {
-        self.cleaner.search_dependents_of(&self.inventory);
+        self.cleaner.extend_search_scope(&self.inventory);
         let Cleaner {
             recorded,
             containers,
@@ -219,11 +219,9 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                         self.delete_batch_once(batch).await;
                     }
                     let targets = self.inventory.targets(|state| {
-                        state
-                            .listing
-                            .owned
-                            .values()
-                            .any(|object| object.has_finalizer)
+                        let mut objects = state.listing.owned.values();
+                        objects.any(|object| object.has_finalizer)
+                            || !state.listing.dependents.is_empty()
                     });
                     self.pass(Pass::ListOnly, targets, self.cleaner.deadline)
                         .await;

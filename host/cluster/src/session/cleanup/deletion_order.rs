@@ -23,6 +23,10 @@ use crate::{access::load_objects::Containers, api::Resource};
 /// rejected deletion is retried for as long, because the removal of a webhook takes effect with a delay.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The garbage collector discovers a new CRD within 30 s. A dependent that is not terminating after this time may have
+/// a new owner, or the cluster may have no garbage collector.
+const GARBAGE_COLLECTOR_TIMEOUT: Duration = Duration::from_secs(45);
+
 /// How often a batch with finalizers is deleted, both before and after [`Step::Relist`]. An operator may recreate its
 /// objects for as long as it runs.
 const MAX_FINALIZER_BATCHES: u32 = 3;
@@ -32,7 +36,7 @@ pub(super) enum Step {
     Delete(Batch),
     /// List all kinds again, before the parts of an operator are deleted.
     Relist,
-    /// Wait for finalizers, and delete the objects that should be terminating by now.
+    /// Wait for finalizers, and repeat the deletions that have failed.
     Wait {
         retries: Vec<Batch>,
     },
@@ -43,12 +47,16 @@ pub(super) enum Step {
 
 pub(super) struct DeletionOrder {
     containers: Arc<Containers>,
-    /// The UIDs of all objects that any listing had.
+    /// The UIDs of the run's objects that any listing had.
     known_uids: HashSet<String>,
+    /// Likewise for [`Inventory::dependents`].
+    dependent_uids: HashSet<String>,
     /// The namespaces in which any listing had objects.
     used_namespaces: HashSet<String>,
     /// The UIDs of the objects whose deletion was requested.
     requested_uids: HashSet<String>,
+    /// The UIDs of the dependents that are awaited only while they are terminating.
+    uncollected_uids: HashSet<String>,
     /// How many batches of a kind were deleted since all kinds were listed.
     batch_counts: BTreeMap<(String, Finalizers), u32>,
     has_relisted: bool,
@@ -63,8 +71,10 @@ impl DeletionOrder {
         Self {
             containers,
             known_uids: HashSet::new(),
+            dependent_uids: HashSet::new(),
             used_namespaces: HashSet::new(),
             requested_uids: HashSet::new(),
+            uncollected_uids: HashSet::new(),
             batch_counts: BTreeMap::new(),
             has_relisted: false,
             last_change: (0, Instant::now()),
@@ -73,6 +83,8 @@ impl DeletionOrder {
     }
 
     pub(super) fn next_step(&mut self, inventory: &Inventory) -> Step {
+        let dependents = inventory.dependents().map(|(_, object)| object.uid.clone());
+        self.dependent_uids.extend(dependents);
         for (_, object) in inventory.objects() {
             self.known_uids.insert(object.uid.clone());
             self.used_namespaces.insert(object.namespace.clone());
@@ -127,8 +139,8 @@ impl DeletionOrder {
             None if pending.is_empty() && (awaited.is_empty() || is_late) => Step::Done,
             None if is_rejected => Step::Blocked,
             None => {
-                if is_stalled || is_late {
-                    retries.extend(self.orphans(inventory));
+                if !has_failed_deletion && now >= self.last_change.1 + GARBAGE_COLLECTOR_TIMEOUT {
+                    self.ignore_uncollected_dependents(inventory, &awaited);
                 }
                 Step::Wait { retries }
             }
@@ -205,23 +217,6 @@ impl DeletionOrder {
         })
     }
 
-    /// Returns the objects that the garbage collector should have deleted. It discovers new CRDs late, and a test
-    /// environment may have none.
-    fn orphans(&self, inventory: &Inventory) -> Vec<Batch> {
-        let deleted = self.deleted_uids(inventory);
-        Batch::group(inventory, |_, object| {
-            !object.terminating && object.is_owned_only_by(&deleted)
-        })
-    }
-
-    fn deleted_uids(&self, inventory: &Inventory) -> HashSet<String> {
-        let mut deleted = self.known_uids.clone();
-        for (_, object) in inventory.objects() {
-            deleted.remove(&object.uid);
-        }
-        deleted
-    }
-
     /// Returns the objects with finalizers that are terminating, or that the garbage collector is about to delete, and
     /// those that the deletion of the `failed` batches should have finalized.
     fn awaited_objects<'a>(
@@ -229,15 +224,27 @@ impl DeletionOrder {
         inventory: &'a Inventory,
         failed: &[Batch],
     ) -> Vec<&'a ListedObject> {
-        let objects = || inventory.objects().map(|(_, object)| object);
-        let mut gone = self.deleted_uids(inventory);
+        let objects = || inventory.objects_and_dependents().map(|(_, object)| object);
+        let mut gone = &self.known_uids | &self.dependent_uids;
+        for object in objects() {
+            gone.remove(&object.uid);
+        }
         gone.extend(failed.iter().flat_map(|batch| batch.uids.iter().cloned()));
         add_dependents(&mut gone, objects);
+        let is_collected =
+            |uid: &String| gone.contains(uid) && !self.uncollected_uids.contains(uid);
         objects()
             .filter(|object| {
-                object.has_finalizer && (object.terminating || gone.contains(&object.uid))
+                object.has_finalizer && (object.terminating || is_collected(&object.uid))
             })
             .collect()
+    }
+
+    fn ignore_uncollected_dependents(&mut self, inventory: &Inventory, awaited: &[&ListedObject]) {
+        let awaited: HashSet<&String> = awaited.iter().map(|object| &object.uid).collect();
+        let dependents = inventory.dependents().map(|(_, object)| &object.uid);
+        self.uncollected_uids
+            .extend(dependents.filter(|uid| awaited.contains(uid)).cloned());
     }
 }
 

@@ -137,6 +137,20 @@ impl Inventory {
         })
     }
 
+    /// See [`Listing::dependents`].
+    pub(super) fn dependents(&self) -> impl Iterator<Item = (&Resource, &ListedObject)> {
+        self.kinds.values().flat_map(|state| {
+            let dependents = state.listing.dependents.iter();
+            dependents.map(|object| (&*state.target.resource, object))
+        })
+    }
+
+    pub(super) fn objects_and_dependents(
+        &self,
+    ) -> impl Iterator<Item = (&Resource, &ListedObject)> {
+        self.objects().chain(self.dependents())
+    }
+
     fn batch_error(&self, resource: &Resource) -> Option<&ApiFailure> {
         self.kinds.get(&resource.to_string())?.batch_error.as_ref()
     }
@@ -183,7 +197,7 @@ impl Inventory {
             Some(format!("{resource}: {error}"))
         });
         let terminating = self
-            .objects()
+            .objects_and_dependents()
             .filter(|(_, object)| object.terminating)
             .min_by_key(|(_, object)| !object.has_finalizer)
             .map(|(resource, object)| to_leftover(resource, object).to_string());
@@ -201,6 +215,15 @@ impl Inventory {
     pub(super) fn into_report(self, recorded: Option<&RunObjects>) -> CleanupReport {
         let are_namespaces_gone = self.are_namespaces_gone();
         let mut report = CleanupReport::default();
+        let is_finalizing = |object: &ListedObject| object.terminating && object.has_finalizer;
+        if let Some((resource, object)) =
+            self.dependents().find(|(_, object)| is_finalizing(object))
+        {
+            let dependent = to_leftover(resource, object);
+            report.notes.push(format!(
+                "a dependent of the run's objects remains: {dependent}"
+            ));
+        }
         for (resource, mut state) in self.kinds {
             if let Some(note) = state.foreign_objects_note() {
                 report.notes.push(format!("{resource}: {note}"));

@@ -27,6 +27,9 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub(super) struct Listing {
     pub(super) owned: BTreeMap<String, ListedObject>,
+    /// Other objects that the garbage collector deletes with those of the run. The cleanup waits for their finalizers,
+    /// but never deletes them, because their owners can change at any time.
+    pub(super) dependents: Vec<ListedObject>,
     /// Objects with the run label that the run did not create.
     pub(super) foreign: BTreeSet<String>,
     pub(super) evidence: StartEvidence,
@@ -61,7 +64,7 @@ pub(super) struct Cleaner {
     /// The run's objects and their dependents, including those that are gone.
     pub(super) run_uids: Arc<HashSet<String>>,
     /// The direct and indirect owners of the objects with finalizers that the search has found.
-    pub(super) owner_uids: Arc<HashSet<String>>,
+    pub(super) finalizer_owner_uids: Arc<HashSet<String>>,
     pub(super) deadline: Instant,
 }
 
@@ -78,9 +81,15 @@ impl Cleaner {
         let resource = &target.resource;
         let mut listing = Listing::default();
         for namespace in &target.contained_in {
-            for object in self.list_contents(resource, namespace).await? {
-                if self.needs_ordered_deletion(resource, &object) {
+            let contents = self.list_contents(resource, namespace).await?;
+            for object in contents.into_iter().flatten() {
+                if !self.needs_ordered_deletion(resource, &object) {
+                    continue;
+                }
+                if self.containers.holds(resource, &object.namespace) {
                     listing.owned.insert(object.full_name(), object);
+                } else {
+                    listing.dependents.push(object);
                 }
             }
         }
@@ -109,6 +118,9 @@ impl Cleaner {
             }
         }
         listing.disown_older_than(self.start);
+        listing
+            .dependents
+            .retain(|object| !listing.owned.contains_key(&object.full_name()));
         Ok(listing)
     }
 

@@ -57,7 +57,10 @@ impl Cleaner {
             let (cleaner, namespace) = (self.clone(), namespace.to_owned());
             async move {
                 let objects = cleaner.list_contents(&resource, &namespace).await;
-                (resource.to_string(), objects.unwrap_or_default())
+                (
+                    resource.to_string(),
+                    objects.ok().flatten().unwrap_or_default(),
+                )
             }
         })
         .await;
