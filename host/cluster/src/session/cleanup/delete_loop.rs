@@ -193,7 +193,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         let mut backoff = BACKOFF;
         loop {
             let delay = backoff.next_delay();
-            match order.next_step(&self.inventory) {
+            match order.next_step(&self.inventory, Instant::now()) {
                 Step::Done => return Ok(()),
                 Step::Blocked => return Err(DELETION_FAILED),
                 Step::Delete(batch) => {

@@ -82,7 +82,7 @@ impl DeletionOrder {
         }
     }
 
-    pub(super) fn next_step(&mut self, inventory: &Inventory) -> Step {
+    pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
         let dependents = inventory.dependents().map(|(_, object)| object.uid.clone());
         self.dependent_uids.extend(dependents);
         for (_, object) in inventory.objects() {
@@ -99,7 +99,6 @@ impl DeletionOrder {
         let may_cause_failure =
             |resource: &Resource| has_failed_deletion && is_admission_control(resource);
 
-        let now = Instant::now();
         let possible_causes = inventory
             .objects()
             .filter(|(resource, _)| may_cause_failure(resource));
@@ -267,3 +266,6 @@ impl Stage {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
