@@ -97,7 +97,9 @@ pub struct CleanupArgs {
         conflicts_with = "run"
     )]
     pub output: Format,
-    /// Maximum time for listing, or for each step of a deletion: runner groups, objects and node pools.
+    /// Maximum time for deleting or listing.
+    ///
+    /// It applies separately to runner groups, other objects and node pools.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
