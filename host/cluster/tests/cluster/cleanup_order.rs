@@ -278,6 +278,18 @@ async fn waits_for_the_unlabelled_dependents_of_a_custom_resource_in_an_existing
 }
 
 #[tokio::test]
+async fn waits_for_the_dependents_of_an_unlabelled_object_in_a_crd_of_the_run() {
+    let test = TestCluster::start_plain().await;
+    create(&test, &labelled(widget_crd())).await;
+    create(&test, &labelled(secret())).await;
+    let parent = create(&test, &widget("ns-0", "parent")).await;
+    create(&test, &owned_by(&parent, held("ns-0", "child"))).await;
+    let report = clean_up_with_operator(&test, &test.cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
+}
+
+#[tokio::test]
 async fn never_deletes_a_dependent_outside_the_namespaces_of_the_run() {
     let test = TestCluster::start_plain().await;
     create(&test, &widget_crd()).await;

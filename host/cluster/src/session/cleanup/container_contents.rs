@@ -32,41 +32,44 @@ type Contents = BTreeMap<String, Vec<ListedObject>>;
 
 impl Cleaner {
     /// Extends the search to the dependents of the run's custom resources, if the run has a possible part of an
-    /// operator that their finalizers may need.
-    pub(super) fn extend_search_scope(&mut self, inventory: &Inventory) {
+    /// operator that their finalizers may need. Returns whether it has one.
+    pub(super) fn extend_search_scope(&mut self, inventory: &Inventory) -> bool {
         let batches = Batch::group(inventory, |_, _| true);
-        if !batches.iter().any(Batch::may_be_operator_part) {
-            return;
-        }
-        for (resource, object) in inventory.objects() {
+        let has_operator = batches.iter().any(Batch::may_be_operator_part);
+        for (resource, object) in inventory.objects().filter(|_| has_operator) {
             Arc::make_mut(&mut self.run_uids).insert(object.uid.clone());
             if is_extension_group(&resource.group) {
                 Arc::make_mut(&mut self.dependent_namespaces).insert(object.namespace.clone());
             }
         }
+        has_operator
     }
 
     /// Returns the kinds that have objects with finalizers or their owners, and the namespaces in which to list them.
     /// Skips the kinds that cannot be listed, because their objects are still deleted with their namespace, CRD or owner.
     pub(super) async fn search_contents(
         &mut self,
+        has_operator: bool,
         deadline: Instant,
     ) -> Vec<(Resource, BTreeSet<String>)> {
-        let searcher = Self {
-            deadline,
-            ..self.clone()
-        };
-        let discovery = retry_until(searcher.retry_deadline(), || {
-            deletable_resources(&searcher.cluster, deadline)
+        let discovery = retry_until(retry_deadline(deadline), || {
+            deletable_resources(&self.cluster, deadline)
         });
-        let kinds = map_concurrently(discovery.await.unwrap_or_default(), |resource| {
-            let searcher = searcher.clone();
-            async move {
-                let contents = searcher.search_kind(&resource).await;
-                (resource, contents)
-            }
-        })
-        .await;
+        let (defined, others): (Vec<_>, Vec<_>) = discovery
+            .await
+            .unwrap_or_default()
+            .into_iter()
+            .partition(|resource| self.containers.defines(resource));
+        // The objects in the run's CRDs have no label, so only this search shows where their dependents can be.
+        let mut kinds = self.search_kinds(defined, deadline).await;
+        if has_operator {
+            let objects = kinds
+                .iter()
+                .flat_map(|(_, contents)| contents.values().flatten());
+            Arc::make_mut(&mut self.dependent_namespaces)
+                .extend(objects.map(|object| object.namespace.clone()));
+        }
+        kinds.extend(self.search_kinds(others, deadline).await);
         self.record_ownership(&kinds);
         let mut found = Vec::new();
         for (resource, mut contents) in kinds {
@@ -115,10 +118,29 @@ impl Cleaner {
         namespaces
     }
 
+    async fn search_kinds(
+        &self,
+        resources: Vec<Resource>,
+        deadline: Instant,
+    ) -> Vec<(Resource, Contents)> {
+        let searcher = Self {
+            deadline,
+            ..self.clone()
+        };
+        let searches = map_concurrently(resources, |resource| {
+            let searcher = searcher.clone();
+            async move {
+                let contents = searcher.search_kind(&resource).await;
+                (resource, contents)
+            }
+        });
+        searches.await
+    }
+
     async fn search_kind(&self, resource: &Resource) -> Contents {
         let mut contents = Contents::new();
         for namespace in self.search_scopes(resource) {
-            let listed = retry_until(self.retry_deadline(), || {
+            let listed = retry_until(retry_deadline(self.deadline), || {
                 self.list_contents(resource, &namespace)
             });
             match listed.await {
@@ -130,10 +152,6 @@ impl Cleaner {
             }
         }
         contents
-    }
-
-    fn retry_deadline(&self) -> Instant {
-        self.deadline.min(Instant::now() + RETRY_PERIOD)
     }
 
     pub(super) fn needs_ordered_deletion(
@@ -169,4 +187,8 @@ impl Cleaner {
             result => result.map(Some),
         }
     }
+}
+
+fn retry_deadline(deadline: Instant) -> Instant {
+    deadline.min(Instant::now() + RETRY_PERIOD)
 }

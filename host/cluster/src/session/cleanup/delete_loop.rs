@@ -156,7 +156,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
     async fn add_container_contents(&mut self) {
-        self.cleaner.extend_search_scope(&self.inventory);
+        let has_operator = self.cleaner.extend_search_scope(&self.inventory);
         let Cleaner {
             recorded,
             containers,
@@ -175,7 +175,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             return;
         }
         let deadline = self.share_of_time(0.25);
-        for (resource, namespaces) in self.cleaner.search_contents(deadline).await {
+        for (resource, namespaces) in self.cleaner.search_contents(has_operator, deadline).await {
             let state = self.inventory.add(CleanupTarget::new(Arc::new(resource)));
             state.target.contained_in.extend(namespaces);
         }

@@ -138,7 +138,9 @@ impl DeletionOrder {
             None if pending.is_empty() && (awaited.is_empty() || is_late) => Step::Done,
             None if is_rejected => Step::Blocked,
             None => {
-                if !has_failed_deletion && now >= self.last_change.1 + GARBAGE_COLLECTOR_TIMEOUT {
+                let awaits_only_collector =
+                    !has_failed_deletion && awaited.iter().all(|object| !object.terminating);
+                if awaits_only_collector && now >= self.last_change.1 + GARBAGE_COLLECTOR_TIMEOUT {
                     self.ignore_uncollected_dependents(inventory, &awaited);
                 }
                 Step::Wait { retries }

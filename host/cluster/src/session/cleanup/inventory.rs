@@ -215,10 +215,12 @@ impl Inventory {
     pub(super) fn into_report(self, recorded: Option<&RunObjects>) -> CleanupReport {
         let are_namespaces_gone = self.are_namespaces_gone();
         let mut report = CleanupReport::default();
-        let is_finalizing = |object: &ListedObject| object.terminating && object.has_finalizer;
-        if let Some((resource, object)) =
-            self.dependents().find(|(_, object)| is_finalizing(object))
-        {
+        let has_leftovers = self.objects().next().is_some();
+        let dependent = self
+            .dependents()
+            .filter(|(_, object)| object.has_finalizer && (object.terminating || has_leftovers))
+            .max_by_key(|(_, object)| object.terminating);
+        if let Some((resource, object)) = dependent {
             let dependent = to_leftover(resource, object);
             report.notes.push(format!(
                 "a dependent of the run's objects remains: {dependent}"

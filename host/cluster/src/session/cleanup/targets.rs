@@ -22,7 +22,7 @@ pub(super) struct CleanupTarget {
     /// Where the run label identifies the objects, because their UIDs are unknown.
     pub(super) labelled_in: BTreeSet<String>,
     /// Where objects with finalizers are deleted with the run's namespaces, CRDs or custom resources. They may lack the
-    /// run label.
+    /// run label. The cleanup only observes those outside the run's namespaces and CRDs.
     pub(super) contained_in: BTreeSet<String>,
     /// Whether the kind is only listed because the run's kinds are unknown.
     pub(super) is_speculative: bool,
