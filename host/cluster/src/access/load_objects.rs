@@ -121,12 +121,12 @@ impl Containers {
     }
 
     /// Returns whether the objects of a kind in a namespace are deleted with one of the containers.
-    pub(crate) fn holds(&self, resource: &Resource, namespace: &str) -> bool {
+    pub(crate) fn contains(&self, resource: &Resource, namespace: &str) -> bool {
         self.namespaces.contains(namespace) || self.defines(resource)
     }
 
-    pub fn contains(&self, collection: &Collection) -> bool {
-        self.holds(&collection.resource, &collection.namespace)
+    pub fn contains_collection(&self, collection: &Collection) -> bool {
+        self.contains(&collection.resource, &collection.namespace)
     }
 }
 

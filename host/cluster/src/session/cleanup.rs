@@ -15,12 +15,12 @@
 //! deadline.
 
 mod batch;
-mod container_contents;
 mod count_objects;
 mod delete_loop;
 mod deletion;
 mod deletion_order;
 mod existing_namespace;
+mod finalizer_search;
 mod find_runner_groups;
 mod find_runs;
 mod inventory;

@@ -189,7 +189,11 @@ impl Tracker {
             Effect::Create(collection) | Effect::Upsert(collection)
                 if collection.namespace == self.run_namespace
                     || self.gate.owns_namespace(&collection.namespace)
-                    || self.gate.load_objects().containers.contains(&collection) =>
+                    || self
+                        .gate
+                        .load_objects()
+                        .containers
+                        .contains_collection(&collection) =>
             {
                 Effect::None
             }

@@ -14,7 +14,7 @@ const MAX_OPERATOR_WORKLOADS: usize = 20;
 
 /// Where the deletion of an object starts a finalizer. This separates the batches of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Finalizers {
+pub(super) enum FinalizerLocation {
     None,
     OnDependents,
     /// The finalizers of a load's objects may need the recorded objects of the same kind.
@@ -22,7 +22,7 @@ pub(super) enum Finalizers {
     OnUnrecordedObjects,
 }
 
-impl Finalizers {
+impl FinalizerLocation {
     fn of(object: &ListedObject, owner_uids: &HashSet<String>) -> Self {
         match (object.has_finalizer, object.creation_ns) {
             (true, Some(_)) => Self::OnRecordedObjects,
@@ -37,7 +37,7 @@ impl Finalizers {
 #[derive(Debug)]
 pub(super) struct Batch {
     pub(super) resource: Box<Resource>,
-    pub(super) finalizers: Finalizers,
+    pub(super) finalizers: FinalizerLocation,
     pub(super) uids: HashSet<String>,
     pub(super) oldest: CreationOrder,
 }
@@ -56,7 +56,7 @@ impl Batch {
             .filter(|(resource, object)| is_selected(resource, object));
         let mut batches = BTreeMap::new();
         for (resource, object) in objects {
-            let finalizers = Finalizers::of(object, &owner_uids);
+            let finalizers = FinalizerLocation::of(object, &owner_uids);
             let batch = batches
                 .entry((resource, finalizers))
                 .or_insert_with(|| Self {
@@ -74,7 +74,7 @@ impl Batch {
     pub(super) fn has_finalizers(&self) -> bool {
         matches!(
             self.finalizers,
-            Finalizers::OnRecordedObjects | Finalizers::OnUnrecordedObjects
+            FinalizerLocation::OnRecordedObjects | FinalizerLocation::OnUnrecordedObjects
         )
     }
 

@@ -80,7 +80,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         self.list_all_kinds(targets).await;
         self.establish_ownership();
         let load_object_count = self.count_load_objects();
-        self.add_container_contents().await;
+        self.add_objects_with_finalizers().await;
         let blocked_note = self.delete_in_order().await.err();
         if blocked_note.is_none() {
             self.delete_remaining().await;
@@ -155,7 +155,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     }
 
     /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
-    async fn add_container_contents(&mut self) {
+    async fn add_objects_with_finalizers(&mut self) {
         let has_operator = self.cleaner.extend_search_scope(&self.inventory);
         let Cleaner {
             recorded,
@@ -204,7 +204,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     let targets = self.inventory.targets(|_| true);
                     self.repeat(Pass::ListOnly, targets, self.share_of_time(0.25))
                         .await;
-                    self.add_container_contents().await;
+                    self.add_objects_with_finalizers().await;
                 }
                 Step::Wait { retries } if Instant::now() + 2 * delay >= self.cleaner.deadline => {
                     return Err(if retries.is_empty() {

@@ -13,7 +13,7 @@ use std::{
 use tokio::time::Instant;
 
 use super::{
-    batch::{Batch, Finalizers, is_admission_control},
+    batch::{Batch, FinalizerLocation, is_admission_control},
     inventory::Inventory,
     listed_object::{ListedObject, add_dependents},
 };
@@ -58,7 +58,7 @@ pub(super) struct DeletionOrder {
     /// The UIDs of the dependents that are awaited only while they are terminating.
     uncollected_uids: HashSet<String>,
     /// How many batches of a kind were deleted since all kinds were listed.
-    batch_counts: BTreeMap<(String, Finalizers), u32>,
+    batch_counts: BTreeMap<(String, FinalizerLocation), u32>,
     has_relisted: bool,
     /// The number of awaited objects and of webhooks that may block them, and when it last changed.
     last_change: (usize, Instant),
@@ -150,7 +150,7 @@ impl DeletionOrder {
 
     fn start_deletion(&mut self, batch: Batch) -> Step {
         if batch.may_be_operator_part()
-            && batch.finalizers == Finalizers::None
+            && batch.finalizers == FinalizerLocation::None
             && !self.has_relisted
         {
             self.has_relisted = true;
@@ -171,14 +171,15 @@ impl DeletionOrder {
         batches.retain(|batch| {
             let key = (batch.resource.to_string(), batch.finalizers);
             let count = self.batch_counts.get(&key).copied().unwrap_or_default();
-            count == 0 || (batch.finalizers != Finalizers::None && count < MAX_FINALIZER_BATCHES)
+            count == 0
+                || (batch.finalizers != FinalizerLocation::None && count < MAX_FINALIZER_BATCHES)
         });
         batches.sort_by_key(|batch| {
             let priority = match batch.finalizers {
-                Finalizers::None => 0,
-                Finalizers::OnDependents if batch.may_be_operator_part() => 1,
-                Finalizers::OnDependents => 2,
-                Finalizers::OnRecordedObjects | Finalizers::OnUnrecordedObjects => 3,
+                FinalizerLocation::None => 0,
+                FinalizerLocation::OnDependents if batch.may_be_operator_part() => 1,
+                FinalizerLocation::OnDependents => 2,
+                FinalizerLocation::OnRecordedObjects | FinalizerLocation::OnUnrecordedObjects => 3,
             };
             (priority, batch.oldest)
         });
@@ -210,7 +211,7 @@ impl DeletionOrder {
             // Without the permission, only the deletion of the namespace or the CRD can remove the object.
             let needs_container_deletion = || {
                 inventory.lacks_delete_permission(resource)
-                    && self.containers.holds(resource, &object.namespace)
+                    && self.containers.contains(resource, &object.namespace)
             };
             !object.terminating
                 && self.requested_uids.contains(&object.uid)

@@ -86,7 +86,7 @@ impl Cleaner {
                 if !self.needs_ordered_deletion(resource, &object) {
                     continue;
                 }
-                if self.containers.holds(resource, &object.namespace) {
+                if self.containers.contains(resource, &object.namespace) {
                     listing.owned.insert(object.full_name(), object);
                 } else {
                     listing.dependents.push(object);

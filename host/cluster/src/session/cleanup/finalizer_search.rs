@@ -97,7 +97,7 @@ impl Cleaner {
         };
         let run_uids = Arc::make_mut(&mut self.run_uids);
         let contained = objects()
-            .filter(|(resource, object)| self.containers.holds(resource, &object.namespace));
+            .filter(|(resource, object)| self.containers.contains(resource, &object.namespace));
         run_uids.extend(contained.map(|(_, object)| object.uid.clone()));
         add_dependents(run_uids, || objects().map(|(_, object)| object));
         let of_run = objects()
@@ -159,7 +159,7 @@ impl Cleaner {
         resource: &Resource,
         object: &ListedObject,
     ) -> bool {
-        let is_of_run = self.containers.holds(resource, &object.namespace)
+        let is_of_run = self.containers.contains(resource, &object.namespace)
             || object.is_owned_only_by(&self.run_uids);
         is_of_run && (object.has_finalizer || self.finalizer_owner_uids.contains(&object.uid))
     }
@@ -176,7 +176,7 @@ impl Cleaner {
             let may_be_dependent = !self.dependent_namespaces.is_empty()
                 && !object.owner_uids.is_empty()
                 && !self.start.is_after(object.creation_second);
-            if may_be_dependent || self.containers.holds(resource, &object.namespace) {
+            if may_be_dependent || self.containers.contains(resource, &object.namespace) {
                 objects.push(object);
             }
         };
