@@ -279,10 +279,15 @@ fn conclude_cleanup(
                 kperf_text::one_line(&leftover.to_string(), MAX_REASON_BYTES)
             )
         });
+        // After an error, the cleanup may end before its timeout.
+        let limit = if report.errors.is_empty() {
+            format!(" within {:.0} s", timeout.as_secs_f64())
+        } else {
+            String::new()
+        };
         let message = format!(
-            "cannot delete {} of the run within {:.0} s{example}; run {cleanup_command} to retry",
+            "cannot delete {} of the run{limit}{example}; run {cleanup_command} to retry",
             kperf_text::count(report.leftover_count, "object"),
-            timeout.as_secs_f64()
         );
         findings.push(Finding::error(code::CLEANUP_LEFT, message));
     } else if !report.is_complete() {

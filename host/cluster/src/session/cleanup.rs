@@ -15,10 +15,12 @@
 //! deadline.
 
 mod batch;
+mod blockers;
 mod count_objects;
 mod delete_loop;
 mod deletion;
 mod deletion_order;
+mod early_containers;
 mod existing_namespace;
 mod finalizer_search;
 mod find_runner_groups;

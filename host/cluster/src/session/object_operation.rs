@@ -292,9 +292,12 @@ impl Session {
         }
         if is_recorded && is_outcome_known {
             let (resource, namespace) = (&prepared.resource, &prepared.namespace);
-            self.objects
-                .lock()
-                .finish_creation(resource, namespace, &prepared.name);
+            self.objects.lock().finish_creation(
+                resource,
+                namespace,
+                &prepared.name,
+                result.is_ok(),
+            );
         }
         if result.is_ok()
             && prepared.op_type == OperationType::Delete

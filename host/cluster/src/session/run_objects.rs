@@ -20,6 +20,8 @@ use crate::{
 pub struct RunObjects {
     /// Each kind appears once, in the version in which the run first created it. The list is short.
     kinds: Vec<(Arc<Resource>, BTreeSet<String>)>,
+    /// The names of the kinds of which the server has accepted a creation.
+    created_kinds: BTreeSet<String>,
     /// Namespaces that the run requested, with their UIDs once the server has created them.
     namespaces: BTreeMap<String, Option<String>>,
     /// Number of create requests without a response, per object. The server may still be executing them.
@@ -209,14 +211,35 @@ impl RunObjects {
     }
 
     /// Records that a create request has received its response.
-    pub(crate) fn finish_creation(&mut self, resource: &Resource, namespace: &str, name: &str) {
+    pub(crate) fn finish_creation(
+        &mut self,
+        resource: &Resource,
+        namespace: &str,
+        name: &str,
+        is_created: bool,
+    ) {
         let key = creation_key(resource, namespace, name);
+        if is_created && !self.created_kinds.contains(&key.0) {
+            self.created_kinds.insert(key.0.clone());
+        }
         if let Some(count) = self.pending_creations.get_mut(&key) {
             *count -= 1;
             if *count == 0 {
                 self.pending_creations.remove(&key);
             }
         }
+    }
+
+    /// Returns whether the session, or a load whose objects are deleted, has probably created an object of this kind.
+    pub(crate) fn has_created(&self, resource: &Resource) -> bool {
+        let name = resource.to_string();
+        let is_from_load = |namespace| self.loads.covers(resource, namespace);
+        self.created_kinds.contains(&name)
+            || self
+                .pending_creations
+                .keys()
+                .any(|(kind, ..)| *kind == name)
+            || (self.loads.is_deletion_requested && self.loads.namespaces().any(is_from_load))
     }
 
     pub fn is_empty(&self) -> bool {

@@ -32,7 +32,7 @@ const MAX_INSPECTED_NAMESPACES: usize = 10;
 const FINALIZERS_PENDING: &str = "retained the remaining objects, because pending finalizers may need them; wait for \
                                   the finalizers or remove them, then repeat the cleanup";
 const DELETION_FAILED: &str = "retained the remaining objects, because the finalizers of objects that could not be \
-                               deleted may need them; resolve the error, then repeat the cleanup";
+                               listed or deleted may need them; resolve the error, then repeat the cleanup";
 
 /// What a pass does after it has listed a kind.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,14 +110,17 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         }
     }
 
-    /// Waits for an unreachable server, but only briefly for single kinds, which later steps retry.
+    /// Waits for an unreachable server until the deadline, but only briefly for single kinds, which later steps retry.
     async fn list_all_kinds(&mut self, mut targets: Vec<CleanupTarget>) {
-        let (count, deadline) = (targets.len(), self.share_of_time(0.5));
-        let (mut retry_deadline, delay) = (deadline, BACKOFF.delay_after(1));
+        let count = targets.len();
+        let (mut retry_deadline, delay) = (self.cleaner.deadline, BACKOFF.delay_after(1));
         loop {
+            let deadline = self.share_of_time(0.5);
             targets = self.pass(Pass::ListOnly, targets, deadline).await;
             if targets.len() < count {
-                retry_deadline = retry_deadline.min(Instant::now() + MAX_LISTING_DELAY);
+                retry_deadline = retry_deadline
+                    .min(deadline)
+                    .min(Instant::now() + MAX_LISTING_DELAY);
             }
             if targets.is_empty() || Instant::now() + delay >= retry_deadline {
                 return;
@@ -156,7 +159,12 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
     async fn add_objects_with_finalizers(&mut self) {
-        let has_operator = self.cleaner.extend_search_scope(&self.inventory);
+        let batches = Batch::group(&self.inventory, |_, _| true);
+        // Dependents outside the run's namespaces and CRDs matter only if their finalizers may need the operator.
+        let has_operator = batches.iter().any(Batch::may_be_operator_part);
+        if has_operator {
+            self.cleaner.extend_search_scope(&self.inventory);
+        }
         let Cleaner {
             recorded,
             containers,
@@ -175,9 +183,11 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             return;
         }
         let deadline = self.share_of_time(0.25);
-        for (resource, namespaces) in self.cleaner.search_contents(has_operator, deadline).await {
+        let result = self.cleaner.search_contents(has_operator, deadline).await;
+        self.inventory.unsearched = result.unsearched;
+        for (resource, namespaces) in result.kinds {
             let state = self.inventory.add(CleanupTarget::new(Arc::new(resource)));
-            state.target.contained_in.extend(namespaces);
+            state.add_search_result(namespaces);
         }
         let targets = self
             .inventory
@@ -206,23 +216,21 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                         .await;
                     self.add_objects_with_finalizers().await;
                 }
-                Step::Wait { retries } if Instant::now() + 2 * delay >= self.cleaner.deadline => {
-                    return Err(if retries.is_empty() {
-                        FINALIZERS_PENDING
-                    } else {
+                Step::Wait { has_error, .. }
+                    if Instant::now() + 2 * delay >= self.cleaner.deadline =>
+                {
+                    return Err(if has_error {
                         DELETION_FAILED
+                    } else {
+                        FINALIZERS_PENDING
                     });
                 }
-                Step::Wait { retries } => {
+                Step::Wait { retries, .. } => {
                     tokio::time::sleep(delay).await;
                     for batch in &retries {
                         self.delete_batch_once(batch).await;
                     }
-                    let targets = self.inventory.targets(|state| {
-                        let mut objects = state.listing.owned.values();
-                        objects.any(|object| object.has_finalizer)
-                            || !state.listing.dependents.is_empty()
-                    });
+                    let targets = self.inventory.targets(may_be_awaited);
                     self.pass(Pass::ListOnly, targets, self.cleaner.deadline)
                         .await;
                 }
@@ -300,7 +308,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     async fn final_pass(&mut self) {
         let recorded = self.cleaner.recorded.clone();
         let without_namespaces = recorded.filter(|_| self.inventory.are_namespaces_gone());
-        let mut targets = self.inventory.targets(|state| {
+        let targets = self.inventory.targets(|state| {
             // Nothing can be created in a deleted namespace.
             let is_final = state.target.is_speculative
                 || without_namespaces
@@ -308,15 +316,6 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     .is_some_and(|recorded| state.target.is_only_in_run_namespaces(recorded));
             !(state.is_clean() && is_final)
         });
-        if let Some(recorded) = without_namespaces {
-            // The permissions in a namespace are deleted with it.
-            for namespaces in targets
-                .iter_mut()
-                .flat_map(|target| &mut target.recorded_in)
-            {
-                namespaces.retain(|namespace| !recorded.created_namespace(namespace));
-            }
-        }
         if Instant::now() < self.cleaner.deadline {
             self.repeat(Pass::DeleteAll, targets, self.cleaner.deadline)
                 .await;
@@ -374,6 +373,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                 unfinished.push(target);
             }
         }
+        self.inventory.forget_objects_in_deleted_namespaces();
         self.report_progress().await;
         unfinished
     }
@@ -404,4 +404,13 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             }
         }
     }
+}
+
+/// Returns whether a new listing of the kind can end the wait for finalizers.
+fn may_be_awaited(state: &KindState) -> bool {
+    let is_container = Stage::of(&state.target.resource) != Stage::Objects;
+    let mut objects = state.listing.owned.values();
+    objects.any(|object| object.has_finalizer || (is_container && object.terminating))
+        || !state.listing.dependents.is_empty()
+        || (state.target.is_expected && state.has_transient_error())
 }

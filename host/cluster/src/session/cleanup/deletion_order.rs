@@ -14,7 +14,9 @@ use tokio::time::Instant;
 
 use super::{
     batch::{Batch, FinalizerLocation, is_admission_control},
-    inventory::Inventory,
+    blockers::{Blockers, Wait},
+    early_containers,
+    inventory::{Inventory, KindState},
     listed_object::{ListedObject, add_dependents},
 };
 use crate::{access::load_objects::Containers, api::Resource};
@@ -36,11 +38,12 @@ pub(super) enum Step {
     Delete(Batch),
     /// List all kinds again, before the parts of an operator are deleted.
     Relist,
-    /// Wait for finalizers, and repeat the deletions that have failed.
+    /// Wait for finalizers, and repeat the deletions and lists that have failed.
     Wait {
         retries: Vec<Batch>,
+        has_error: bool,
     },
-    /// The server rejects a deletion, and the finalizers of those objects may need the remaining objects.
+    /// The server rejects a deletion or a list, and the finalizers of those objects may need the remaining objects.
     Blocked,
     Done,
 }
@@ -55,6 +58,8 @@ pub(super) struct DeletionOrder {
     used_namespaces: HashSet<String>,
     /// The UIDs of the objects whose deletion was requested.
     requested_uids: HashSet<String>,
+    /// The UIDs of the CRDs and namespaces that are awaited like objects with finalizers.
+    early_container_uids: HashSet<String>,
     /// The UIDs of the dependents that are awaited only while they are terminating.
     uncollected_uids: HashSet<String>,
     /// How many batches of a kind were deleted since all kinds were listed.
@@ -74,6 +79,7 @@ impl DeletionOrder {
             dependent_uids: HashSet::new(),
             used_namespaces: HashSet::new(),
             requested_uids: HashSet::new(),
+            early_container_uids: HashSet::new(),
             uncollected_uids: HashSet::new(),
             batch_counts: BTreeMap::new(),
             has_relisted: false,
@@ -83,79 +89,107 @@ impl DeletionOrder {
     }
 
     pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
+        self.record_objects(inventory);
+        let mut pending = self.pending_batches(inventory);
+        let blockers = self.find_blockers(inventory, &pending, now);
+        if let Some(index) = pending.iter().rposition(|batch| blockers.allow(batch)) {
+            return self.start_deletion(inventory, pending.swap_remove(index), blockers.wait);
+        }
+        // The later stages delete without an order, so they start only if waiting is unlikely to help.
+        let may_list_later = inventory
+            .unlisted_kinds(&self.containers)
+            .any(KindState::has_transient_error);
+        let may_progress = match blockers.wait {
+            Wait::Idle => may_list_later && (blockers.has_operator || now < self.soft_deadline),
+            Wait::Progressing | Wait::Stalled => true,
+            Wait::Overdue => !pending.is_empty(),
+            Wait::Rejected => false,
+        };
+        if may_progress {
+            self.ignore_uncollected_dependents(inventory, &blockers, now);
+            Step::Wait {
+                has_error: blockers.has_unlisted_objects || !blockers.retries.is_empty(),
+                retries: blockers.retries,
+            }
+        } else if pending.is_empty() {
+            Step::Done
+        } else {
+            Step::Blocked
+        }
+    }
+
+    fn record_objects(&mut self, inventory: &Inventory) {
         let dependents = inventory.dependents().map(|(_, object)| object.uid.clone());
         self.dependent_uids.extend(dependents);
         for (_, object) in inventory.objects() {
             self.known_uids.insert(object.uid.clone());
             self.used_namespaces.insert(object.namespace.clone());
         }
-        let mut pending = self.pending_batches(inventory);
+    }
+
+    /// Also updates `last_change`.
+    fn find_blockers(
+        &mut self,
+        inventory: &Inventory,
+        pending: &[Batch],
+        now: Instant,
+    ) -> Blockers {
         let mut retries = self.failed_batches(inventory);
         let running_finalizers = self.awaited_objects(inventory, &[]).len();
         let awaited = self.awaited_objects(inventory, &retries);
         // Other failed deletions delay nothing, and the later stages retry them.
         let has_failed_deletion = awaited.len() > running_finalizers;
         retries.retain(|_| has_failed_deletion);
-        let may_cause_failure =
-            |resource: &Resource| has_failed_deletion && is_admission_control(resource);
 
         let possible_causes = inventory
             .objects()
-            .filter(|(resource, _)| may_cause_failure(resource));
-        let blockers = awaited.len() + possible_causes.count();
-        if blockers != self.last_change.0 {
-            self.last_change = (blockers, now);
+            .filter(|(resource, _)| has_failed_deletion && is_admission_control(resource));
+        let count = awaited.len() + possible_causes.count();
+        if count != self.last_change.0 {
+            self.last_change = (count, now);
         }
         let is_stalled = now >= self.last_change.1 + STALL_TIMEOUT;
-        let is_rejected = has_failed_deletion
-            && running_finalizers == 0
-            && is_stalled
-            && retries
-                .iter()
-                .all(|batch| inventory.is_deletion_rejected(&batch.resource));
-        let is_late = is_rejected || now >= self.soft_deadline;
-
-        let oldest = awaited.iter().map(|object| object.creation_order()).min();
-        let is_newer = |batch: &Batch| Some(batch.oldest) > oldest;
-        let has_operator = pending.iter().any(Batch::may_be_operator_part);
-        let is_due = |batch: &Batch| {
-            if awaited.is_empty() || may_cause_failure(&batch.resource) {
-                true
-            } else if is_late {
-                !has_operator
-                    || batch.has_finalizers()
-                    || batch.affects_other_users()
-                    || (is_newer(batch) && batch.is_workload())
-            } else {
-                is_stalled
-                    && is_newer(batch)
-                    && !batch.may_be_operator_part()
-                    && !batch.resource.is("", "configmaps")
-            }
+        let is_rejected = |batch: &Batch| inventory.is_deletion_rejected(&batch.resource);
+        let wait = if awaited.is_empty() {
+            Wait::Idle
+        } else if is_stalled && running_finalizers == 0 && retries.iter().all(is_rejected) {
+            Wait::Rejected
+        } else if now >= self.soft_deadline {
+            Wait::Overdue
+        } else if is_stalled {
+            Wait::Stalled
+        } else {
+            Wait::Progressing
         };
-        match pending.iter().rposition(is_due) {
-            Some(index) => self.start_deletion(pending.swap_remove(index)),
-            None if pending.is_empty() && (awaited.is_empty() || is_late) => Step::Done,
-            None if is_rejected => Step::Blocked,
-            None => {
-                let awaits_only_collector =
-                    !has_failed_deletion && awaited.iter().all(|object| !object.terminating);
-                if awaits_only_collector && now >= self.last_change.1 + GARBAGE_COLLECTOR_TIMEOUT {
-                    self.ignore_uncollected_dependents(inventory, &awaited);
-                }
-                Step::Wait { retries }
-            }
+        let oldest = awaited
+            .iter()
+            .filter(|object| !self.early_container_uids.contains(&object.uid))
+            .map(|object| object.creation_order())
+            .min();
+        Blockers {
+            wait,
+            oldest,
+            retries,
+            has_unlisted_objects: inventory.unlisted_kinds(&self.containers).next().is_some(),
+            has_operator: pending.iter().any(Batch::may_be_operator_part),
         }
     }
 
-    fn start_deletion(&mut self, batch: Batch) -> Step {
-        if batch.may_be_operator_part()
-            && batch.finalizers == FinalizerLocation::None
-            && !self.has_relisted
-        {
-            self.has_relisted = true;
-            self.batch_counts.clear();
-            return Step::Relist;
+    /// Before the parts of an operator, returns the steps that may still start a finalizer.
+    fn start_deletion(&mut self, inventory: &Inventory, mut batch: Batch, wait: Wait) -> Step {
+        if batch.may_be_operator_part() && batch.finalizers == FinalizerLocation::None {
+            if !self.has_relisted {
+                self.has_relisted = true;
+                self.batch_counts.clear();
+                return Step::Relist;
+            }
+            if wait == Wait::Idle
+                && let Some(containers) = early_containers::next_batch(inventory, &self.containers)
+            {
+                batch = containers;
+                self.early_container_uids.extend(batch.uids.iter().cloned());
+                self.has_relisted = false;
+            }
         }
         let key = (batch.resource.to_string(), batch.finalizers);
         *self.batch_counts.entry(key).or_default() += 1;
@@ -208,7 +242,7 @@ impl DeletionOrder {
     /// Returns the objects that are not terminating although their deletion was requested.
     fn failed_batches(&self, inventory: &Inventory) -> Vec<Batch> {
         Batch::group(inventory, |resource, object| {
-            // Without the permission, only the deletion of the namespace or the CRD can remove the object.
+            // Without the permission, only the early deletion of its namespace or CRD can remove the object.
             let needs_container_deletion = || {
                 inventory.lacks_delete_permission(resource)
                     && self.containers.contains(resource, &object.namespace)
@@ -237,12 +271,26 @@ impl DeletionOrder {
             |uid: &String| gone.contains(uid) && !self.uncollected_uids.contains(uid);
         objects()
             .filter(|object| {
-                object.has_finalizer && (object.terminating || is_collected(&object.uid))
+                object.has_finalizer || self.early_container_uids.contains(&object.uid)
             })
+            .filter(|object| object.terminating || is_collected(&object.uid))
             .collect()
     }
 
-    fn ignore_uncollected_dependents(&mut self, inventory: &Inventory, awaited: &[&ListedObject]) {
+    /// See [`GARBAGE_COLLECTOR_TIMEOUT`].
+    fn ignore_uncollected_dependents(
+        &mut self,
+        inventory: &Inventory,
+        blockers: &Blockers,
+        now: Instant,
+    ) {
+        if now < self.last_change.1 + GARBAGE_COLLECTOR_TIMEOUT || !blockers.retries.is_empty() {
+            return;
+        }
+        let awaited = self.awaited_objects(inventory, &[]);
+        if awaited.iter().any(|object| object.terminating) {
+            return;
+        }
         let awaited: HashSet<&String> = awaited.iter().map(|object| &object.uid).collect();
         let dependents = inventory.dependents().map(|(_, object)| &object.uid);
         self.uncollected_uids

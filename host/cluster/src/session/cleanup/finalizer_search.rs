@@ -11,13 +11,14 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    batch::Batch,
+    early_containers::add_container_of,
     inventory::Inventory,
     label_search::{MATCH_ALL, deletable_resources, fold_metadata, map_concurrently, retry_until},
     listed_object::{ListedObject, add_dependents, owners_of_finalizer_objects},
     listing::Cleaner,
 };
 use crate::{
+    access::load_objects::Containers,
     api::{ApiFailure, Code, Resource, Scope},
     server_metrics::is_extension_group,
 };
@@ -30,34 +31,39 @@ const RETRY_PERIOD: Duration = Duration::from_secs(5);
 /// The listed objects of one kind, by the namespace of the list request.
 type Contents = BTreeMap<String, Vec<ListedObject>>;
 
+pub(super) struct SearchResult {
+    /// The kinds that have objects with finalizers or their owners, and the namespaces in which to list them.
+    pub(super) kinds: Vec<(Resource, BTreeSet<String>)>,
+    /// The run's CRDs and namespaces in which a kind could not be listed.
+    pub(super) unsearched: Containers,
+}
+
 impl Cleaner {
-    /// Extends the search to the dependents of the run's custom resources, if the run has a possible part of an
-    /// operator that their finalizers may need. Returns whether it has one.
-    pub(super) fn extend_search_scope(&mut self, inventory: &Inventory) -> bool {
-        let batches = Batch::group(inventory, |_, _| true);
-        let has_operator = batches.iter().any(Batch::may_be_operator_part);
-        for (resource, object) in inventory.objects().filter(|_| has_operator) {
+    /// Extends the search to the dependents of the run's custom resources.
+    pub(super) fn extend_search_scope(&mut self, inventory: &Inventory) {
+        for (resource, object) in inventory.objects() {
             Arc::make_mut(&mut self.run_uids).insert(object.uid.clone());
             if is_extension_group(&resource.group) {
                 Arc::make_mut(&mut self.dependent_namespaces).insert(object.namespace.clone());
             }
         }
-        has_operator
     }
 
-    /// Returns the kinds that have objects with finalizers or their owners, and the namespaces in which to list them.
-    /// Skips the kinds that cannot be listed, because their objects are still deleted with their namespace, CRD or owner.
     pub(super) async fn search_contents(
         &mut self,
         has_operator: bool,
         deadline: Instant,
-    ) -> Vec<(Resource, BTreeSet<String>)> {
+    ) -> SearchResult {
         let discovery = retry_until(retry_deadline(deadline), || {
             deletable_resources(&self.cluster, deadline)
         });
-        let (defined, others): (Vec<_>, Vec<_>) = discovery
-            .await
-            .unwrap_or_default()
+        let Ok(resources) = discovery.await else {
+            return SearchResult {
+                kinds: Vec::new(),
+                unsearched: Containers::clone(&self.containers),
+            };
+        };
+        let (defined, others): (Vec<_>, Vec<_>) = resources
             .into_iter()
             .partition(|resource| self.containers.defines(resource));
         // The objects in the run's CRDs have no label, so only this search shows where their dependents can be.
@@ -71,6 +77,7 @@ impl Cleaner {
         }
         kinds.extend(self.search_kinds(others, deadline).await);
         self.record_ownership(&kinds);
+        let unsearched = self.find_unsearched(&kinds);
         let mut found = Vec::new();
         for (resource, mut contents) in kinds {
             contents.retain(|_, objects| {
@@ -82,7 +89,25 @@ impl Cleaner {
                 found.push((resource, contents.into_keys().collect()));
             }
         }
-        found
+        SearchResult {
+            kinds: found,
+            unsearched,
+        }
+    }
+
+    fn find_unsearched(&self, kinds: &[(Resource, Contents)]) -> Containers {
+        let mut unsearched = Containers::default();
+        for (resource, contents) in kinds
+            .iter()
+            .filter(|(_, contents)| !contents.contains_key(""))
+        {
+            for namespace in self.search_scopes(resource) {
+                if !contents.contains_key(&namespace) {
+                    add_container_of(&mut unsearched, &self.containers, resource, &namespace);
+                }
+            }
+        }
+        unsearched
     }
 
     /// Extends `run_uids` and `finalizer_owner_uids`.
@@ -148,6 +173,10 @@ impl Cleaner {
                     return Contents::from([(namespace, objects)]);
                 }
                 Ok(objects) => contents.extend(objects.map(|objects| (namespace, objects))),
+                // The kind no longer exists.
+                Err(failure) if failure.code == Code::NotFound => {
+                    return Contents::from([(String::new(), Vec::new())]);
+                }
                 Err(_) => break,
             }
         }

@@ -7,7 +7,7 @@ use super::{
     listed_object::ListedObject, listing::Listing, targets::CleanupTarget,
 };
 use crate::{
-    access::run_id::RUN_LABEL,
+    access::{load_objects::Containers, run_id::RUN_LABEL},
     api::{ApiFailure, Code, Resource},
 };
 
@@ -21,6 +21,8 @@ pub(super) struct KindState {
     pub(super) target: CleanupTarget,
     /// The latest successful listing.
     pub(super) listing: Listing,
+    /// Whether a listing has succeeded for the current scopes of `target`.
+    is_listed: bool,
     pub(super) error: Option<ApiFailure>,
     /// Why the latest deletion of a batch failed. A pass that deletes all objects sets `error` instead.
     pub(super) batch_error: Option<ApiFailure>,
@@ -30,6 +32,7 @@ pub(super) struct KindState {
 
 impl KindState {
     pub(super) fn update(&mut self, listing: Listing) {
+        self.is_listed = true;
         let previous = std::mem::replace(&mut self.listing, listing);
         for (name, object) in previous.owned {
             match self.listing.owned.get_mut(&name) {
@@ -41,6 +44,22 @@ impl KindState {
         }
         self.deleted
             .retain(|name| !self.listing.owned.contains_key(name));
+    }
+
+    /// Adds the namespaces in which the search has found objects with finalizers.
+    pub(super) fn add_search_result(&mut self, namespaces: BTreeSet<String>) {
+        self.is_listed &= namespaces.is_subset(&self.target.contained_in);
+        self.target.is_expected = true;
+        self.target.contained_in.extend(namespaces);
+    }
+
+    /// Returns the namespaces in which the kind could not be listed. An empty name stands for the whole cluster.
+    pub(super) fn unlisted_namespaces(&self) -> Vec<&String> {
+        if self.is_listed {
+            self.listing.forbidden_namespaces.iter().collect()
+        } else {
+            self.target.namespaces().collect()
+        }
     }
 
     pub(super) fn is_clean(&self) -> bool {
@@ -108,6 +127,8 @@ impl KindState {
 pub(super) struct Inventory {
     /// By the name of the resource, such as `deployments.apps`.
     pub(super) kinds: BTreeMap<String, KindState>,
+    /// The run's CRDs and namespaces in which the latest search for finalizers could not list every kind.
+    pub(super) unsearched: Containers,
 }
 
 impl Inventory {
@@ -149,6 +170,47 @@ impl Inventory {
         &self,
     ) -> impl Iterator<Item = (&Resource, &ListedObject)> {
         self.objects().chain(self.dependents())
+    }
+
+    /// Returns the kinds that could not be listed, although the run has such objects outside its `containers`.
+    pub(super) fn unlisted_kinds<'a>(
+        &'a self,
+        containers: &'a Containers,
+    ) -> impl Iterator<Item = &'a KindState> {
+        self.kinds.values().filter(|state| {
+            let CleanupTarget {
+                resource,
+                is_expected,
+                is_speculative,
+                ..
+            } = &state.target;
+            // The permission to search the whole cluster is optional.
+            let is_required = !is_speculative || state.has_transient_error();
+            let is_outside = |namespace: &String| !containers.contains(resource, namespace);
+            !state.is_listed
+                && *is_expected
+                && is_required
+                && state.target.namespaces().any(is_outside)
+        })
+    }
+
+    /// The permission to list a kind may be deleted with a namespace, so that no listing shows that its objects are gone.
+    pub(super) fn forget_objects_in_deleted_namespaces(&mut self) {
+        let Some(namespaces) = self.kinds.get("namespaces") else {
+            return;
+        };
+        let deleted = namespaces.deleted.clone();
+        for state in self
+            .kinds
+            .values_mut()
+            .filter(|state| state.error.is_some())
+        {
+            let gone = state
+                .listing
+                .owned
+                .extract_if(.., |_, object| deleted.contains(&object.namespace));
+            state.deleted.extend(gone.map(|(name, _)| name));
+        }
     }
 
     fn batch_error(&self, resource: &Resource) -> Option<&ApiFailure> {

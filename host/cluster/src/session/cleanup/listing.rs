@@ -33,12 +33,15 @@ pub(super) struct Listing {
     /// Objects with the run label that the run did not create.
     pub(super) foreign: BTreeSet<String>,
     pub(super) evidence: StartEvidence,
+    /// The run's namespaces in which the list was forbidden. Their objects are deleted with them.
+    pub(super) forbidden_namespaces: BTreeSet<String>,
 }
 
 impl Listing {
     fn extend(&mut self, other: Self) {
         self.owned.extend(other.owned);
         self.foreign.extend(other.foreign);
+        self.forbidden_namespaces.extend(other.forbidden_namespaces);
         self.evidence.merge(other.evidence);
     }
 
@@ -137,55 +140,67 @@ impl Cleaner {
             .iter()
             .any(|namespace| !recorded.created_namespace(namespace));
         if recorded.may_lose_label() && !is_namespaces && is_outside {
-            return self
-                .list_with_unlabelled(resource, namespaces, recorded)
-                .await;
+            return self.list_by_namespace(resource, namespaces, recorded).await;
         }
         let forbidden = match self.list_labelled(resource, "").await {
             Err(failure) if failure.code == Code::Forbidden => failure,
             result => return result,
         };
-        let mut listing = Listing::default();
         if resource.namespaced && !namespaces.is_empty() {
-            for namespace in namespaces {
-                match self.list_labelled(resource, namespace).await {
-                    // The permissions in a namespace may have been deleted with it.
-                    Err(failure) if failure.code == Code::NotFound => {}
-                    listed => listing.extend(listed?),
-                }
-            }
+            self.list_by_namespace(resource, namespaces, recorded).await
         } else if is_namespaces && recorded.namespaces().next().is_some() {
-            for name in recorded.namespaces() {
-                match with_deadline(self.deadline, self.cluster.get(resource, "", name)).await {
-                    Ok(object) => self.classify(resource, &object["metadata"], &mut listing),
-                    Err(failure) if failure.code == Code::NotFound => {}
-                    // The server has rejected the creation.
-                    Err(_)
-                        if !recorded.created_namespace(name)
-                            && !recorded.has_pending_creations() => {}
-                    Err(failure) => return Err(failure),
-                }
-            }
+            self.get_namespaces(resource, recorded).await
         } else {
-            return Err(forbidden);
+            Err(forbidden)
         }
-        Ok(listing)
     }
 
     /// Outside the run's own namespaces, also finds the objects that the run created and that have lost the run label.
-    async fn list_with_unlabelled(
+    async fn list_by_namespace(
         &self,
         resource: &Resource,
         namespaces: &BTreeSet<String>,
         recorded: &RunObjects,
     ) -> Result<Listing, ApiFailure> {
+        let is_outside = |namespace: &String| !recorded.created_namespace(namespace);
         let mut listing = Listing::default();
         for namespace in namespaces {
-            listing.extend(if recorded.created_namespace(namespace) {
-                self.list_labelled(resource, namespace).await?
+            let listed = if recorded.may_lose_label() && is_outside(namespace) {
+                self.list_in(resource, &Scope::namespace(namespace)).await
             } else {
-                self.list_in(resource, &Scope::namespace(namespace)).await?
-            });
+                self.list_labelled(resource, namespace).await
+            };
+            match listed {
+                Err(failure) if failure.code == Code::NotFound => {}
+                // The permissions in a namespace are deleted with it. This must not hide the objects in other namespaces.
+                Err(failure)
+                    if failure.code == Code::Forbidden
+                        && !is_outside(namespace)
+                        && namespaces.iter().any(is_outside) =>
+                {
+                    listing.forbidden_namespaces.insert(namespace.clone());
+                }
+                listed => listing.extend(listed?),
+            }
+        }
+        Ok(listing)
+    }
+
+    async fn get_namespaces(
+        &self,
+        resource: &Resource,
+        recorded: &RunObjects,
+    ) -> Result<Listing, ApiFailure> {
+        let mut listing = Listing::default();
+        for name in recorded.namespaces() {
+            match with_deadline(self.deadline, self.cluster.get(resource, "", name)).await {
+                Ok(object) => self.classify(resource, &object["metadata"], &mut listing),
+                Err(failure) if failure.code == Code::NotFound => {}
+                // The server has rejected the creation.
+                Err(_)
+                    if !recorded.created_namespace(name) && !recorded.has_pending_creations() => {}
+                Err(failure) => return Err(failure),
+            }
         }
         Ok(listing)
     }

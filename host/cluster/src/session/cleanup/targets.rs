@@ -26,6 +26,8 @@ pub(super) struct CleanupTarget {
     pub(super) contained_in: BTreeSet<String>,
     /// Whether the kind is only listed because the run's kinds are unknown.
     pub(super) is_speculative: bool,
+    /// Whether there is evidence that the run has objects of this kind.
+    pub(super) is_expected: bool,
 }
 
 impl CleanupTarget {
@@ -34,6 +36,12 @@ impl CleanupTarget {
             resource,
             ..Self::default()
         }
+    }
+
+    /// Returns all namespaces in which the kind is listed.
+    pub(super) fn namespaces(&self) -> impl Iterator<Item = &String> {
+        let recorded = self.recorded_in.iter().flatten();
+        recorded.chain(&self.labelled_in).chain(&self.contained_in)
     }
 
     /// Returns whether the run created the kind only in its own namespaces.
@@ -72,6 +80,10 @@ pub(super) async fn find(
                 target.labelled_in.extend(namespaces.unwrap_or_default());
             }
         }
+    }
+    for target in targets.values_mut() {
+        target.is_expected =
+            recorded.is_some_and(|recorded| recorded.has_created(&target.resource));
     }
     Ok(targets.into_values().collect())
 }

@@ -64,9 +64,9 @@ fn run_owns_object_by_name_while_create_request_is_pending() {
     let object = metadata("theirs", "a", "1");
     objects.start_creation(&widgets, "theirs", "a");
     objects.start_creation(&widgets, "theirs", "a");
-    objects.finish_creation(&widgets, "theirs", "a");
+    objects.finish_creation(&widgets, "theirs", "a", false);
     assert!(objects.owns(&widgets, &object));
-    objects.finish_creation(&widgets, "theirs", "a");
+    objects.finish_creation(&widgets, "theirs", "a", false);
     assert!(!objects.has_pending_creations());
     assert!(!objects.owns(&widgets, &object));
 

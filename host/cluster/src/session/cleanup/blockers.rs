@@ -1,0 +1,65 @@
+//! Decides which deletions must wait for finalizers.
+
+use super::{
+    batch::{Batch, is_admission_control},
+    listed_object::CreationOrder,
+};
+
+/// The state of the wait for finalizers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wait {
+    /// No object is awaited.
+    Idle,
+    Progressing,
+    /// The finalizers may be waiting for the deletion of newer objects.
+    Stalled,
+    /// Only the parts of an operator still wait.
+    Overdue,
+    /// Like [`Self::Overdue`], but the server rejects the deletion of all awaited objects.
+    Rejected,
+}
+
+pub(super) struct Blockers {
+    pub(super) wait: Wait,
+    /// Of the awaited objects. `None` if only CRDs and namespaces are awaited, whose contents may have any age.
+    pub(super) oldest: Option<CreationOrder>,
+    /// The failed deletions, if one of them would have started a finalizer.
+    pub(super) retries: Vec<Batch>,
+    /// Whether the run has objects that cannot be listed, outside its CRDs and namespaces.
+    pub(super) has_unlisted_objects: bool,
+    /// Whether the deletion of a possible part of an operator is pending.
+    pub(super) has_operator: bool,
+}
+
+impl Blockers {
+    pub(super) fn allow(&self, batch: &Batch) -> bool {
+        self.finalizers_allow(batch) && self.unlisted_objects_allow(batch)
+    }
+
+    fn finalizers_allow(&self, batch: &Batch) -> bool {
+        let may_cause_failure = !self.retries.is_empty() && is_admission_control(&batch.resource);
+        let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
+        match self.wait {
+            Wait::Idle => true,
+            _ if may_cause_failure => true,
+            Wait::Progressing => false,
+            Wait::Stalled => {
+                is_newer && !batch.may_be_operator_part() && !batch.resource.is("", "configmaps")
+            }
+            Wait::Overdue | Wait::Rejected => {
+                !self.retains_for_operator(batch) || (is_newer && batch.is_workload())
+            }
+        }
+    }
+
+    fn unlisted_objects_allow(&self, batch: &Batch) -> bool {
+        // A kind of an unavailable aggregated API can be listed again only after its APIService is gone.
+        let may_cause_failure = batch.resource.is("apiregistration.k8s.io", "apiservices");
+        !self.has_unlisted_objects || may_cause_failure || !self.retains_for_operator(batch)
+    }
+
+    /// An operator may need more than its recognisable parts, such as a Service or a ConfigMap.
+    fn retains_for_operator(&self, batch: &Batch) -> bool {
+        self.has_operator && !batch.has_finalizers() && !batch.affects_other_users()
+    }
+}
