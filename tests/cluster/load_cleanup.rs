@@ -106,9 +106,9 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
         kperf: &kperf!(),
         kubeconfig: &admin_kubeconfig(&plane),
     };
-    cleanup_checks::check_ownership_and_order(cli);
-
     let client = plane.client().unwrap();
+    check_crd_without_the_permission_to_delete_its_objects(cli, client);
+    cleanup_checks::check_ownership_and_order(cli);
     check_policy_that_denies_deletion(cli, client);
 
     // All of these objects are newer than the run, so only `managedFields` shows who set the label.
@@ -194,4 +194,57 @@ fn check_policy_that_denies_deletion(cli: ClusterCli<'_>, client: &Client) {
     cli.run(&format!("cleanup --run {run} --timeout 120s"))
         .assert_exit_code(0);
     assert_eq!(cluster_state(client), before);
+}
+
+/// Only the deletion of the CRD removes the Gadget, so it must precede that of the Secret.
+fn check_crd_without_the_permission_to_delete_its_objects(admin: ClusterCli<'_>, client: &Client) {
+    let rules = json!([
+        {"apiGroups": ["*"], "resources": ["*"], "verbs": ["get", "list", "watch", "create"]},
+        {"apiGroups": ["", "apiextensions.k8s.io"], "resources": ["*"], "verbs": ["*"]},
+    ]);
+    let metadata = json!({"name": "creator"});
+    let binding = json!({
+        "metadata": metadata, "roleRef": {"kind": "ClusterRole", "name": "creator"},
+        "subjects": [{"kind": "User", "name": "creator"}],
+    });
+    for (resource, object) in [
+        (
+            "clusterroles",
+            json!({"metadata": metadata, "rules": rules}),
+        ),
+        ("clusterrolebindings", binding),
+    ] {
+        let path = format!("/apis/rbac.authorization.k8s.io/v1/{resource}");
+        client
+            .post(&path, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+    let mut config: Value =
+        serde_json::from_str(&std::fs::read_to_string(admin.kubeconfig).unwrap()).unwrap();
+    config["users"][0]["user"]["as"] = json!("creator");
+    admin.kperf.write("creator.kubeconfig", &config.to_string());
+    let creator = ClusterCli {
+        kubeconfig: "creator.kubeconfig",
+        ..admin
+    };
+    eventually("the binding takes effect", || {
+        let output = creator.run("cleanup --list");
+        (output.code == Some(0)).then_some(()).ok_or(output.text())
+    });
+
+    let _operator = GadgetOperator::start(admin.kubeconfig.as_ref(), false);
+    let setup = [
+        gadget_operator::definition(),
+        credentials("default"),
+        gadget("held", "no"),
+    ]
+    .map(|manifest| json!({"manifest": manifest}));
+    let profile = json!({"version": 1, "setup": setup, "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}]});
+    admin.kperf.write("crd.yaml", &profile.to_string());
+    creator
+        .run("run crd.yaml --namespace default --cleanup-timeout 120s")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["1 customresourcedefinition", "1 gadget", "1 secret"]);
 }

@@ -39,9 +39,10 @@ pub fn credentials(namespace: &str) -> Value {
     })
 }
 
-/// Creates the CRD and the [`EXISTING`] objects.
-pub fn install(client: &Client) {
-    let definition = json!({
+#[must_use]
+pub fn definition() -> Value {
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {"name": "gadgets.example.com"},
         "spec": {
             "group": "example.com", "scope": "Namespaced", "names": {"kind": "Gadget", "plural": "gadgets"},
@@ -50,7 +51,11 @@ pub fn install(client: &Client) {
                 "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
             }],
         },
-    });
+    })
+}
+
+/// Creates the CRD and the [`EXISTING`] objects.
+pub fn install(client: &Client) {
     let create = |collection: &str, object: &Value| {
         eventually("the object is created", || {
             let response = client.post(collection, object).unwrap();
@@ -61,7 +66,7 @@ pub fn install(client: &Client) {
     };
     create(
         "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-        &definition,
+        &definition(),
     );
     for path in EXISTING {
         let (collection, name) = path.rsplit_once('/').unwrap();

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::{BufRead as _, BufReader, Write as _},
+    io::{self, BufRead as _, BufReader, Write as _},
     time::{Duration, Instant, UNIX_EPOCH},
 };
 
@@ -269,4 +269,24 @@ fn cleanup_command_waits_for_the_last_requests_of_a_killed_run() {
             .assert_exit_code(0);
         assert!(start.elapsed() >= Duration::from_secs(2));
     });
+}
+
+#[test]
+fn timeout_of_the_cleanup_command_applies_to_the_searches_for_groups_and_pools() {
+    let server =
+        TcpServer::start(|mut stream, _| io::copy(&mut stream, &mut io::sink()).map(drop)).unwrap();
+    let url = format!("http://127.0.0.1:{}", server.port());
+    kperf!()
+        .run(&[
+            "cleanup",
+            "--run=r60000000-000000",
+            "--timeout=1s",
+            "--server",
+            &url,
+        ])
+        .assert_exit_code(7)
+        .assert_stderr_contains(&[
+            "cannot list runner groups: timed out",
+            "cannot list node pools: timed out",
+        ]);
 }

@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 use kperf_cluster::{
     OUTER_RUN_LABEL, RUN_LABEL, RunId,
     access::load_objects::{Effect, LoadObjects},
-    api::{Cluster, Code},
+    api::Code,
     session::cleanup::{CleanupReport, RunObjects, clean_up, find_runs, started_groups},
 };
 use kperf_engine::StopSignal;
@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use crate::{
-    fault_proxy::{ProxyAction, proxied_cluster},
+    cleanup_fixture::via_proxy,
+    fault_proxy::ProxyAction,
     harness::{TestCluster, configmap, session_on, widget, widget_crd},
 };
 
@@ -335,14 +336,6 @@ async fn omits_runner_group_whose_namespace_is_deleted_during_listing() {
         .map(|group| group.namespace)
         .collect();
     assert_eq!(group_namespaces, ["ns-0"]);
-}
-
-/// Returns a client that reaches the test cluster through the fault-injecting proxy.
-async fn via_proxy(
-    test: &TestCluster,
-    rule: impl Fn(&str) -> ProxyAction + Send + Sync + 'static,
-) -> Cluster {
-    proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await
 }
 
 fn secret(namespace: &str) -> String {

@@ -10,6 +10,8 @@ mod access_policy;
 mod api;
 mod bulk;
 mod cleanup;
+mod cleanup_fixture;
+mod cleanup_inaccessible_objects;
 mod cleanup_order;
 mod dataset;
 mod fault_proxy;

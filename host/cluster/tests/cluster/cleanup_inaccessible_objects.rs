@@ -1,0 +1,206 @@
+//! The cleanup retains the Secret that a finalizer needs, also if it cannot list or delete the finalizer's object.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::api::Cluster;
+use serde_json::json;
+use tokio::sync::mpsc;
+
+use crate::{
+    cleanup_fixture::{
+        RBAC_DENIAL, clean_up_with_operator, clean_up_within, create,
+        denying_deletion_of_config_maps, has_secret, held, labelled, secret, set_up, via_proxy,
+    },
+    fault_proxy::ProxyAction,
+    harness::TestCluster,
+};
+
+/// For cleanups that are expected to time out.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(12);
+
+async fn failing_lists(
+    test: &TestCluster,
+    path: &'static str,
+    fault: fn() -> ProxyAction,
+) -> Cluster {
+    via_proxy(test, move |request| {
+        if request.starts_with("GET") && request.contains(path) {
+            fault()
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await
+}
+
+#[tokio::test]
+async fn namespace_is_deleted_before_the_secret_without_the_permission_to_list_or_delete() {
+    for (may_list, is_recorded) in [(true, true), (true, false), (false, true), (false, false)] {
+        let test = TestCluster::start_plain().await;
+        let objects = set_up(&test, &[secret(), held("mine", "held")]).await;
+        let cluster = match may_list {
+            true => denying_deletion_of_config_maps(&test, RBAC_DENIAL).await,
+            false => failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await,
+        };
+        let report = clean_up_with_operator(&test, &cluster, is_recorded.then_some(&objects)).await;
+        assert!(
+            report.is_complete(),
+            "{may_list}, {is_recorded}: {report:?}"
+        );
+        assert!(!has_secret(&test).await);
+    }
+}
+
+#[tokio::test]
+async fn namespace_of_the_operator_is_deleted_after_one_that_cannot_be_searched() {
+    let test = TestCluster::start_plain().await;
+    set_up(&test, &[]).await;
+    let namespace =
+        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "operator"}});
+    create(&test, &labelled(namespace)).await;
+    let mut secret = labelled(secret());
+    secret["metadata"]["namespace"] = "operator".into();
+    create(&test, &secret).await;
+    create(&test, &held("mine", "unlabelled")).await;
+    // Only the search for unlabelled objects has this selector.
+    let cluster = failing_lists(&test, "nobodys", || ProxyAction::Forbid).await;
+    let report = clean_up_with_operator(&test, &cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(report.deleted["namespaces"], 2);
+}
+
+#[tokio::test]
+async fn permission_to_list_may_be_deleted_with_the_namespace() {
+    let test = TestCluster::start_plain().await;
+    let objects = set_up(&test, &[secret(), held("mine", "held")]).await;
+    let may_list = AtomicBool::new(true);
+    let cluster = via_proxy(&test, move |request| {
+        if request.starts_with("DELETE /api/v1/namespaces/mine?")
+            || request == "DELETE /api/v1/namespaces/mine"
+        {
+            may_list.store(false, Ordering::Relaxed);
+        }
+        let is_denied = request.starts_with("DELETE") || !may_list.load(Ordering::Relaxed);
+        if is_denied && request.contains("/configmaps") {
+            ProxyAction::ForbidWith(RBAC_DENIAL)
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert!(
+        report.notes[0].contains("could not be verified"),
+        "{report:?}"
+    );
+}
+
+#[tokio::test]
+async fn rejected_deletion_of_the_namespace_retains_the_secret() {
+    let test = TestCluster::start_plain().await;
+    let objects = set_up(&test, &[secret(), held("mine", "held")]).await;
+    let cluster = via_proxy(&test, |request| {
+        if request.starts_with("DELETE /api/v1/namespaces/mine") {
+            ProxyAction::ForbidWith(RBAC_DENIAL)
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+    assert!(
+        report
+            .errors
+            .contains(&format!("namespaces: {RBAC_DENIAL}")),
+        "{report:?}"
+    );
+    let report = clean_up_with_operator(&test, &test.cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+}
+
+#[tokio::test]
+async fn deletion_of_the_namespace_stops_an_operator_that_recreates_its_object() {
+    let test = TestCluster::start_plain().await;
+    set_up(&test, &[secret(), held("mine", "held")]).await;
+    let (hold, mut responses) = mpsc::unbounded_channel();
+    let cluster = via_proxy(&test, move |request| {
+        if request.starts_with("DELETE") && request.contains("/configmaps") {
+            ProxyAction::HoldResponse(hold.clone())
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let recreate = async {
+        for generation in 0.. {
+            let release = responses.recv().await.unwrap();
+            create(
+                &test,
+                &labelled(held("mine", &format!("held-{generation}"))),
+            )
+            .await;
+            release.send(()).unwrap();
+        }
+    };
+    let report = tokio::select! {
+        report = clean_up_with_operator(&test, &cluster, None) => report,
+        () = recreate => unreachable!(),
+    };
+    assert!(report.is_complete(), "{report:?}");
+}
+
+#[tokio::test]
+async fn kind_of_the_run_that_cannot_be_listed_retains_the_secret() {
+    let check = async |fault| {
+        let test = TestCluster::start_plain().await;
+        let objects = set_up(&test, &[secret(), held("ns-0", "held")]).await;
+        let cluster = failing_lists(&test, "/configmaps", fault).await;
+        let report = clean_up_within(SHORT_TIMEOUT, &test, &cluster, Some(&objects)).await;
+        assert!(has_secret(&test).await, "{report:?}");
+        assert!(report.errors[0].starts_with("configmaps: "), "{report:?}");
+        assert!(report.notes[0].contains("resolve the error"), "{report:?}");
+        let report = clean_up_with_operator(&test, &test.cluster, None).await;
+        assert!(report.is_complete(), "{report:?}");
+    };
+    tokio::join!(
+        check(|| ProxyAction::Forbid),
+        check(|| ProxyAction::DropConnection)
+    );
+}
+
+#[tokio::test]
+async fn kind_that_the_run_failed_to_create_retains_nothing() {
+    let test = TestCluster::start_plain().await;
+    let session = test.session("r1", "create:*.*@ns-0 create:secrets@ns-0");
+    session.create(&secret().to_string()).await.unwrap();
+    session
+        .create(&held("ns-0", "cm-0").to_string())
+        .await
+        .unwrap_err();
+    let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
+    assert!(!has_secret(&test).await, "{report:?}");
+}
+
+#[tokio::test]
+async fn order_holds_after_an_outage_of_more_than_half_the_timeout() {
+    let test = TestCluster::start_plain().await;
+    let objects = set_up(&test, &[secret(), held("ns-0", "held")]).await;
+    let end_of_outage = Instant::now() + SHORT_TIMEOUT.mul_f64(0.6);
+    let cluster = via_proxy(&test, move |_| {
+        if Instant::now() < end_of_outage {
+            ProxyAction::DropConnection
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    // On a busy machine, this cleanup may time out.
+    clean_up_within(SHORT_TIMEOUT, &test, &cluster, Some(&objects)).await;
+    let report = clean_up_with_operator(&test, &test.cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+}
