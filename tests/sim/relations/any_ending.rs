@@ -117,6 +117,29 @@ fn every_kind_ends_in_the_same_way() {
     });
 }
 
+#[test]
+fn every_kind_retains_its_setup_if_a_deletion_fails() {
+    let mut kinds = Kind::ALL.to_vec();
+    kinds.retain(|kind| kind.has_common_keys() && differences::deletes_only_in_cleanup(*kind));
+    check_rows(&kinds, &[Kind::LocalRunners], |&kind, violations| {
+        let mut execution = Execution::prepare(Scenario {
+            fails_deletions: true,
+            ..Scenario::new(kind, &[FailedCleanup])
+        });
+        let outcome = execution.run(violations);
+        check_result(&execution.scenario, &outcome, violations);
+        let has_secret = outcome
+            .leftovers
+            .iter()
+            .any(|name| name.starts_with("secrets "));
+        violations.require(
+            has_secret,
+            "the Secret that the finalizers need was deleted",
+        );
+        check_leftovers(&mut execution, &outcome, violations);
+    });
+}
+
 /// The exit code of a load profile after this event alone.
 pub(super) fn exit_code(event: Event) -> Exit {
     match event {

@@ -40,6 +40,11 @@ pub(super) fn impossible(kind: Kind, event: Event) -> Option<&'static str> {
     }
 }
 
+/// An operator file deletes its objects during the measurement, so a failed deletion is a result of the run.
+pub(super) fn deletes_only_in_cleanup(kind: Kind) -> bool {
+    kind != Kind::Operator
+}
+
 /// Whether the input file can change existing objects. The loads of a third-party benchmark are denied that.
 pub(super) fn changes_existing_objects(kind: Kind) -> bool {
     kind == Kind::KubeBurner || kind.has_load() && kind != Kind::ThirdPartyBenchmark

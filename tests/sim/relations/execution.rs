@@ -125,9 +125,9 @@ impl Execution {
                 Event::KillInCleanup,
             ]),
         };
-        self.hold_namespaces(holds.cleanup);
+        self.hold_deletions(holds.cleanup);
         let output = self.supervise(self.start(&[]), holds, self.scenario.events);
-        self.hold_namespaces(false);
+        self.hold_deletions(false);
         violations.record(&output);
         let objects = self.cluster.objects();
         let changes =
@@ -179,11 +179,14 @@ impl Execution {
     }
 
     /// `bench` creates no Gadgets, so a transient error holds its cleanup instead of a finalizer.
-    fn hold_namespaces(&self, is_held: bool) {
-        let faults = if is_held && self.scenario.kind == Kind::Bench {
-            "respond=503:delete:namespaces"
-        } else {
-            ""
+    fn hold_deletions(&self, is_held: bool) {
+        let faults = match self.scenario.kind {
+            _ if !is_held => "",
+            Kind::Bench => "respond=503:delete:namespaces",
+            _ if self.scenario.fails_deletions => {
+                "respond=503:delete:gadgets,respond=503:deletecollection:gadgets"
+            }
+            _ => "",
         };
         self.cluster.sim.faults().set(faults.parse().unwrap());
     }
@@ -235,7 +238,7 @@ impl Execution {
                 self.send_signals(&mut process, event);
                 if event == Event::SignalInCleanup && !events.contains(&Event::FailedCleanup) {
                     holds.cleanup = false;
-                    self.hold_namespaces(false);
+                    self.hold_deletions(false);
                 }
             }
             Err(format!("{:?}\n{}", self.scenario, process.stderr()))

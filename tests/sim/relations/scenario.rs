@@ -99,6 +99,8 @@ pub(super) struct Scenario {
     pub(super) requests: Requests,
     pub(super) has_setup: bool,
     pub(super) has_warm_up: bool,
+    /// Whether the server fails the deletion of Gadgets for as long as the cleanup is held.
+    pub(super) fails_deletions: bool,
     pub(super) thresholds: Vec<&'static str>,
 }
 
@@ -131,6 +133,7 @@ impl Scenario {
             requests: Requests::Creates,
             has_setup: kind.has_common_keys(),
             has_warm_up: false,
+            fails_deletions: false,
             thresholds,
         }
     }
