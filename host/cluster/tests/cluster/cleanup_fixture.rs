@@ -15,7 +15,7 @@ use crate::{
 };
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const WEBHOOK_DENIAL: &str = "admission webhook denied the request";
 pub(crate) const RBAC_DENIAL: &str =
     "configmaps is forbidden: User tester cannot delete resource configmaps";

@@ -11,15 +11,17 @@ use tokio::sync::mpsc;
 
 use crate::{
     cleanup_fixture::{
-        RBAC_DENIAL, clean_up_with_operator, clean_up_within, create,
+        POLL_INTERVAL, RBAC_DENIAL, clean_up_with_operator, clean_up_within, create,
         denying_deletion_of_config_maps, has_secret, held, labelled, secret, set_up, via_proxy,
     },
     fault_proxy::ProxyAction,
-    harness::TestCluster,
+    harness::{TestCluster, configmap},
 };
 
 /// For cleanups that are expected to time out.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(12);
+/// Only the search for unlabelled objects has this text in its label selector.
+const SEARCH_SELECTOR: &str = "nobodys";
 
 async fn failing_lists(
     test: &TestCluster,
@@ -65,8 +67,7 @@ async fn namespace_of_the_operator_is_deleted_after_one_that_cannot_be_searched(
     secret["metadata"]["namespace"] = "operator".into();
     create(&test, &secret).await;
     create(&test, &held("mine", "unlabelled")).await;
-    // Only the search for unlabelled objects has this selector.
-    let cluster = failing_lists(&test, "nobodys", || ProxyAction::Forbid).await;
+    let cluster = failing_lists(&test, SEARCH_SELECTOR, || ProxyAction::Forbid).await;
     let report = clean_up_with_operator(&test, &cluster, None).await;
     assert!(report.is_complete(), "{report:?}");
     assert_eq!(report.deleted["namespaces"], 2);
@@ -100,25 +101,51 @@ async fn permission_to_list_may_be_deleted_with_the_namespace() {
 }
 
 #[tokio::test]
-async fn rejected_deletion_of_the_namespace_retains_the_secret() {
+async fn denied_deletion_of_the_namespace_retains_the_secret_only_for_a_known_finalizer() {
+    for (object, is_retained) in [
+        (held("mine", "held"), true),
+        (configmap("mine", "plain"), false),
+    ] {
+        let test = TestCluster::start_plain().await;
+        set_up(&test, &[secret(), object]).await;
+        // The user may delete neither the namespace nor its contents, and may not search it.
+        let cluster = via_proxy(&test, |request| {
+            if request.starts_with("DELETE /api/v1/namespaces/mine")
+                || request.contains(SEARCH_SELECTOR)
+            {
+                ProxyAction::ForbidWith(RBAC_DENIAL)
+            } else {
+                ProxyAction::Forward
+            }
+        })
+        .await;
+        let report = clean_up_with_operator(&test, &cluster, None).await;
+        assert!(
+            report
+                .errors
+                .contains(&format!("namespaces: {RBAC_DENIAL}")),
+            "{report:?}"
+        );
+        assert_eq!(has_secret(&test).await, is_retained, "{report:?}");
+        let report = clean_up_with_operator(&test, &test.cluster, None).await;
+        assert!(report.is_complete(), "{report:?}");
+    }
+}
+
+#[tokio::test]
+async fn kind_in_a_namespace_that_is_already_gone_retains_nothing() {
     let test = TestCluster::start_plain().await;
-    let objects = set_up(&test, &[secret(), held("mine", "held")]).await;
-    let cluster = via_proxy(&test, |request| {
-        if request.starts_with("DELETE /api/v1/namespaces/mine") {
-            ProxyAction::ForbidWith(RBAC_DENIAL)
-        } else {
-            ProxyAction::Forward
-        }
-    })
-    .await;
+    let objects = set_up(&test, &[secret(), configmap("mine", "plain")]).await;
+    let namespaces = test.cluster.resolve_kind("v1", "Namespace").await.unwrap();
+    test.cluster
+        .delete(&namespaces, "", "mine", &Default::default())
+        .await
+        .unwrap();
+    while test.cluster.get(&namespaces, "", "mine").await.is_ok() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;
     let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
-    assert!(
-        report
-            .errors
-            .contains(&format!("namespaces: {RBAC_DENIAL}")),
-        "{report:?}"
-    );
-    let report = clean_up_with_operator(&test, &test.cluster, None).await;
     assert!(report.is_complete(), "{report:?}");
 }
 

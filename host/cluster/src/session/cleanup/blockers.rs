@@ -21,7 +21,7 @@ pub(super) enum Wait {
 
 pub(super) struct Blockers {
     pub(super) wait: Wait,
-    /// Of the awaited objects. `None` if only CRDs and namespaces are awaited, whose contents may have any age.
+    /// Of the awaited objects. `None` if only CRDs and namespaces are awaited.
     pub(super) oldest: Option<CreationOrder>,
     /// The failed deletions, if one of them would have started a finalizer.
     pub(super) retries: Vec<Batch>,
@@ -39,15 +39,21 @@ impl Blockers {
     fn finalizers_allow(&self, batch: &Batch) -> bool {
         let may_cause_failure = !self.retries.is_empty() && is_admission_control(&batch.resource);
         let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
+        let is_expendable = !batch.may_be_operator_part() && !batch.resource.is("", "configmaps");
+        // An object of any age may block the deletion of a namespace, such as a webhook, an APIService or a pod's node.
+        let may_block_container = self.oldest.is_none()
+            && self.retries.is_empty()
+            && is_expendable
+            && !batch.resource.is("", "services");
         match self.wait {
             Wait::Idle => true,
             _ if may_cause_failure => true,
             Wait::Progressing => false,
-            Wait::Stalled => {
-                is_newer && !batch.may_be_operator_part() && !batch.resource.is("", "configmaps")
-            }
+            Wait::Stalled => may_block_container || (is_newer && is_expendable),
             Wait::Overdue | Wait::Rejected => {
-                !self.retains_for_operator(batch) || (is_newer && batch.is_workload())
+                may_block_container
+                    || !self.retains_for_operator(batch)
+                    || (is_newer && batch.is_workload())
             }
         }
     }

@@ -31,7 +31,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_INSPECTED_NAMESPACES: usize = 10;
 const FINALIZERS_PENDING: &str = "retained the remaining objects, because pending finalizers may need them; wait for \
                                   the finalizers or remove them, then repeat the cleanup";
-const DELETION_FAILED: &str = "retained the remaining objects, because the finalizers of objects that could not be \
+const LIST_OR_DELETION_FAILED: &str = "retained the remaining objects, because the finalizers of objects that could not be \
                                listed or deleted may need them; resolve the error, then repeat the cleanup";
 
 /// What a pass does after it has listed a kind.
@@ -184,7 +184,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         }
         let deadline = self.share_of_time(0.25);
         let result = self.cleaner.search_contents(has_operator, deadline).await;
-        self.inventory.unsearched = result.unsearched;
+        self.inventory.unsearched_containers = result.unsearched;
         for (resource, namespaces) in result.kinds {
             let state = self.inventory.add(CleanupTarget::new(Arc::new(resource)));
             state.add_search_result(namespaces);
@@ -205,7 +205,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             let delay = backoff.next_delay();
             match order.next_step(&self.inventory, Instant::now()) {
                 Step::Done => return Ok(()),
-                Step::Blocked => return Err(DELETION_FAILED),
+                Step::Blocked => return Err(LIST_OR_DELETION_FAILED),
                 Step::Delete(batch) => {
                     self.delete_batch(&batch).await;
                     backoff.reset();
@@ -220,7 +220,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     if Instant::now() + 2 * delay >= self.cleaner.deadline =>
                 {
                     return Err(if has_error {
-                        DELETION_FAILED
+                        LIST_OR_DELETION_FAILED
                     } else {
                         FINALIZERS_PENDING
                     });

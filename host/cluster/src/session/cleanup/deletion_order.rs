@@ -5,7 +5,7 @@
 //! fail, and objects and finalizers appear late.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
     time::Duration,
 };
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::{
     batch::{Batch, FinalizerLocation, is_admission_control},
     blockers::{Blockers, Wait},
-    early_containers,
+    early_containers::{self, Reason},
     inventory::{Inventory, KindState},
     listed_object::{ListedObject, add_dependents},
 };
@@ -58,8 +58,8 @@ pub(super) struct DeletionOrder {
     used_namespaces: HashSet<String>,
     /// The UIDs of the objects whose deletion was requested.
     requested_uids: HashSet<String>,
-    /// The UIDs of the CRDs and namespaces that are awaited like objects with finalizers.
-    early_container_uids: HashSet<String>,
+    /// The CRDs and namespaces that are awaited like objects with finalizers, by UID.
+    early_containers: HashMap<String, Reason>,
     /// The UIDs of the dependents that are awaited only while they are terminating.
     uncollected_uids: HashSet<String>,
     /// How many batches of a kind were deleted since all kinds were listed.
@@ -79,7 +79,7 @@ impl DeletionOrder {
             dependent_uids: HashSet::new(),
             used_namespaces: HashSet::new(),
             requested_uids: HashSet::new(),
-            early_container_uids: HashSet::new(),
+            early_containers: HashMap::new(),
             uncollected_uids: HashSet::new(),
             batch_counts: BTreeMap::new(),
             has_relisted: false,
@@ -93,11 +93,11 @@ impl DeletionOrder {
         let mut pending = self.pending_batches(inventory);
         let blockers = self.find_blockers(inventory, &pending, now);
         if let Some(index) = pending.iter().rposition(|batch| blockers.allow(batch)) {
-            return self.start_deletion(inventory, pending.swap_remove(index), blockers.wait);
+            return self.prepare_deletion(inventory, pending.swap_remove(index), &blockers);
         }
         // The later stages delete without an order, so they start only if waiting is unlikely to help.
         let may_list_later = inventory
-            .unlisted_kinds(&self.containers)
+            .unlisted_kinds_outside(&self.containers)
             .any(KindState::has_transient_error);
         let may_progress = match blockers.wait {
             Wait::Idle => may_list_later && (blockers.has_operator || now < self.soft_deadline),
@@ -163,34 +163,69 @@ impl DeletionOrder {
         };
         let oldest = awaited
             .iter()
-            .filter(|object| !self.early_container_uids.contains(&object.uid))
+            .filter(|object| !self.early_containers.contains_key(&object.uid))
             .map(|object| object.creation_order())
             .min();
         Blockers {
             wait,
             oldest,
             retries,
-            has_unlisted_objects: inventory.unlisted_kinds(&self.containers).next().is_some(),
+            has_unlisted_objects: inventory
+                .unlisted_kinds_outside(&self.containers)
+                .next()
+                .is_some(),
             has_operator: pending.iter().any(Batch::may_be_operator_part),
         }
     }
 
-    /// Before the parts of an operator, returns the steps that may still start a finalizer.
-    fn start_deletion(&mut self, inventory: &Inventory, mut batch: Batch, wait: Wait) -> Step {
-        if batch.may_be_operator_part() && batch.finalizers == FinalizerLocation::None {
-            if !self.has_relisted {
-                self.has_relisted = true;
-                self.batch_counts.clear();
-                return Step::Relist;
-            }
-            if wait == Wait::Idle
-                && let Some(containers) = early_containers::next_batch(inventory, &self.containers)
-            {
-                batch = containers;
-                self.early_container_uids.extend(batch.uids.iter().cloned());
-                self.has_relisted = false;
-            }
+    /// Returns the deletion of the batch, or an earlier step that may start a finalizer that needs the batch.
+    fn prepare_deletion(
+        &mut self,
+        inventory: &Inventory,
+        batch: Batch,
+        blockers: &Blockers,
+    ) -> Step {
+        if batch.finalizers != FinalizerLocation::None {
+            return self.start_deletion(batch);
         }
+        if let Some(step) = self.delete_containers(Reason::DeniedDeletion, inventory, blockers) {
+            return step;
+        }
+        if !batch.may_be_operator_part() {
+            return self.start_deletion(batch);
+        }
+        if !self.has_relisted {
+            self.has_relisted = true;
+            self.batch_counts.clear();
+            return Step::Relist;
+        }
+        self.delete_containers(Reason::PossibleFinalizer, inventory, blockers)
+            .unwrap_or_else(|| self.start_deletion(batch))
+    }
+
+    fn delete_containers(
+        &mut self,
+        reason: Reason,
+        inventory: &Inventory,
+        blockers: &Blockers,
+    ) -> Option<Step> {
+        // Other finalizers may need the contents.
+        if blockers.wait != Wait::Idle || blockers.has_unlisted_objects {
+            return None;
+        }
+        let batch = early_containers::next_batch(
+            reason,
+            inventory,
+            &self.containers,
+            &self.requested_uids,
+        )?;
+        self.early_containers
+            .extend(batch.uids.iter().map(|uid| (uid.clone(), reason)));
+        self.has_relisted = false;
+        Some(self.start_deletion(batch))
+    }
+
+    fn start_deletion(&mut self, batch: Batch) -> Step {
         let key = (batch.resource.to_string(), batch.finalizers);
         *self.batch_counts.entry(key).or_default() += 1;
         self.requested_uids.extend(batch.uids.iter().cloned());
@@ -242,14 +277,15 @@ impl DeletionOrder {
     /// Returns the objects that are not terminating although their deletion was requested.
     fn failed_batches(&self, inventory: &Inventory) -> Vec<Batch> {
         Batch::group(inventory, |resource, object| {
-            // Without the permission, only the early deletion of its namespace or CRD can remove the object.
-            let needs_container_deletion = || {
+            // Without the permission, the cleanup deletes the container of an object instead. A container that only
+            // may have finalizers returns to the normal order.
+            let has_alternative = || {
                 inventory.lacks_delete_permission(resource)
-                    && self.containers.contains(resource, &object.namespace)
+                    && (self.containers.contains(resource, &object.namespace)
+                        || self.early_containers.get(&object.uid)
+                            == Some(&Reason::PossibleFinalizer))
             };
-            !object.terminating
-                && self.requested_uids.contains(&object.uid)
-                && !needs_container_deletion()
+            !object.terminating && self.requested_uids.contains(&object.uid) && !has_alternative()
         })
     }
 
@@ -271,7 +307,7 @@ impl DeletionOrder {
             |uid: &String| gone.contains(uid) && !self.uncollected_uids.contains(uid);
         objects()
             .filter(|object| {
-                object.has_finalizer || self.early_container_uids.contains(&object.uid)
+                object.has_finalizer || self.early_containers.contains_key(&object.uid)
             })
             .filter(|object| object.terminating || is_collected(&object.uid))
             .collect()

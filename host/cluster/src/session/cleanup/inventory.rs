@@ -128,7 +128,7 @@ pub(super) struct Inventory {
     /// By the name of the resource, such as `deployments.apps`.
     pub(super) kinds: BTreeMap<String, KindState>,
     /// The run's CRDs and namespaces in which the latest search for finalizers could not list every kind.
-    pub(super) unsearched: Containers,
+    pub(super) unsearched_containers: Containers,
 }
 
 impl Inventory {
@@ -173,7 +173,7 @@ impl Inventory {
     }
 
     /// Returns the kinds that could not be listed, although the run has such objects outside its `containers`.
-    pub(super) fn unlisted_kinds<'a>(
+    pub(super) fn unlisted_kinds_outside<'a>(
         &'a self,
         containers: &'a Containers,
     ) -> impl Iterator<Item = &'a KindState> {

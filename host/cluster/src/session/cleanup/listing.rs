@@ -99,7 +99,7 @@ impl Cleaner {
         if let Some((recorded, namespaces)) =
             self.recorded.as_ref().zip(target.recorded_in.as_ref())
         {
-            listing.extend(self.list_recorded(resource, namespaces, recorded).await?);
+            listing.extend(self.list_recorded(target, namespaces, recorded).await?);
         }
         // A denied search of the whole cluster must not prevent the deletion of the recorded objects. Nor does it matter for
         // a kind that the loads create only in known namespaces, which are searched next.
@@ -131,23 +131,24 @@ impl Cleaner {
     /// or, for the kind Namespace, fetches them by their recorded names.
     async fn list_recorded(
         &self,
-        resource: &Resource,
+        target: &CleanupTarget,
         namespaces: &BTreeSet<String>,
         recorded: &RunObjects,
     ) -> Result<Listing, ApiFailure> {
+        let resource = &target.resource;
         let is_namespaces = resource.is("", "namespaces");
         let is_outside = namespaces
             .iter()
             .any(|namespace| !recorded.created_namespace(namespace));
         if recorded.may_lose_label() && !is_namespaces && is_outside {
-            return self.list_by_namespace(resource, namespaces, recorded).await;
+            return self.list_by_namespace(target, namespaces, recorded).await;
         }
         let forbidden = match self.list_labelled(resource, "").await {
             Err(failure) if failure.code == Code::Forbidden => failure,
             result => return result,
         };
         if resource.namespaced && !namespaces.is_empty() {
-            self.list_by_namespace(resource, namespaces, recorded).await
+            self.list_by_namespace(target, namespaces, recorded).await
         } else if is_namespaces && recorded.namespaces().next().is_some() {
             self.get_namespaces(resource, recorded).await
         } else {
@@ -158,10 +159,11 @@ impl Cleaner {
     /// Outside the run's own namespaces, also finds the objects that the run created and that have lost the run label.
     async fn list_by_namespace(
         &self,
-        resource: &Resource,
+        target: &CleanupTarget,
         namespaces: &BTreeSet<String>,
         recorded: &RunObjects,
     ) -> Result<Listing, ApiFailure> {
+        let resource = &target.resource;
         let is_outside = |namespace: &String| !recorded.created_namespace(namespace);
         let mut listing = Listing::default();
         for namespace in namespaces {
@@ -176,7 +178,7 @@ impl Cleaner {
                 Err(failure)
                     if failure.code == Code::Forbidden
                         && !is_outside(namespace)
-                        && namespaces.iter().any(is_outside) =>
+                        && !target.is_only_in_run_namespaces(recorded) =>
                 {
                     listing.forbidden_namespaces.insert(namespace.clone());
                 }

@@ -26,7 +26,7 @@ pub(super) struct CleanupTarget {
     pub(super) contained_in: BTreeSet<String>,
     /// Whether the kind is only listed because the run's kinds are unknown.
     pub(super) is_speculative: bool,
-    /// Whether there is evidence that the run has objects of this kind.
+    /// Whether the search has found objects of this kind, or the record has some outside the run's namespaces.
     pub(super) is_expected: bool,
 }
 
@@ -82,8 +82,9 @@ pub(super) async fn find(
         }
     }
     for target in targets.values_mut() {
-        target.is_expected =
-            recorded.is_some_and(|recorded| recorded.has_created(&target.resource));
+        target.is_expected = recorded.is_some_and(|recorded| {
+            recorded.has_created(&target.resource) && !target.is_only_in_run_namespaces(recorded)
+        });
     }
     Ok(targets.into_values().collect())
 }

@@ -1,16 +1,62 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::session::cleanup::{listing::Listing, targets::CleanupTarget};
+use crate::{
+    api::{ApiFailure, Code},
+    session::cleanup::{listing::Listing, targets::CleanupTarget},
+};
+
+const API_SERVICES: &str = "apiservices.apiregistration.k8s.io";
 
 fn listing<'a>(inventory: &'a mut Inventory, plural: &str) -> &'a mut Listing {
+    &mut kind(inventory, plural).listing
+}
+
+/// `name` is like `secrets` or `deployments.apps`.
+fn kind<'a>(inventory: &'a mut Inventory, name: &str) -> &'a mut KindState {
+    let (plural, group) = name.split_once('.').unwrap_or((name, ""));
     let resource = Resource {
         plural: plural.to_owned(),
+        group: group.to_owned(),
         ..Resource::default()
     };
-    &mut inventory
-        .add(CleanupTarget::new(Arc::new(resource)))
-        .listing
+    inventory.add(CleanupTarget::new(Arc::new(resource)))
+}
+
+/// Returns one object of each kind, created in this order and named like its kind.
+fn inventory_of(kinds: &[&str]) -> Inventory {
+    let mut inventory = Inventory::default();
+    for (index, name) in kinds.iter().enumerate() {
+        let object =
+            object(&json!({"uid": name, "name": name, "resourceVersion": index.to_string()}));
+        listing(&mut inventory, name)
+            .owned
+            .insert((*name).to_owned(), object);
+    }
+    inventory
+}
+
+/// Returns the kinds that are deleted until the cleanup waits or ends. Namespaces remain terminating.
+fn deleted_kinds(
+    order: &mut DeletionOrder,
+    inventory: &mut Inventory,
+    now: Instant,
+) -> Vec<String> {
+    let mut deleted = Vec::new();
+    loop {
+        match order.next_step(inventory, now) {
+            Step::Relist => {}
+            Step::Delete(batch) => {
+                let name = batch.resource.to_string();
+                listing(inventory, &name).owned.retain(|_, object| {
+                    object.terminating = true;
+                    name == "namespaces"
+                });
+                deleted.push(name);
+            }
+            Step::Wait { .. } | Step::Blocked | Step::Done => return deleted,
+        }
+    }
 }
 
 fn object(metadata: &Value) -> ListedObject {
@@ -51,4 +97,75 @@ fn secret_waits_for_a_dependent_only_while_the_garbage_collector_may_delete_it()
             false => assert!(matches!(step, Step::Relist), "{step:?}"),
         }
     }
+}
+
+fn run_namespace() -> Containers {
+    Containers {
+        namespaces: ["namespaces".to_owned()].into(),
+        ..Containers::default()
+    }
+}
+
+#[test]
+fn older_objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
+    let start = Instant::now();
+    for soft_deadline in [start, start + 10 * STALL_TIMEOUT] {
+        let mut inventory = inventory_of(&[
+            "nodes",
+            API_SERVICES,
+            "namespaces",
+            "services",
+            "configmaps",
+            "secrets",
+        ]);
+        inventory.unsearched_containers = run_namespace();
+        let mut order = DeletionOrder::new(Arc::new(run_namespace()), soft_deadline);
+        let mut deleted = deleted_kinds(&mut order, &mut inventory, start);
+        deleted.extend(deleted_kinds(
+            &mut order,
+            &mut inventory,
+            start + STALL_TIMEOUT,
+        ));
+        assert_eq!(deleted, ["namespaces", API_SERVICES, "nodes"]);
+
+        listing(&mut inventory, "namespaces").owned.clear();
+        let deleted = deleted_kinds(&mut order, &mut inventory, start + STALL_TIMEOUT);
+        assert_eq!(deleted, ["secrets", "configmaps", "services"]);
+    }
+}
+
+#[test]
+fn namespace_of_a_denied_deletion_precedes_a_newer_config_map() {
+    let mut inventory = inventory_of(&["namespaces", "configmaps"]);
+    let widgets = kind(&mut inventory, "widgets");
+    let widget =
+        object(&json!({"uid": "held", "namespace": "namespaces", "finalizers": ["example.io/a"]}));
+    widgets.listing.owned.insert("held".to_owned(), widget);
+    let now = Instant::now();
+    let mut order = DeletionOrder::new(Arc::new(run_namespace()), now + STALL_TIMEOUT);
+    assert!(matches!(order.next_step(&inventory, now), Step::Delete(_)));
+    let denial = ApiFailure::new(Code::Forbidden, "cannot delete resource widgets");
+    kind(&mut inventory, "widgets").set_batch_result(Err(denial));
+    assert_eq!(
+        deleted_kinds(&mut order, &mut inventory, now),
+        ["namespaces"]
+    );
+}
+
+#[test]
+fn api_service_is_deleted_although_a_kind_cannot_be_listed() {
+    let mut inventory = inventory_of(&[API_SERVICES, "services", "secrets"]);
+    kind(&mut inventory, "widgets").add_search_result([String::new()].into());
+    let now = Instant::now();
+    let mut order = DeletionOrder::new(Arc::default(), now + STALL_TIMEOUT);
+    assert_eq!(
+        deleted_kinds(&mut order, &mut inventory, now),
+        [API_SERVICES]
+    );
+
+    kind(&mut inventory, "widgets").update(Listing::default());
+    assert_eq!(
+        deleted_kinds(&mut order, &mut inventory, now),
+        ["secrets", "services"]
+    );
 }
