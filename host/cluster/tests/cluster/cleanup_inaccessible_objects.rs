@@ -231,3 +231,18 @@ async fn order_holds_after_an_outage_of_more_than_half_the_timeout() {
     let report = clean_up_with_operator(&test, &test.cluster, None).await;
     assert!(report.is_complete(), "{report:?}");
 }
+
+#[tokio::test]
+async fn secret_that_was_deleted_with_its_namespace_is_no_leftover() {
+    let test = TestCluster::start_plain().await;
+    let mut secret = secret();
+    secret["metadata"]["namespace"] = "mine".into();
+    let objects = set_up(&test, &[secret, held("mine", "held")]).await;
+    let cluster = denying_deletion_of_config_maps(&test, RBAC_DENIAL).await;
+    let report = clean_up_within(SHORT_TIMEOUT, &test, &cluster, Some(&objects)).await;
+    let is_reported = report
+        .leftovers
+        .iter()
+        .any(|object| object.resource == "secrets");
+    assert_eq!(is_reported, has_secret(&test).await, "{report:?}");
+}

@@ -13,7 +13,7 @@ use crate::api::Resource;
 const MAX_OPERATOR_WORKLOADS: usize = 20;
 
 /// Where the deletion of an object starts a finalizer. This separates the batches of one kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum FinalizerLocation {
     None,
     OnDependents,
@@ -46,7 +46,7 @@ impl Batch {
     /// Groups the selected objects.
     pub(super) fn group(
         inventory: &Inventory,
-        is_selected: impl Fn(&Resource, &ListedObject) -> bool,
+        is_selected: &dyn Fn(&Resource, &ListedObject) -> bool,
     ) -> Vec<Self> {
         let owner_uids = owners_of_finalizer_objects(
             inventory.objects_and_dependents().map(|(_, object)| object),
@@ -69,6 +69,17 @@ impl Batch {
             batch.uids.insert(object.uid.clone());
         }
         batches.into_values().collect()
+    }
+
+    /// The batch with the highest priority is deleted first.
+    pub(super) fn priority(&self) -> (u8, CreationOrder) {
+        let rank = match self.finalizers {
+            FinalizerLocation::None => 0,
+            FinalizerLocation::OnDependents if self.may_be_operator_part() => 1,
+            FinalizerLocation::OnDependents => 2,
+            FinalizerLocation::OnRecordedObjects | FinalizerLocation::OnUnrecordedObjects => 3,
+        };
+        (rank, self.oldest)
     }
 
     pub(super) fn has_finalizers(&self) -> bool {

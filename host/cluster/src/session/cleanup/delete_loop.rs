@@ -159,7 +159,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
     async fn add_objects_with_finalizers(&mut self) {
-        let batches = Batch::group(&self.inventory, |_, _| true);
+        let batches = Batch::group(&self.inventory, &|_, _| true);
         // Dependents outside the run's namespaces and CRDs matter only if their finalizers may need the operator.
         let has_operator = batches.iter().any(Batch::may_be_operator_part);
         if has_operator {
@@ -230,7 +230,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     for batch in &retries {
                         self.delete_batch_once(batch).await;
                     }
-                    let targets = self.inventory.targets(may_be_awaited);
+                    let targets = self.inventory.changing_kinds();
                     self.pass(Pass::ListOnly, targets, self.cleaner.deadline)
                         .await;
                 }
@@ -404,13 +404,4 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             }
         }
     }
-}
-
-/// Returns whether a new listing of the kind can end the wait for finalizers.
-fn may_be_awaited(state: &KindState) -> bool {
-    let is_container = Stage::of(&state.target.resource) != Stage::Objects;
-    let mut objects = state.listing.owned.values();
-    objects.any(|object| object.has_finalizer || (is_container && object.terminating))
-        || !state.listing.dependents.is_empty()
-        || (state.target.is_expected && state.has_transient_error())
 }

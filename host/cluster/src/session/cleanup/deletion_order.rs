@@ -5,7 +5,7 @@
 //! fail, and objects and finalizers appear late.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{HashMap, HashSet},
     sync::Arc,
     time::Duration,
 };
@@ -63,7 +63,7 @@ pub(super) struct DeletionOrder {
     /// The UIDs of the dependents that are awaited only while they are terminating.
     uncollected_uids: HashSet<String>,
     /// How many batches of a kind were deleted since all kinds were listed.
-    batch_counts: BTreeMap<(String, FinalizerLocation), u32>,
+    batch_counts: HashMap<(String, FinalizerLocation), u32>,
     has_relisted: bool,
     /// The number of awaited objects and of webhooks that may block them, and when it last changed.
     last_change: (usize, Instant),
@@ -81,7 +81,7 @@ impl DeletionOrder {
             requested_uids: HashSet::new(),
             early_containers: HashMap::new(),
             uncollected_uids: HashSet::new(),
-            batch_counts: BTreeMap::new(),
+            batch_counts: HashMap::new(),
             has_relisted: false,
             last_change: (0, Instant::now()),
             soft_deadline,
@@ -90,10 +90,12 @@ impl DeletionOrder {
 
     pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
         self.record_objects(inventory);
-        let mut pending = self.pending_batches(inventory);
+        let pending = self.pending_batches(inventory);
         let blockers = self.find_blockers(inventory, &pending, now);
-        if let Some(index) = pending.iter().rposition(|batch| blockers.allow(batch)) {
-            return self.prepare_deletion(inventory, pending.swap_remove(index), &blockers);
+        let has_pending = !pending.is_empty();
+        let allowed = pending.into_iter().filter(|batch| blockers.allow(batch));
+        if let Some(batch) = allowed.max_by_key(Batch::priority) {
+            return self.prepare_deletion(inventory, batch, &blockers);
         }
         // The later stages delete without an order, so they start only if waiting is unlikely to help.
         let may_list_later = inventory
@@ -102,7 +104,7 @@ impl DeletionOrder {
         let may_progress = match blockers.wait {
             Wait::Idle => may_list_later && (blockers.has_operator || now < self.soft_deadline),
             Wait::Progressing | Wait::Stalled => true,
-            Wait::Overdue => !pending.is_empty(),
+            Wait::Overdue => has_pending,
             Wait::Rejected => false,
         };
         if may_progress {
@@ -111,10 +113,10 @@ impl DeletionOrder {
                 has_error: blockers.has_unlisted_objects || !blockers.retries.is_empty(),
                 retries: blockers.retries,
             }
-        } else if pending.is_empty() {
-            Step::Done
-        } else {
+        } else if has_pending {
             Step::Blocked
+        } else {
+            Step::Done
         }
     }
 
@@ -232,9 +234,9 @@ impl DeletionOrder {
         Step::Delete(batch)
     }
 
-    /// Returns the batches whose deletion was not yet requested. The next batch is the last.
+    /// Returns the batches whose deletion was not yet requested.
     fn pending_batches(&self, inventory: &Inventory) -> Vec<Batch> {
-        let mut batches = Batch::group(inventory, |resource, object| {
+        let mut batches = Batch::group(inventory, &|resource, object| {
             self.is_pending(resource, object)
         });
         batches.retain(|batch| {
@@ -242,15 +244,6 @@ impl DeletionOrder {
             let count = self.batch_counts.get(&key).copied().unwrap_or_default();
             count == 0
                 || (batch.finalizers != FinalizerLocation::None && count < MAX_FINALIZER_BATCHES)
-        });
-        batches.sort_by_key(|batch| {
-            let priority = match batch.finalizers {
-                FinalizerLocation::None => 0,
-                FinalizerLocation::OnDependents if batch.may_be_operator_part() => 1,
-                FinalizerLocation::OnDependents => 2,
-                FinalizerLocation::OnRecordedObjects | FinalizerLocation::OnUnrecordedObjects => 3,
-            };
-            (priority, batch.oldest)
         });
         batches
     }
@@ -276,7 +269,7 @@ impl DeletionOrder {
 
     /// Returns the objects that are not terminating although their deletion was requested.
     fn failed_batches(&self, inventory: &Inventory) -> Vec<Batch> {
-        Batch::group(inventory, |resource, object| {
+        Batch::group(inventory, &|resource, object| {
             // Without the permission, the cleanup deletes the container of an object instead. A container that only
             // may have finalizers returns to the normal order.
             let has_alternative = || {

@@ -36,7 +36,7 @@ pub(super) fn next_batch(
         return None;
     }
     let select = |stage: Stage, names: &BTreeSet<String>| {
-        let batches = Batch::group(inventory, |resource, object| {
+        let batches = Batch::group(inventory, &|resource, object| {
             Stage::of(resource) == stage
                 && names.contains(&object.name)
                 && !requested_uids.contains(&object.uid)
@@ -105,7 +105,7 @@ pub(super) fn add_container_of(
 
 /// Returns the namespaces of the possible parts of an operator. Cluster-scoped parts have an empty name.
 fn operator_namespaces(inventory: &Inventory) -> BTreeSet<String> {
-    let mut parts = Batch::group(inventory, |_, object| !object.terminating);
+    let mut parts = Batch::group(inventory, &|_, object| !object.terminating);
     parts.retain(Batch::may_be_operator_part);
     inventory
         .objects()

@@ -1,10 +1,11 @@
 //! The state of each kind during a cleanup, from which its progress and its report are derived.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::{
-    CleanupProgress, CleanupReport, LeftoverObject, RunObjects, label_search::is_transient,
-    listed_object::ListedObject, listing::Listing, targets::CleanupTarget,
+    CleanupProgress, CleanupReport, LeftoverObject, RunObjects, deletion_order::Stage,
+    label_search::is_transient, listed_object::ListedObject, listing::Listing,
+    targets::CleanupTarget,
 };
 use crate::{
     access::{load_objects::Containers, run_id::RUN_LABEL},
@@ -150,6 +151,27 @@ impl Inventory {
             .collect()
     }
 
+    /// Returns the kinds to list while the cleanup waits for finalizers.
+    pub(super) fn changing_kinds(&self) -> Vec<CleanupTarget> {
+        let terminating_containers: HashSet<&String> = self
+            .objects()
+            .filter(|(resource, object)| {
+                object.terminating && Stage::of(resource) != Stage::Objects
+            })
+            .map(|(_, object)| &object.name)
+            .collect();
+        let may_disappear = |object: &ListedObject| {
+            object.has_finalizer
+                || terminating_containers.contains(&object.name)
+                || terminating_containers.contains(&object.namespace)
+        };
+        self.targets(|state| {
+            state.listing.owned.values().any(may_disappear)
+                || !state.listing.dependents.is_empty()
+                || (state.target.is_expected && state.has_transient_error())
+        })
+    }
+
     /// Returns the objects of the run that still exist.
     pub(super) fn objects(&self) -> impl Iterator<Item = (&Resource, &ListedObject)> {
         self.kinds.values().flat_map(|state| {
@@ -242,14 +264,14 @@ impl Inventory {
         let Some(state) = self.kinds.get_mut("namespaces") else {
             return Vec::new();
         };
-        let mut namespaces: Vec<_> = state
+        let (mut namespaces, others): (Vec<_>, Vec<_>) = state
             .listing
             .owned
             .values_mut()
             .filter(|namespace| namespace.terminating)
             .map(|namespace| (&*state.target.resource, namespace))
-            .collect();
-        namespaces.sort_by_key(|(_, namespace)| !namespace.has_finalizer);
+            .partition(|(_, namespace)| namespace.has_finalizer);
+        namespaces.extend(others);
         namespaces
     }
 

@@ -65,7 +65,8 @@ impl Cleaner {
         })
         .await;
         kinds.retain(|(_, objects)| !objects.is_empty());
-        kinds.sort_by_key(|(resource, objects)| (Reverse(objects.len()), resource.clone()));
+        kinds
+            .sort_unstable_by_key(|(resource, objects)| (Reverse(objects.len()), resource.clone()));
         let describe = |(resource, objects): (String, Vec<ListedObject>)| {
             let count = count_objects(objects.len() as u64, &resource);
             let terminating = objects.iter().filter(|object| object.terminating);
