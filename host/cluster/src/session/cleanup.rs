@@ -29,6 +29,7 @@ mod inventory;
 mod label_search;
 mod listed_object;
 mod listing;
+mod stage;
 mod targets;
 mod terminating_namespace;
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::{
     access::{
+        grant::Grant,
         load_objects::LoadObjects,
         run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
     },
@@ -156,6 +157,22 @@ impl RunObjects {
             })
             .map(str::to_owned)
             .collect()
+    }
+
+    /// Returns whether the requests of runners name this kind, in namespaces that the cleanup does not empty.
+    pub(crate) fn is_created_by_runners(&self, resource: &Resource) -> bool {
+        let namespaces = self.load_namespaces(resource);
+        let grants = self.loads.runner_grants.iter();
+        let mut requests = grants
+            .filter(|grant| !grant.is_run_scoped())
+            .flat_map(Grant::requests);
+        !namespaces.contains("")
+            && requests.any(|request| {
+                resource.is(request.group, request.resource)
+                    && request
+                        .namespace
+                        .is_some_and(|name| namespaces.contains(name))
+            })
     }
 
     pub(crate) fn may_lose_label(&self) -> bool {

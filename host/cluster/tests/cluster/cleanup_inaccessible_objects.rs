@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_cluster::api::Cluster;
+use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster, session::cleanup::clean_up};
 use serde_json::json;
 use tokio::sync::mpsc;
 
@@ -102,10 +102,7 @@ async fn permission_to_list_may_be_deleted_with_the_namespace() {
 
 #[tokio::test]
 async fn denied_deletion_of_the_namespace_retains_the_secret_only_for_a_known_finalizer() {
-    for (object, is_retained) in [
-        (held("mine", "held"), true),
-        (configmap("mine", "plain"), false),
-    ] {
+    let check = async |object, is_retained: bool| {
         let test = TestCluster::start_plain().await;
         set_up(&test, &[secret(), object]).await;
         // The user may delete neither the namespace nor its contents, and may not search it.
@@ -129,7 +126,11 @@ async fn denied_deletion_of_the_namespace_retains_the_secret_only_for_a_known_fi
         assert_eq!(has_secret(&test).await, is_retained, "{report:?}");
         let report = clean_up_with_operator(&test, &test.cluster, None).await;
         assert!(report.is_complete(), "{report:?}");
-    }
+    };
+    tokio::join!(
+        check(held("mine", "held"), true),
+        check(configmap("mine", "plain"), false)
+    );
 }
 
 #[tokio::test]
@@ -215,21 +216,47 @@ async fn kind_that_the_run_failed_to_create_retains_nothing() {
 
 #[tokio::test]
 async fn order_holds_after_an_outage_of_more_than_half_the_timeout() {
-    let test = TestCluster::start_plain().await;
-    let objects = set_up(&test, &[secret(), held("ns-0", "held")]).await;
-    let end_of_outage = Instant::now() + SHORT_TIMEOUT.mul_f64(0.6);
-    let cluster = via_proxy(&test, move |_| {
-        if Instant::now() < end_of_outage {
-            ProxyAction::DropConnection
-        } else {
-            ProxyAction::Forward
-        }
-    })
-    .await;
-    // On a busy machine, this cleanup may time out.
-    clean_up_within(SHORT_TIMEOUT, &test, &cluster, Some(&objects)).await;
-    let report = clean_up_with_operator(&test, &test.cluster, None).await;
-    assert!(report.is_complete(), "{report:?}");
+    let check = async |lists_namespaces: bool| {
+        let test = TestCluster::start_plain().await;
+        let objects = set_up(&test, &[secret(), held("ns-0", "held")]).await;
+        let timeout = 2 * SHORT_TIMEOUT;
+        let end_of_outage = Instant::now() + timeout.mul_f64(0.55);
+        let cluster = via_proxy(&test, move |request| {
+            let is_exempt = lists_namespaces && request.starts_with("GET /api/v1/namespaces?");
+            if Instant::now() < end_of_outage && !is_exempt {
+                ProxyAction::DropConnection
+            } else {
+                ProxyAction::Forward
+            }
+        })
+        .await;
+        // Without an operator, the finalizer remains pending.
+        let run = "r1".parse().unwrap();
+        let report = clean_up(&cluster, &run, Some(&objects), timeout, |_| {}).await;
+        assert!(has_secret(&test).await, "{report:?}");
+    };
+    tokio::join!(check(false), check(true));
+}
+
+#[tokio::test]
+async fn kind_that_runners_create_in_an_existing_namespace_must_be_listed() {
+    for (grant, is_complete) in [
+        ("create:configmaps@ns-0", false),
+        ("create:configmaps@mine", true),
+        ("create:*@ns-0", true),
+    ] {
+        let test = TestCluster::start_plain().await;
+        let objects = set_up(&test, &[secret()]).await.with_loads(LoadObjects {
+            is_partial: true,
+            is_deletion_requested: true,
+            runner_grants: vec![grant.parse().unwrap()],
+            ..LoadObjects::default()
+        });
+        let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;
+        let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+        assert_eq!(report.is_complete(), is_complete, "{grant}: {report:?}");
+        assert_eq!(has_secret(&test).await, !is_complete, "{grant}");
+    }
 }
 
 #[tokio::test]

@@ -95,11 +95,8 @@ impl Batch {
 
     /// Without its controller, or the controller's permissions and credentials, a finalizer never completes.
     pub(super) fn may_be_operator_part(&self) -> bool {
-        match (&*self.resource.group, &*self.resource.plural) {
-            ("apps", _) => self.uids.len() <= MAX_OPERATOR_WORKLOADS,
-            ("rbac.authorization.k8s.io", _) | ("", "secrets" | "serviceaccounts") => true,
-            _ => false,
-        }
+        let is_load = self.is_workload() && self.uids.len() > MAX_OPERATOR_WORKLOADS;
+        is_operator_kind(&self.resource) && !is_load
     }
 
     /// Webhooks, admission policies, APF settings and the pods of a load must not outlive the run.
@@ -108,6 +105,14 @@ impl Batch {
             || self.resource.group == "flowcontrol.apiserver.k8s.io"
             || (self.is_workload() && !self.may_be_operator_part())
     }
+}
+
+/// See [`Batch::may_be_operator_part`].
+pub(super) fn is_operator_kind(resource: &Resource) -> bool {
+    matches!(
+        (&*resource.group, &*resource.plural),
+        ("apps" | "rbac.authorization.k8s.io", _) | ("", "secrets" | "serviceaccounts")
+    )
 }
 
 /// Webhooks and admission policies can reject the deletion of other objects.

@@ -6,11 +6,12 @@ use tokio::time::Instant;
 
 use super::{
     CleanupProgress, CleanupReport, RunObjects,
-    batch::Batch,
-    deletion_order::{DeletionOrder, Stage, Step},
+    batch::{Batch, is_operator_kind},
+    deletion_order::{DeletionOrder, Step},
     inventory::{Inventory, KindState},
     label_search::{BACKOFF, is_transient, map_concurrently},
     listing::Cleaner,
+    stage::Stage,
     targets::CleanupTarget,
     terminating_namespace::INSPECTION_PERIOD,
 };
@@ -114,13 +115,20 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     async fn list_all_kinds(&mut self, mut targets: Vec<CleanupTarget>) {
         let count = targets.len();
         let (mut retry_deadline, delay) = (self.cleaner.deadline, BACKOFF.delay_after(1));
+        let partial_outage_deadline = self.share_of_time(0.8);
         loop {
             let deadline = self.share_of_time(0.5);
             targets = self.pass(Pass::ListOnly, targets, deadline).await;
+            // If such kinds are listed only later, an operator and its objects are deleted together.
+            let may_hide_operator = targets.len() > 1
+                && targets
+                    .iter()
+                    .any(|target| is_operator_kind(&target.resource));
             if targets.len() < count {
-                retry_deadline = retry_deadline
-                    .min(deadline)
-                    .min(Instant::now() + MAX_LISTING_DELAY);
+                retry_deadline = retry_deadline.min(match may_hide_operator {
+                    true => partial_outage_deadline,
+                    false => deadline.min(Instant::now() + MAX_LISTING_DELAY),
+                });
             }
             if targets.is_empty() || Instant::now() + delay >= retry_deadline {
                 return;
@@ -215,6 +223,13 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     self.repeat(Pass::ListOnly, targets, self.share_of_time(0.25))
                         .await;
                     self.add_objects_with_finalizers().await;
+                }
+                Step::Refresh => {
+                    let targets = self.inventory.targets(|state| {
+                        !state.listing.owned.is_empty() || !state.listing.dependents.is_empty()
+                    });
+                    self.pass(Pass::ListOnly, targets, self.share_of_time(0.25))
+                        .await;
                 }
                 Step::Wait { has_error, .. }
                     if Instant::now() + 2 * delay >= self.cleaner.deadline =>

@@ -6,6 +6,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
+    mem,
     sync::Arc,
     time::Duration,
 };
@@ -18,6 +19,7 @@ use super::{
     early_containers::{self, Reason},
     inventory::{Inventory, KindState},
     listed_object::{ListedObject, add_dependents},
+    stage::Stage,
 };
 use crate::{access::load_objects::Containers, api::Resource};
 
@@ -38,6 +40,8 @@ pub(super) enum Step {
     Delete(Batch),
     /// List all kinds again, before the parts of an operator are deleted.
     Relist,
+    /// List the remaining objects again, after a CRD or a namespace is gone.
+    Refresh,
     /// Wait for finalizers, and repeat the deletions and lists that have failed.
     Wait {
         retries: Vec<Batch>,
@@ -65,6 +69,10 @@ pub(super) struct DeletionOrder {
     /// How many batches of a kind were deleted since all kinds were listed.
     batch_counts: HashMap<(String, FinalizerLocation), u32>,
     has_relisted: bool,
+    needs_refresh: bool,
+    /// Whether the cleanup has returned to the normal order, because a container with [`Reason::PossibleFinalizer`] may
+    /// be waiting for the retained objects.
+    ignores_possible_finalizers: bool,
     /// The number of awaited objects and of webhooks that may block them, and when it last changed.
     last_change: (usize, Instant),
     /// From then on, only the parts of an operator wait for finalizers.
@@ -83,6 +91,8 @@ impl DeletionOrder {
             uncollected_uids: HashSet::new(),
             batch_counts: HashMap::new(),
             has_relisted: false,
+            needs_refresh: false,
+            ignores_possible_finalizers: false,
             last_change: (0, Instant::now()),
             soft_deadline,
         }
@@ -91,7 +101,14 @@ impl DeletionOrder {
     pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
         self.record_objects(inventory);
         let pending = self.pending_batches(inventory);
-        let blockers = self.find_blockers(inventory, &pending, now);
+        let mut blockers = self.find_blockers(inventory, &pending, now);
+        if now >= self.soft_deadline || blockers.wait == Wait::Rejected {
+            self.ignores_possible_finalizers = true;
+            blockers = self.find_blockers(inventory, &pending, now);
+        }
+        if blockers.wait == Wait::Idle && mem::take(&mut self.needs_refresh) {
+            return Step::Refresh;
+        }
         let has_pending = !pending.is_empty();
         let allowed = pending.into_iter().filter(|batch| blockers.allow(batch));
         if let Some(batch) = allowed.max_by_key(Batch::priority) {
@@ -104,7 +121,7 @@ impl DeletionOrder {
         let may_progress = match blockers.wait {
             Wait::Idle => may_list_later && (blockers.has_operator || now < self.soft_deadline),
             Wait::Progressing | Wait::Stalled => true,
-            Wait::Overdue => has_pending,
+            Wait::Overdue => has_pending || may_list_later,
             Wait::Rejected => false,
         };
         if may_progress {
@@ -211,6 +228,9 @@ impl DeletionOrder {
         inventory: &Inventory,
         blockers: &Blockers,
     ) -> Option<Step> {
+        if reason == Reason::PossibleFinalizer && self.ignores_possible_finalizers {
+            return None;
+        }
         // Other finalizers may need the contents.
         if blockers.wait != Wait::Idle || blockers.has_unlisted_objects {
             return None;
@@ -223,7 +243,7 @@ impl DeletionOrder {
         )?;
         self.early_containers
             .extend(batch.uids.iter().map(|uid| (uid.clone(), reason)));
-        self.has_relisted = false;
+        self.needs_refresh = true;
         Some(self.start_deletion(batch))
     }
 
@@ -270,13 +290,10 @@ impl DeletionOrder {
     /// Returns the objects that are not terminating although their deletion was requested.
     fn failed_batches(&self, inventory: &Inventory) -> Vec<Batch> {
         Batch::group(inventory, &|resource, object| {
-            // Without the permission, the cleanup deletes the container of an object instead. A container that only
-            // may have finalizers returns to the normal order.
+            // Without the permission, the cleanup deletes the container of the object instead.
             let has_alternative = || {
                 inventory.lacks_delete_permission(resource)
-                    && (self.containers.contains(resource, &object.namespace)
-                        || self.early_containers.get(&object.uid)
-                            == Some(&Reason::PossibleFinalizer))
+                    && self.containers.contains(resource, &object.namespace)
             };
             !object.terminating && self.requested_uids.contains(&object.uid) && !has_alternative()
         })
@@ -299,8 +316,10 @@ impl DeletionOrder {
         let is_collected =
             |uid: &String| gone.contains(uid) && !self.uncollected_uids.contains(uid);
         objects()
-            .filter(|object| {
-                object.has_finalizer || self.early_containers.contains_key(&object.uid)
+            .filter(|object| match self.early_containers.get(&object.uid) {
+                Some(Reason::DeniedDeletion) => true,
+                Some(Reason::PossibleFinalizer) => !self.ignores_possible_finalizers,
+                None => object.has_finalizer,
             })
             .filter(|object| object.terminating || is_collected(&object.uid))
             .collect()
@@ -324,26 +343,6 @@ impl DeletionOrder {
         let dependents = inventory.dependents().map(|(_, object)| &object.uid);
         self.uncollected_uids
             .extend(dependents.filter(|uid| awaited.contains(uid)).cloned());
-    }
-}
-
-/// CRDs are deleted after their objects, and namespaces last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
-    Objects,
-    Definitions,
-    Namespaces,
-}
-
-impl Stage {
-    pub(super) fn of(resource: &Resource) -> Self {
-        if resource.is("", "namespaces") {
-            Self::Namespaces
-        } else if resource.is("apiextensions.k8s.io", "customresourcedefinitions") {
-            Self::Definitions
-        } else {
-            Self::Objects
-        }
     }
 }
 

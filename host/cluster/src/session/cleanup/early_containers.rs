@@ -5,9 +5,9 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::{
     batch::Batch,
-    deletion_order::Stage,
     inventory::Inventory,
     listed_object::{ListedObject, owners_of_finalizer_objects},
+    stage::Stage,
 };
 use crate::{access::load_objects::Containers, api::Resource};
 
@@ -47,9 +47,15 @@ pub(super) fn next_batch(
     let without_operator = &early.namespaces - &operator_namespaces;
     let keeps_normal_order =
         reason == Reason::PossibleFinalizer && operator_namespaces.is_subset(&early.namespaces);
+    let with_operator = || {
+        let namespaces =
+            select(Stage::Namespaces, &early.namespaces).filter(|_| !keeps_normal_order)?;
+        // The operator may serve the conversion webhook of a CRD, without which no namespace can be emptied.
+        select(Stage::Definitions, &containers.definitions).or(Some(namespaces))
+    };
     select(Stage::Definitions, &early.definitions)
         .or_else(|| select(Stage::Namespaces, &without_operator))
-        .or_else(|| select(Stage::Namespaces, &early.namespaces).filter(|_| !keeps_normal_order))
+        .or_else(with_operator)
 }
 
 fn find_with_denied_deletions(inventory: &Inventory, containers: &Containers) -> Containers {

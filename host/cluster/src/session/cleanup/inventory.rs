@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::{
-    CleanupProgress, CleanupReport, LeftoverObject, RunObjects, deletion_order::Stage,
-    label_search::is_transient, listed_object::ListedObject, listing::Listing,
-    targets::CleanupTarget,
+    CleanupProgress, CleanupReport, LeftoverObject, RunObjects, label_search::is_transient,
+    listed_object::ListedObject, listing::Listing, stage::Stage, targets::CleanupTarget,
 };
 use crate::{
     access::{load_objects::Containers, run_id::RUN_LABEL},

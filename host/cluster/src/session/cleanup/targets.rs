@@ -74,7 +74,9 @@ pub(super) async fn find(
             {
                 let target = entry(&mut targets, &Arc::new(resource));
                 target.labelled_in = BTreeSet::from([String::new()]);
-                target.is_speculative = target.recorded_in.is_none();
+                let is_of_runners =
+                    recorded.is_some_and(|run| run.is_created_by_runners(&target.resource));
+                target.is_speculative = target.recorded_in.is_none() && !is_of_runners;
                 // The user may be unable to search the whole cluster.
                 let namespaces = recorded.map(|run| run.load_namespaces(&target.resource));
                 target.labelled_in.extend(namespaces.unwrap_or_default());

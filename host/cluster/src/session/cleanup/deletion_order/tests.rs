@@ -45,7 +45,7 @@ fn deleted_kinds(
     let mut deleted = Vec::new();
     loop {
         match order.next_step(inventory, now) {
-            Step::Relist => {}
+            Step::Relist | Step::Refresh => {}
             Step::Delete(batch) => {
                 let name = batch.resource.to_string();
                 listing(inventory, &name).owned.retain(|_, object| {
@@ -107,9 +107,10 @@ fn run_namespace() -> Containers {
 }
 
 #[test]
-fn older_objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
+fn objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
     let start = Instant::now();
-    for soft_deadline in [start, start + 10 * STALL_TIMEOUT] {
+    let soft_deadline = start + 10 * STALL_TIMEOUT;
+    for is_namespace_stuck in [false, true] {
         let mut inventory = inventory_of(&[
             "nodes",
             API_SERVICES,
@@ -120,18 +121,51 @@ fn older_objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
         ]);
         inventory.unsearched_containers = run_namespace();
         let mut order = DeletionOrder::new(Arc::new(run_namespace()), soft_deadline);
-        let mut deleted = deleted_kinds(&mut order, &mut inventory, start);
-        deleted.extend(deleted_kinds(
-            &mut order,
-            &mut inventory,
-            start + STALL_TIMEOUT,
-        ));
-        assert_eq!(deleted, ["namespaces", API_SERVICES, "nodes"]);
+        assert_eq!(
+            deleted_kinds(&mut order, &mut inventory, start),
+            ["namespaces"]
+        );
+        let mut now = start + STALL_TIMEOUT;
+        assert_eq!(
+            deleted_kinds(&mut order, &mut inventory, now),
+            [API_SERVICES, "nodes"]
+        );
 
-        listing(&mut inventory, "namespaces").owned.clear();
-        let deleted = deleted_kinds(&mut order, &mut inventory, start + STALL_TIMEOUT);
-        assert_eq!(deleted, ["secrets", "configmaps", "services"]);
+        if is_namespace_stuck {
+            now = soft_deadline;
+        } else {
+            listing(&mut inventory, "namespaces").owned.clear();
+        }
+        assert_eq!(
+            deleted_kinds(&mut order, &mut inventory, now),
+            ["secrets", "configmaps", "services"]
+        );
     }
+}
+
+#[test]
+fn crds_precede_an_early_namespace_with_a_part_of_the_operator() {
+    const CRDS: &str = "customresourcedefinitions.apiextensions.k8s.io";
+    let mut inventory = inventory_of(&[
+        CRDS,
+        "namespaces",
+        "clusterroles.rbac.authorization.k8s.io",
+        "secrets",
+    ]);
+    let secret = listing(&mut inventory, "secrets")
+        .owned
+        .get_mut("secrets")
+        .unwrap();
+    secret.namespace = "namespaces".to_owned();
+    inventory.unsearched_containers = run_namespace();
+    let mut containers = run_namespace();
+    containers.definitions.insert(CRDS.to_owned());
+    let now = Instant::now();
+    let mut order = DeletionOrder::new(Arc::new(containers), now + STALL_TIMEOUT);
+    assert_eq!(
+        deleted_kinds(&mut order, &mut inventory, now),
+        [CRDS, "namespaces"]
+    );
 }
 
 #[test]
