@@ -15,7 +15,8 @@ pub(super) enum Wait {
     Stalled,
     /// Only the parts of an operator still wait.
     Overdue,
-    /// Like [`Self::Overdue`], but the server rejects the deletion of all awaited objects.
+    /// Like [`Self::Overdue`], but the server rejects the deletion of all awaited objects. The cleanup then stops waiting
+    /// for the namespaces that only may contain finalizers.
     Rejected,
 }
 
@@ -32,24 +33,24 @@ pub(super) struct Blockers {
 }
 
 impl Blockers {
-    pub(super) fn allow(&self, batch: &Batch) -> bool {
+    pub(super) fn allow_deletion_of(&self, batch: &Batch) -> bool {
         self.finalizers_allow(batch) && self.unlisted_objects_allow(batch)
     }
 
     fn finalizers_allow(&self, batch: &Batch) -> bool {
         let may_cause_failure = !self.retries.is_empty() && is_admission_control(&batch.resource);
         let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
-        let is_expendable = !batch.may_be_operator_part() && !batch.resource.is("", "configmaps");
+        let may_be_needed = batch.may_be_operator_part() || batch.resource.is("", "configmaps");
         // An object of any age may block the deletion of a namespace, such as a webhook, an APIService or a pod's node.
         let may_block_container = self.oldest.is_none()
             && self.retries.is_empty()
-            && is_expendable
+            && !may_be_needed
             && !batch.resource.is("", "services");
         match self.wait {
             Wait::Idle => true,
             _ if may_cause_failure => true,
             Wait::Progressing => false,
-            Wait::Stalled => may_block_container || (is_newer && is_expendable),
+            Wait::Stalled => may_block_container || (is_newer && !may_be_needed),
             Wait::Overdue | Wait::Rejected => {
                 may_block_container
                     || !self.retains_for_operator(batch)

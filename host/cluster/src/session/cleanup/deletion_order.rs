@@ -110,7 +110,9 @@ impl DeletionOrder {
             return Step::Refresh;
         }
         let has_pending = !pending.is_empty();
-        let allowed = pending.into_iter().filter(|batch| blockers.allow(batch));
+        let allowed = pending
+            .into_iter()
+            .filter(|batch| blockers.allow_deletion_of(batch));
         if let Some(batch) = allowed.max_by_key(Batch::priority) {
             return self.prepare_deletion(inventory, batch, &blockers);
         }
@@ -291,11 +293,13 @@ impl DeletionOrder {
     fn failed_batches(&self, inventory: &Inventory) -> Vec<Batch> {
         Batch::group(inventory, &|resource, object| {
             // Without the permission, the cleanup deletes the container of the object instead.
-            let has_alternative = || {
+            let is_deleted_with_container = || {
                 inventory.lacks_delete_permission(resource)
                     && self.containers.contains(resource, &object.namespace)
             };
-            !object.terminating && self.requested_uids.contains(&object.uid) && !has_alternative()
+            !object.terminating
+                && self.requested_uids.contains(&object.uid)
+                && !is_deleted_with_container()
         })
     }
 
