@@ -1,10 +1,10 @@
 use std::time::{Duration, Instant};
 
 use kperf_cluster::{
-    OUTER_RUN_LABEL, RUN_LABEL, RunId,
+    RUN_LABEL, RunId,
     access::load_objects::{Effect, LoadObjects},
     api::Code,
-    session::cleanup::{CleanupReport, RunObjects, clean_up, find_runs, started_groups},
+    session::cleanup::{CleanupReport, RunObjects, clean_up},
 };
 use kperf_engine::StopSignal;
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ const GRANTS: &str = "create:*.* create:customresourcedefinitions.apiextensions.
 
 /// Creates objects of several kinds inside and outside the run's namespaces, and some objects that do not belong to the
 /// run.
-async fn populate(test: &TestCluster) -> RunObjects {
+pub(crate) async fn populate(test: &TestCluster) -> RunObjects {
     let session = test.session("r1", GRANTS);
     session.create_namespace("mine-a", &[]).await.unwrap();
     session.create_namespace("mine-b", &[]).await.unwrap();
@@ -264,78 +264,6 @@ async fn cleanup_times_out_if_server_does_not_respond() {
     )
     .await;
     assert!(!report.errors.is_empty());
-}
-
-#[tokio::test]
-async fn lists_runs_with_their_namespaces_and_age() {
-    let test = TestCluster::start().await;
-    populate(&test).await;
-    let listed = find_runs(&test.cluster, Duration::from_secs(60))
-        .await
-        .unwrap();
-    let names: Vec<_> = listed
-        .runs
-        .iter()
-        .map(|(id, run)| (id.as_str(), run.namespaces.join(" ")))
-        .collect();
-    assert_eq!(
-        names,
-        [
-            ("r1", "mine-a mine-b".to_owned()),
-            ("r1-other", "theirs".to_owned())
-        ]
-    );
-    assert!(listed.runs.values().all(|run| run.age.is_some()));
-}
-
-#[tokio::test]
-async fn omits_runner_group_whose_namespace_is_deleted_during_listing() {
-    let test = TestCluster::start_plain().await;
-    let namespaces = test.cluster.resolve_kind("v1", "Namespace").await.unwrap();
-    let doomed = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "doomed"}});
-    test.cluster.create(&namespaces, "", &doomed).await.unwrap();
-    let jobs = test.cluster.resolve_kind("batch/v1", "Job").await.unwrap();
-    for namespace in ["doomed", "ns-0"] {
-        let labels = json!({OUTER_RUN_LABEL: "r1", RUN_LABEL: format!("of-{namespace}")});
-        let job = json!({
-            "apiVersion": "batch/v1", "kind": "Job",
-            "metadata": {"namespace": namespace, "name": "group", "labels": labels},
-            "spec": {"suspend": true, "template": {"spec": {
-                "restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}},
-        });
-        test.cluster.create(&jobs, namespace, &job).await.unwrap();
-    }
-    let (hold, mut held) = mpsc::unbounded_channel();
-    let cluster = via_proxy(&test, move |request| {
-        if request.starts_with("GET /apis/batch/v1/jobs?") {
-            ProxyAction::HoldResponse(hold.clone())
-        } else {
-            ProxyAction::Forward
-        }
-    })
-    .await;
-    let delete = async {
-        let release = held.recv().await.unwrap();
-        test.cluster
-            .delete(&namespaces, "", "doomed", &Default::default())
-            .await
-            .unwrap();
-        while test
-            .names("v1", "Namespace")
-            .await
-            .contains(&"doomed".to_owned())
-        {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-        release.send(()).unwrap();
-    };
-    let (groups, ()) = tokio::join!(started_groups(&cluster, None), delete);
-    let group_namespaces: Vec<String> = groups
-        .unwrap()
-        .into_iter()
-        .map(|group| group.namespace)
-        .collect();
-    assert_eq!(group_namespaces, ["ns-0"]);
 }
 
 fn secret(namespace: &str) -> String {

@@ -19,4 +19,5 @@ mod harness;
 mod namespace_ownership;
 mod nodepool;
 mod object_tracking;
+mod run_listing;
 mod stall_diagnosis;
