@@ -8,6 +8,7 @@ use kperf_cluster::{
     session::cleanup::{CleanupReport, RunObjects, clean_up},
 };
 use serde_json::{Value, json};
+use tokio::sync::mpsc;
 
 use crate::{
     fault_proxy::{ProxyAction, proxied_cluster},
@@ -135,6 +136,36 @@ pub(crate) async fn via_proxy(
     rule: impl Fn(&str) -> ProxyAction + Send + Sync + 'static,
 ) -> Cluster {
     proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await
+}
+
+/// Cleans up while the operator creates a new object with a finalizer in `namespace` after each request that `triggers`
+/// selects.
+pub(crate) async fn clean_up_with_recreating_operator(
+    test: &TestCluster,
+    namespace: &str,
+    triggers: impl Fn(&str) -> bool + Send + Sync + 'static,
+) -> CleanupReport {
+    let (hold, mut responses) = mpsc::unbounded_channel();
+    let cluster = via_proxy(test, move |request| {
+        if triggers(request) {
+            ProxyAction::HoldResponse(hold.clone())
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let recreate = async {
+        for generation in 0.. {
+            let release = responses.recv().await.unwrap();
+            let object = held(namespace, &format!("held-{generation}"));
+            create(test, &labelled(object)).await;
+            release.send(()).unwrap();
+        }
+    };
+    tokio::select! {
+        report = clean_up_with_operator(test, &cluster, None) => report,
+        () = recreate => unreachable!(),
+    }
 }
 
 pub(crate) async fn denying_deletion_of_config_maps(

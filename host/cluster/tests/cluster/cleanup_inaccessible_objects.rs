@@ -7,12 +7,12 @@ use std::{
 
 use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster, session::cleanup::clean_up};
 use serde_json::json;
-use tokio::sync::mpsc;
 
 use crate::{
     cleanup_fixture::{
-        POLL_INTERVAL, RBAC_DENIAL, clean_up_with_operator, clean_up_within, create,
-        denying_deletion_of_config_maps, has_secret, held, labelled, secret, set_up, via_proxy,
+        POLL_INTERVAL, RBAC_DENIAL, clean_up_with_operator, clean_up_with_recreating_operator,
+        clean_up_within, create, denying_deletion_of_config_maps, has_secret, held, labelled,
+        secret, set_up, via_proxy,
     },
     fault_proxy::ProxyAction,
     harness::{TestCluster, configmap},
@@ -154,30 +154,10 @@ async fn kind_in_a_namespace_that_is_already_gone_retains_nothing() {
 async fn deletion_of_the_namespace_stops_an_operator_that_recreates_its_object() {
     let test = TestCluster::start_plain().await;
     set_up(&test, &[secret(), held("mine", "held")]).await;
-    let (hold, mut responses) = mpsc::unbounded_channel();
-    let cluster = via_proxy(&test, move |request| {
-        if request.starts_with("DELETE") && request.contains("/configmaps") {
-            ProxyAction::HoldResponse(hold.clone())
-        } else {
-            ProxyAction::Forward
-        }
+    let report = clean_up_with_recreating_operator(&test, "mine", |request| {
+        request.starts_with("DELETE") && request.contains("/configmaps")
     })
     .await;
-    let recreate = async {
-        for generation in 0.. {
-            let release = responses.recv().await.unwrap();
-            create(
-                &test,
-                &labelled(held("mine", &format!("held-{generation}"))),
-            )
-            .await;
-            release.send(()).unwrap();
-        }
-    };
-    let report = tokio::select! {
-        report = clean_up_with_operator(&test, &cluster, None) => report,
-        () = recreate => unreachable!(),
-    };
     assert!(report.is_complete(), "{report:?}");
 }
 

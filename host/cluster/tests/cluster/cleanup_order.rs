@@ -14,9 +14,9 @@ use tokio::sync::mpsc;
 
 use crate::{
     cleanup_fixture::{
-        RBAC_DENIAL, TIMEOUT, WEBHOOK_DENIAL, clean_up_with_operator, create,
-        denying_deletion_of_config_maps, has_secret, held, labelled, owned_by, secret,
-        service_account, set_up, via_proxy,
+        RBAC_DENIAL, TIMEOUT, WEBHOOK_DENIAL, clean_up_with_operator,
+        clean_up_with_recreating_operator, create, denying_deletion_of_config_maps, has_secret,
+        held, labelled, owned_by, secret, service_account, set_up, via_proxy,
     },
     fault_proxy::ProxyAction,
     harness::{TestCluster, configmap, widget, widget_crd},
@@ -226,37 +226,17 @@ async fn late_object_is_deleted_before_the_secret() {
 async fn operator_that_recreates_its_object_is_deleted() {
     let test = TestCluster::start_plain().await;
     set_up(&test, &[service_account(), held("ns-0", "held")]).await;
-    let (hold, mut responses) = mpsc::unbounded_channel();
-    let is_operator_running = AtomicBool::new(true);
-    let cluster = via_proxy(&test, move |request| {
-        if !request.starts_with("DELETE") {
-            return ProxyAction::Forward;
-        }
-        is_operator_running.fetch_and(!request.contains("/serviceaccounts"), Ordering::Relaxed);
-        if is_operator_running.load(Ordering::Relaxed) {
-            ProxyAction::HoldResponse(hold.clone())
-        } else {
-            ProxyAction::Forward
-        }
-    })
-    .await;
     // The finalizer completes, because this Secret is not part of the run.
     create(&test, &secret()).await;
-    let recreate = async {
-        for generation in 0.. {
-            let release = responses.recv().await.unwrap();
-            create(
-                &test,
-                &labelled(held("ns-0", &format!("held-{generation}"))),
-            )
-            .await;
-            release.send(()).unwrap();
+    let is_operator_running = AtomicBool::new(true);
+    let report = clean_up_with_recreating_operator(&test, "ns-0", move |request| {
+        let is_deletion = request.starts_with("DELETE");
+        if is_deletion && request.contains("/serviceaccounts") {
+            is_operator_running.store(false, Ordering::Relaxed);
         }
-    };
-    let report = tokio::select! {
-        report = clean_up_with_operator(&test, &cluster, None) => report,
-        () = recreate => unreachable!(),
-    };
+        is_deletion && is_operator_running.load(Ordering::Relaxed)
+    })
+    .await;
     assert!(report.is_complete(), "{report:?}");
     // The last object is deleted after the operator.
     assert_eq!(report.deleted["configmaps"], 7, "{report:?}");
