@@ -1,11 +1,11 @@
 //! Groups the objects of a cleanup into batches. A kind is deleted as a whole, at the position of its oldest object:
 //! runs interleave their kinds, and a wait after each object would take hours.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::{
     inventory::Inventory,
-    listed_object::{CreationOrder, ListedObject, owners_of_finalizer_objects},
+    listed_object::{CreationOrder, ListedObject},
 };
 use crate::api::Resource;
 
@@ -34,11 +34,13 @@ impl FinalizerLocation {
 }
 
 /// Objects of one kind that are deleted together.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Batch {
     pub(super) resource: Box<Resource>,
     pub(super) finalizers: FinalizerLocation,
     pub(super) uids: HashSet<String>,
+    /// The name is empty if the kind is cluster-scoped.
+    pub(super) namespaces: BTreeSet<String>,
     pub(super) oldest: CreationOrder,
 }
 
@@ -48,9 +50,7 @@ impl Batch {
         inventory: &Inventory,
         is_selected: &dyn Fn(&Resource, &ListedObject) -> bool,
     ) -> Vec<Self> {
-        let owner_uids = owners_of_finalizer_objects(
-            inventory.objects_and_dependents().map(|(_, object)| object),
-        );
+        let owner_uids = inventory.owners_of_finalizer_objects();
         let objects = inventory
             .objects()
             .filter(|(resource, object)| is_selected(resource, object));
@@ -63,23 +63,55 @@ impl Batch {
                     resource: Box::new(resource.clone()),
                     finalizers,
                     uids: HashSet::new(),
+                    namespaces: BTreeSet::new(),
                     oldest: object.creation_order(),
                 });
             batch.oldest = batch.oldest.min(object.creation_order());
             batch.uids.insert(object.uid.clone());
+            batch.namespaces.insert(object.namespace.clone());
         }
         batches.into_values().collect()
     }
 
-    /// The batch with the highest priority is deleted first.
-    pub(super) fn priority(&self) -> (u8, CreationOrder) {
-        let rank = match self.finalizers {
-            FinalizerLocation::None => 0,
-            FinalizerLocation::OnDependents if self.may_be_operator_part() => 1,
-            FinalizerLocation::OnDependents => 2,
-            FinalizerLocation::OnRecordedObjects | FinalizerLocation::OnUnrecordedObjects => 3,
+    /// Returns the batch to delete first. With `defers_configuration`, ConfigMaps and Services are the last kinds.
+    pub(super) fn first<'a>(batches: &[&'a Self], defers_configuration: bool) -> Option<&'a Self> {
+        let is_owner = |batch: &Self| {
+            batch.finalizers == FinalizerLocation::OnDependents && !batch.may_be_operator_part()
         };
-        (rank, self.oldest)
+        let owners = batches.iter().filter(|batch| is_owner(batch));
+        let newest_owner = owners.map(|batch| batch.oldest).max();
+        let rank = |batch: &Self| match batch.finalizers {
+            FinalizerLocation::None if defers_configuration && batch.is_configuration() => 0,
+            FinalizerLocation::None => 1,
+            _ if is_owner(batch) => 3,
+            FinalizerLocation::OnDependents => 2,
+            // The finalizers of a newer owner's dependents may need this part.
+            _ if batch.may_be_operator_part() && Some(batch.oldest) < newest_owner => 3,
+            _ => 4,
+        };
+        batches
+            .iter()
+            .copied()
+            .max_by_key(|batch| (rank(batch), batch.oldest))
+    }
+
+    /// Returns whether the deletion starts a finalizer, and other finalizers are unlikely to need the batch. Its finalizers
+    /// may then need the objects that only the deletion of a CRD or a namespace removes.
+    pub(super) fn precedes_containers(&self) -> bool {
+        self.finalizers != FinalizerLocation::None && !self.is_likely_needed()
+    }
+
+    /// Returns whether this is a kind that finalizers typically need.
+    pub(super) fn is_likely_needed(&self) -> bool {
+        self.may_be_operator_part() || self.resource.is("", "configmaps")
+    }
+
+    pub(super) fn is_configuration(&self) -> bool {
+        self.resource.is("", "configmaps") || self.resource.is("", "services")
+    }
+
+    pub(super) fn extends_api_server(&self) -> bool {
+        is_admission_control(&self.resource) || is_api_service(&self.resource)
     }
 
     pub(super) fn has_finalizers(&self) -> bool {
@@ -113,6 +145,10 @@ pub(super) fn is_operator_kind(resource: &Resource) -> bool {
         (&*resource.group, &*resource.plural),
         ("apps" | "rbac.authorization.k8s.io", _) | ("", "secrets" | "serviceaccounts")
     )
+}
+
+pub(super) fn is_api_service(resource: &Resource) -> bool {
+    resource.is("apiregistration.k8s.io", "apiservices")
 }
 
 /// Webhooks and admission policies can reject the deletion of other objects.

@@ -1,7 +1,7 @@
 //! Decides which deletions must wait for finalizers.
 
 use super::{
-    batch::{Batch, is_admission_control},
+    batch::{Batch, is_admission_control, is_api_service},
     listed_object::CreationOrder,
 };
 
@@ -15,8 +15,8 @@ pub(super) enum Wait {
     Stalled,
     /// Only the parts of an operator still wait.
     Overdue,
-    /// Like [`Self::Overdue`], but the server rejects the deletion of all awaited objects. The cleanup then stops waiting
-    /// for the namespaces that only may contain finalizers.
+    /// Like [`Self::Overdue`], but the server rejects the deletion of all awaited objects. This also ends
+    /// the speculative deletion of namespaces.
     Rejected,
 }
 
@@ -40,17 +40,16 @@ impl Blockers {
     fn finalizers_allow(&self, batch: &Batch) -> bool {
         let may_cause_failure = !self.retries.is_empty() && is_admission_control(&batch.resource);
         let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
-        let may_be_needed = batch.may_be_operator_part() || batch.resource.is("", "configmaps");
         // An object of any age may block the deletion of a namespace, such as a webhook, an APIService or a pod's node.
         let may_block_container = self.oldest.is_none()
             && self.retries.is_empty()
-            && !may_be_needed
-            && !batch.resource.is("", "services");
+            && !batch.may_be_operator_part()
+            && !batch.is_configuration();
         match self.wait {
             Wait::Idle => true,
             _ if may_cause_failure => true,
             Wait::Progressing => false,
-            Wait::Stalled => may_block_container || (is_newer && !may_be_needed),
+            Wait::Stalled => may_block_container || (is_newer && !batch.is_likely_needed()),
             Wait::Overdue | Wait::Rejected => {
                 may_block_container
                     || !self.retains_for_operator(batch)
@@ -61,7 +60,7 @@ impl Blockers {
 
     fn unlisted_objects_allow(&self, batch: &Batch) -> bool {
         // A kind of an unavailable aggregated API can be listed again only after its APIService is gone.
-        let may_cause_failure = batch.resource.is("apiregistration.k8s.io", "apiservices");
+        let may_cause_failure = is_api_service(&batch.resource);
         !self.has_unlisted_objects || may_cause_failure || !self.retains_for_operator(batch)
     }
 

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::{
     batch::{Batch, FinalizerLocation, is_admission_control},
     blockers::{Blockers, Wait},
-    early_containers::{self, Reason},
+    early_containers::{EarlyDeletion, Selector},
     inventory::{Inventory, KindState},
     listed_object::{ListedObject, add_dependents},
     stage::Stage,
@@ -62,17 +62,18 @@ pub(super) struct DeletionOrder {
     used_namespaces: HashSet<String>,
     /// The UIDs of the objects whose deletion was requested.
     requested_uids: HashSet<String>,
-    /// The CRDs and namespaces that are awaited like objects with finalizers, by UID.
-    early_containers: HashMap<String, Reason>,
+    /// The CRDs and namespaces that are awaited like objects with finalizers, by UID, and whether their deletion was
+    /// [speculative](EarlyDeletion::is_speculative).
+    early_containers: HashMap<String, bool>,
     /// The UIDs of the dependents that are awaited only while they are terminating.
     uncollected_uids: HashSet<String>,
     /// How many batches of a kind were deleted since all kinds were listed.
     batch_counts: HashMap<(String, FinalizerLocation), u32>,
     has_relisted: bool,
     needs_refresh: bool,
-    /// Whether the cleanup has returned to the normal order, because a container with [`Reason::PossibleFinalizer`] may
-    /// be waiting for the retained objects.
-    ignores_possible_finalizers: bool,
+    /// Whether the cleanup has returned to the normal order, because a namespace that was deleted speculatively
+    /// may be waiting for the retained objects.
+    skips_speculative: bool,
     /// The number of awaited objects and of webhooks that may block them, and when it last changed.
     last_change: (usize, Instant),
     /// From then on, only the parts of an operator wait for finalizers.
@@ -92,7 +93,7 @@ impl DeletionOrder {
             batch_counts: HashMap::new(),
             has_relisted: false,
             needs_refresh: false,
-            ignores_possible_finalizers: false,
+            skips_speculative: false,
             last_change: (0, Instant::now()),
             soft_deadline,
         }
@@ -103,18 +104,15 @@ impl DeletionOrder {
         let pending = self.pending_batches(inventory);
         let mut blockers = self.find_blockers(inventory, &pending, now);
         if now >= self.soft_deadline || blockers.wait == Wait::Rejected {
-            self.ignores_possible_finalizers = true;
+            self.skips_speculative = true;
             blockers = self.find_blockers(inventory, &pending, now);
         }
         if blockers.wait == Wait::Idle && mem::take(&mut self.needs_refresh) {
             return Step::Refresh;
         }
         let has_pending = !pending.is_empty();
-        let allowed = pending
-            .into_iter()
-            .filter(|batch| blockers.allow_deletion_of(batch));
-        if let Some(batch) = allowed.max_by_key(Batch::priority) {
-            return self.prepare_deletion(inventory, batch, &blockers);
+        if let Some(step) = self.next_deletion(inventory, &pending, &blockers) {
+            return step;
         }
         // The later stages delete without an order, so they start only if waiting is unlikely to help.
         let may_list_later = inventory
@@ -199,54 +197,58 @@ impl DeletionOrder {
         }
     }
 
-    /// Returns the deletion of the batch, or an earlier step that may start a finalizer that needs the batch.
-    fn prepare_deletion(
+    /// Returns the deletion of the next batch, or an earlier step that may start a finalizer that needs the batch.
+    /// Returns `None` if nothing may be deleted now.
+    fn next_deletion(
         &mut self,
         inventory: &Inventory,
-        batch: Batch,
-        blockers: &Blockers,
-    ) -> Step {
-        if batch.finalizers != FinalizerLocation::None {
-            return self.start_deletion(batch);
-        }
-        if let Some(step) = self.delete_containers(Reason::DeniedDeletion, inventory, blockers) {
-            return step;
-        }
-        if !batch.may_be_operator_part() {
-            return self.start_deletion(batch);
-        }
-        if !self.has_relisted {
-            self.has_relisted = true;
-            self.batch_counts.clear();
-            return Step::Relist;
-        }
-        self.delete_containers(Reason::PossibleFinalizer, inventory, blockers)
-            .unwrap_or_else(|| self.start_deletion(batch))
-    }
-
-    fn delete_containers(
-        &mut self,
-        reason: Reason,
-        inventory: &Inventory,
+        pending: &[Batch],
         blockers: &Blockers,
     ) -> Option<Step> {
-        if reason == Reason::PossibleFinalizer && self.ignores_possible_finalizers {
-            return None;
-        }
-        // Other finalizers may need the contents.
-        if blockers.wait != Wait::Idle || blockers.has_unlisted_objects {
-            return None;
-        }
-        let batch = early_containers::next_batch(
-            reason,
+        let selector = Selector {
             inventory,
-            &self.containers,
-            &self.requested_uids,
-        )?;
-        self.early_containers
-            .extend(batch.uids.iter().map(|uid| (uid.clone(), reason)));
+            containers: &self.containers,
+            pending,
+            requested_uids: &self.requested_uids,
+            used_namespaces: &self.used_namespaces,
+            skips_speculative: self.skips_speculative,
+        };
+        let allowed: Vec<&Batch> = pending
+            .iter()
+            .filter(|batch| blockers.allow_deletion_of(batch))
+            .collect();
+        let Some(next) = Batch::first(&allowed, selector.has_speculative_namespaces()) else {
+            // A finalizer may be waiting for an object that the user may not delete.
+            let may_unblock = matches!(blockers.wait, Wait::Stalled | Wait::Overdue)
+                && !blockers.has_unlisted_objects;
+            let early = may_unblock.then(|| selector.with_denied_deletions(None))??;
+            return Some(self.start_early_deletion(early));
+        };
+        // Running finalizers, and those of unlisted objects, may need the contents of a container.
+        let may_delete_containers = blockers.wait == Wait::Idle && !blockers.has_unlisted_objects;
+        if may_delete_containers && let Some(early) = selector.with_denied_deletions(Some(next)) {
+            return Some(self.start_early_deletion(early));
+        }
+        let deletes_operator =
+            next.may_be_operator_part() && next.finalizers == FinalizerLocation::None;
+        if deletes_operator && !self.has_relisted {
+            self.has_relisted = true;
+            self.batch_counts.clear();
+            return Some(Step::Relist);
+        }
+        if may_delete_containers && let Some(early) = selector.with_possible_finalizers(next) {
+            return Some(self.start_early_deletion(early));
+        }
+        Some(self.start_deletion(next.clone()))
+    }
+
+    fn start_early_deletion(&mut self, early: EarlyDeletion) -> Step {
+        for uid in &early.batch.uids {
+            self.early_containers
+                .insert(uid.clone(), early.is_speculative);
+        }
         self.needs_refresh = true;
-        Some(self.start_deletion(batch))
+        self.start_deletion(early.batch)
     }
 
     fn start_deletion(&mut self, batch: Batch) -> Step {
@@ -310,23 +312,28 @@ impl DeletionOrder {
         inventory: &'a Inventory,
         failed: &[Batch],
     ) -> Vec<&'a ListedObject> {
-        let objects = || inventory.objects_and_dependents().map(|(_, object)| object);
+        let mut objects = inventory.listed_objects();
         let mut gone = &self.known_uids | &self.dependent_uids;
-        for object in objects() {
+        for object in &objects {
             gone.remove(&object.uid);
         }
         gone.extend(failed.iter().flat_map(|batch| batch.uids.iter().cloned()));
-        add_dependents(&mut gone, objects);
+        add_dependents(&mut gone, &objects);
         let is_collected =
             |uid: &String| gone.contains(uid) && !self.uncollected_uids.contains(uid);
-        objects()
-            .filter(|object| match self.early_containers.get(&object.uid) {
-                Some(Reason::DeniedDeletion) => true,
-                Some(Reason::PossibleFinalizer) => !self.ignores_possible_finalizers,
-                None => object.has_finalizer,
+        objects.retain(|object| {
+            (object.has_finalizer || self.is_awaited_container(object))
+                && (object.terminating || is_collected(&object.uid))
+        });
+        objects
+    }
+
+    fn is_awaited_container(&self, object: &ListedObject) -> bool {
+        self.early_containers
+            .get(&object.uid)
+            .is_some_and(|&is_speculative| {
+                !(is_speculative && self.skips_speculative) || object.contains_custom_finalizers()
             })
-            .filter(|object| object.terminating || is_collected(&object.uid))
-            .collect()
     }
 
     /// See [`GARBAGE_COLLECTOR_TIMEOUT`].

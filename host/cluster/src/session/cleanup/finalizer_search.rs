@@ -124,11 +124,10 @@ impl Cleaner {
         let contained = objects()
             .filter(|(resource, object)| self.containers.contains(resource, &object.namespace));
         run_uids.extend(contained.map(|(_, object)| object.uid.clone()));
-        add_dependents(run_uids, || objects().map(|(_, object)| object));
-        let of_run = objects()
-            .map(|(_, object)| object)
-            .filter(|object| run_uids.contains(&object.uid));
-        Arc::make_mut(&mut self.finalizer_owner_uids).extend(owners_of_finalizer_objects(of_run));
+        let mut objects: Vec<&ListedObject> = objects().map(|(_, object)| object).collect();
+        add_dependents(run_uids, &objects);
+        objects.retain(|object| run_uids.contains(&object.uid));
+        Arc::make_mut(&mut self.finalizer_owner_uids).extend(owners_of_finalizer_objects(&objects));
     }
 
     /// Returns the namespaces of the list requests for a kind.

@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::{
-    CleanupProgress, CleanupReport, LeftoverObject, RunObjects, label_search::is_transient,
-    listed_object::ListedObject, listing::Listing, stage::Stage, targets::CleanupTarget,
+    CleanupProgress, CleanupReport, LeftoverObject, RunObjects,
+    label_search::is_transient,
+    listed_object::{ListedObject, owners_of_finalizer_objects},
+    listing::Listing,
+    stage::Stage,
+    targets::CleanupTarget,
 };
 use crate::{
     access::{load_objects::Containers, run_id::RUN_LABEL},
@@ -191,6 +195,17 @@ impl Inventory {
         &self,
     ) -> impl Iterator<Item = (&Resource, &ListedObject)> {
         self.objects().chain(self.dependents())
+    }
+
+    /// Like [`Self::objects_and_dependents`], without the kinds.
+    pub(super) fn listed_objects(&self) -> Vec<&ListedObject> {
+        self.objects_and_dependents()
+            .map(|(_, object)| object)
+            .collect()
+    }
+
+    pub(super) fn owners_of_finalizer_objects(&self) -> HashSet<String> {
+        owners_of_finalizer_objects(&self.listed_objects())
     }
 
     /// Returns the kinds that could not be listed, although the run has such objects outside its `containers`.

@@ -64,6 +64,20 @@ impl ListedObject {
         !self.owner_uids.is_empty() && self.owner_uids.iter().all(|uid| uids.contains(uid))
     }
 
+    /// Returns whether the namespace controller has reported objects with custom finalizers in this namespace. Only the
+    /// message of its condition names the finalizers.
+    pub(super) fn contains_custom_finalizers(&self) -> bool {
+        let reason = self.inspected_reason.as_deref().unwrap_or_default();
+        let Some((_, rest)) = reason.split_once("has finalizers remaining: ") else {
+            return false;
+        };
+        let entries = rest.split(';').next().unwrap_or_default();
+        entries.split(',').any(|entry| {
+            let finalizer = entry.trim_start().split(' ').next().unwrap_or_default();
+            !is_builtin_finalizer(finalizer)
+        })
+    }
+
     pub(super) fn creation_order(&self) -> CreationOrder {
         (
             self.creation_second,
@@ -74,13 +88,10 @@ impl ListedObject {
 }
 
 /// Adds the objects that the garbage collector deletes after those in `uids`, directly or indirectly.
-pub(super) fn add_dependents<'a, I>(uids: &mut HashSet<String>, objects: impl Fn() -> I)
-where
-    I: Iterator<Item = &'a ListedObject>,
-{
+pub(super) fn add_dependents(uids: &mut HashSet<String>, objects: &[&ListedObject]) {
     loop {
         let count = uids.len();
-        for object in objects() {
+        for object in objects {
             if object.is_owned_only_by(uids) {
                 uids.insert(object.uid.clone());
             }
@@ -93,11 +104,11 @@ where
 
 /// Returns the UIDs of the direct and indirect owners of the objects with finalizers. A controller would recreate an
 /// object whose owner still exists.
-pub(super) fn owners_of_finalizer_objects<'a>(
-    objects: impl Iterator<Item = &'a ListedObject>,
-) -> HashSet<String> {
-    let by_uid: HashMap<&String, &ListedObject> =
-        objects.map(|object| (&object.uid, object)).collect();
+pub(super) fn owners_of_finalizer_objects(objects: &[&ListedObject]) -> HashSet<String> {
+    let by_uid: HashMap<&String, &ListedObject> = objects
+        .iter()
+        .map(|&object| (&object.uid, object))
+        .collect();
     let mut pending: Vec<&ListedObject> = by_uid
         .values()
         .copied()
@@ -116,19 +127,19 @@ pub(super) fn owners_of_finalizer_objects<'a>(
 
 /// Kubernetes' own finalizers need no object of the run. Some, such as that of a PersistentVolumeClaim, even wait for
 /// the deletion of older objects.
+fn is_builtin_finalizer(finalizer: &str) -> bool {
+    let domain = finalizer.split('/').next().unwrap_or_default();
+    let mut parts = domain.rsplit('.');
+    matches!(
+        (parts.next(), parts.next()),
+        (Some("io"), Some("k8s" | "kubernetes")) | (Some("orphan" | "foregroundDeletion"), None)
+    )
+}
+
 fn has_custom_finalizer(metadata: &Value) -> bool {
-    let is_builtin = |finalizer: &str| {
-        let domain = finalizer.split('/').next().unwrap_or_default();
-        let mut parts = domain.rsplit('.');
-        matches!(
-            (parts.next(), parts.next()),
-            (Some("io"), Some("k8s" | "kubernetes"))
-                | (Some("orphan" | "foregroundDeletion"), None)
-        )
-    };
     !array_items(&metadata["finalizers"])
         .filter_map(Value::as_str)
-        .all(is_builtin)
+        .all(is_builtin_finalizer)
 }
 
 fn deletion_status(metadata: &Value) -> String {

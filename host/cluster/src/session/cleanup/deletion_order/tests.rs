@@ -6,6 +6,9 @@ use crate::{
     session::cleanup::{listing::Listing, targets::CleanupTarget},
 };
 
+mod inaccessible_objects;
+
+const CRDS: &str = "customresourcedefinitions.apiextensions.k8s.io";
 const API_SERVICES: &str = "apiservices.apiregistration.k8s.io";
 
 fn listing<'a>(inventory: &'a mut Inventory, plural: &str) -> &'a mut Listing {
@@ -61,6 +64,32 @@ fn deleted_kinds(
 
 fn object(metadata: &Value) -> ListedObject {
     ListedObject::new(&"r1".parse().unwrap(), metadata)
+}
+
+/// Returns the metadata of an object with a finalizer.
+fn held(name: &str, namespace: &str) -> Value {
+    json!({"name": name, "namespace": namespace, "finalizers": ["example.io/a"]})
+}
+
+/// Adds an object whose UID is its name. Newer objects have a higher `position`.
+fn add(inventory: &mut Inventory, kind: &str, mut metadata: Value, position: u32) {
+    metadata["uid"] = metadata["name"].clone();
+    metadata["resourceVersion"] = position.to_string().into();
+    let object = object(&metadata);
+    listing(inventory, kind)
+        .owned
+        .insert(object.name.clone(), object);
+}
+
+fn add_dependent_of(inventory: &mut Inventory, owner: &str) {
+    let mut dependent = held("child", "existing");
+    dependent["ownerReferences"] = json!([{"uid": owner}]);
+    listing(inventory, "children").dependents = vec![object(&dependent)];
+}
+
+fn deny_deletion(inventory: &mut Inventory, name: &str) {
+    let denial = ApiFailure::new(Code::Forbidden, format!("cannot delete resource {name}"));
+    kind(inventory, name).set_batch_result(Err(denial));
 }
 
 #[test]
@@ -145,7 +174,6 @@ fn objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
 
 #[test]
 fn crds_precede_an_early_namespace_with_a_part_of_the_operator() {
-    const CRDS: &str = "customresourcedefinitions.apiextensions.k8s.io";
     let mut inventory = inventory_of(&[
         CRDS,
         "namespaces",
@@ -169,21 +197,101 @@ fn crds_precede_an_early_namespace_with_a_part_of_the_operator() {
 }
 
 #[test]
-fn namespace_of_a_denied_deletion_precedes_a_newer_config_map() {
-    let mut inventory = inventory_of(&["namespaces", "configmaps"]);
-    let widgets = kind(&mut inventory, "widgets");
-    let widget =
-        object(&json!({"uid": "held", "namespace": "namespaces", "finalizers": ["example.io/a"]}));
-    widgets.listing.owned.insert("held".to_owned(), widget);
+fn crd_of_a_denied_deletion_is_deleted_if_another_finalizer_stalls() {
+    let mut inventory = Inventory::default();
+    add(&mut inventory, CRDS, json!({"name": "widgets"}), 0);
+    add(&mut inventory, "providers", held("in-use", "existing"), 1);
+    add(&mut inventory, "widgets", held("user", "existing"), 2);
+    let mut containers = Containers::default();
+    containers.definitions.insert("widgets".to_owned());
+    let start = Instant::now();
+    let mut order = DeletionOrder::new(Arc::new(containers), start + 10 * STALL_TIMEOUT);
+    assert!(matches!(
+        order.next_step(&inventory, start),
+        Step::Delete(_)
+    ));
+    deny_deletion(&mut inventory, "widgets");
+    assert!(matches!(
+        order.next_step(&inventory, start),
+        Step::Delete(_)
+    ));
+    let providers = &mut listing(&mut inventory, "providers").owned;
+    providers.get_mut("in-use").unwrap().terminating = true;
+
+    assert!(deleted_kinds(&mut order, &mut inventory, start).is_empty());
+    let now = start + STALL_TIMEOUT;
+    assert_eq!(deleted_kinds(&mut order, &mut inventory, now), [CRDS]);
+}
+
+#[test]
+fn secret_with_a_finalizer_follows_only_a_newer_owner() {
+    for (position, first) in [(0, "widgets"), (2, "secrets")] {
+        let mut inventory = Inventory::default();
+        add(
+            &mut inventory,
+            "secrets",
+            held("credentials", "existing"),
+            position,
+        );
+        add(&mut inventory, "widgets", json!({"name": "owner"}), 1);
+        add_dependent_of(&mut inventory, "owner");
+        let now = Instant::now();
+        let mut order = DeletionOrder::new(Arc::default(), now + STALL_TIMEOUT);
+        assert_eq!(deleted_kinds(&mut order, &mut inventory, now)[0], first);
+    }
+}
+
+#[test]
+fn namespace_that_cannot_be_searched_keeps_its_place_if_nothing_is_outside() {
+    const WEBHOOKS: &str = "validatingwebhookconfigurations.admissionregistration.k8s.io";
+    let mut inventory = inventory_of(&["namespaces", WEBHOOKS]);
+    for (position, kind) in [(2, "secrets"), (3, "pods")] {
+        let metadata = json!({"name": kind, "namespace": "namespaces"});
+        add(&mut inventory, kind, metadata, position);
+    }
+    inventory.unsearched_containers = run_namespace();
     let now = Instant::now();
     let mut order = DeletionOrder::new(Arc::new(run_namespace()), now + STALL_TIMEOUT);
-    assert!(matches!(order.next_step(&inventory, now), Step::Delete(_)));
-    let denial = ApiFailure::new(Code::Forbidden, "cannot delete resource widgets");
-    kind(&mut inventory, "widgets").set_batch_result(Err(denial));
     assert_eq!(
         deleted_kinds(&mut order, &mut inventory, now),
-        ["namespaces"]
+        ["pods", "secrets", WEBHOOKS]
     );
+}
+
+#[test]
+fn secret_is_retained_after_half_of_the_timeout_for_a_crd_or_a_reported_finalizer() {
+    let condition = |finalizers| {
+        format!("Some content in the namespace has finalizers remaining: {finalizers}; terminating")
+    };
+    let builtin = "kubernetes.io/pvc-protection in 1 resource instances";
+    let both = format!("{builtin}, example.io/a in 2 resource instances");
+    for (container, reason, is_retained) in [
+        (CRDS, None, true),
+        ("namespaces", None, false),
+        ("namespaces", Some(condition(builtin)), false),
+        ("namespaces", Some(condition(&both)), true),
+    ] {
+        let mut inventory = inventory_of(&[container, "secrets"]);
+        let mut containers = Containers::default();
+        containers.add(&kind(&mut inventory, container).target.resource, container);
+        inventory.unsearched_containers = containers.clone();
+        let start = Instant::now();
+        let soft_deadline = start + STALL_TIMEOUT;
+        let mut order = DeletionOrder::new(Arc::new(containers), soft_deadline);
+        assert!(matches!(order.next_step(&inventory, start), Step::Relist));
+        assert!(matches!(
+            order.next_step(&inventory, start),
+            Step::Delete(_)
+        ));
+        let object = listing(&mut inventory, container)
+            .owned
+            .get_mut(container)
+            .unwrap();
+        object.terminating = true;
+        object.inspected_reason.clone_from(&reason);
+        let deleted = deleted_kinds(&mut order, &mut inventory, soft_deadline);
+        assert_eq!(deleted.is_empty(), is_retained, "{container}, {reason:?}");
+    }
 }
 
 #[test]
