@@ -15,7 +15,7 @@ use crate::{
         secret, set_up, via_proxy,
     },
     fault_proxy::ProxyAction,
-    harness::{TestCluster, configmap},
+    harness::{TestCluster, configmap, widget, widget_crd},
 };
 
 /// For cleanups that are expected to time out.
@@ -147,6 +147,21 @@ async fn kind_in_a_namespace_that_is_already_gone_retains_nothing() {
     }
     let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;
     let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+    assert!(report.is_complete(), "{report:?}");
+}
+
+#[tokio::test]
+async fn kind_that_cannot_be_listed_is_no_leftover_after_its_crd_is_gone() {
+    let test = TestCluster::start_plain().await;
+    let grants = "create:*.*@ns-0 create:customresourcedefinitions.apiextensions.k8s.io";
+    let session = test.session("r1", grants);
+    session.create(&widget_crd().to_string()).await.unwrap();
+    session
+        .create(&widget("ns-0", "w").to_string())
+        .await
+        .unwrap();
+    let cluster = failing_lists(&test, "/widgets", || ProxyAction::Forbid).await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
     assert!(report.is_complete(), "{report:?}");
 }
 

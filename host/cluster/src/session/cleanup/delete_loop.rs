@@ -388,7 +388,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                 unfinished.push(target);
             }
         }
-        self.inventory.forget_objects_in_deleted_namespaces();
+        self.inventory.forget_objects_in_deleted_containers();
         self.report_progress().await;
         unfinished
     }

@@ -230,21 +230,27 @@ impl Inventory {
         })
     }
 
-    /// The permission to list a kind may be deleted with a namespace, so that no listing shows that its objects are gone.
-    pub(super) fn forget_objects_in_deleted_namespaces(&mut self) {
-        let Some(namespaces) = self.kinds.get("namespaces") else {
-            return;
+    /// If a kind cannot be listed, only the deletion of its CRD or namespace shows that its objects are gone. The
+    /// permission to list it may even be deleted with the namespace.
+    pub(super) fn forget_objects_in_deleted_containers(&mut self) {
+        let deleted = |kind: &str| {
+            let state = self.kinds.get(kind);
+            state.map(|state| state.deleted.clone()).unwrap_or_default()
         };
-        let deleted = namespaces.deleted.clone();
-        for state in self
-            .kinds
-            .values_mut()
-            .filter(|state| state.error.is_some())
-        {
+        let namespaces = deleted("namespaces");
+        let definitions = deleted("customresourcedefinitions.apiextensions.k8s.io");
+        for (name, state) in &mut self.kinds {
+            if state.error.is_none() {
+                continue;
+            }
+            if definitions.contains(name) {
+                state.update(Listing::default());
+                state.error = None;
+            }
             let gone = state
                 .listing
                 .owned
-                .extract_if(.., |_, object| deleted.contains(&object.namespace));
+                .extract_if(.., |_, object| namespaces.contains(&object.namespace));
             state.deleted.extend(gone.map(|(name, _)| name));
         }
     }
