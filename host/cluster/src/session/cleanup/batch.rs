@@ -73,15 +73,22 @@ impl Batch {
         batches.into_values().collect()
     }
 
-    /// Returns the batch to delete first. With `defers_configuration`, ConfigMaps and Services are the last kinds.
-    pub(super) fn first<'a>(batches: &[&'a Self], defers_configuration: bool) -> Option<&'a Self> {
+    /// Returns the batch to delete first. With `defers_config_maps_and_services`, ConfigMaps and Services are the last kinds.
+    pub(super) fn first<'a>(
+        batches: &[&'a Self],
+        defers_config_maps_and_services: bool,
+    ) -> Option<&'a Self> {
         let is_owner = |batch: &Self| {
             batch.finalizers == FinalizerLocation::OnDependents && !batch.may_be_operator_part()
         };
         let owners = batches.iter().filter(|batch| is_owner(batch));
         let newest_owner = owners.map(|batch| batch.oldest).max();
         let rank = |batch: &Self| match batch.finalizers {
-            FinalizerLocation::None if defers_configuration && batch.is_configuration() => 0,
+            FinalizerLocation::None
+                if defers_config_maps_and_services && batch.is_config_map_or_service() =>
+            {
+                0
+            }
             FinalizerLocation::None => 1,
             _ if is_owner(batch) => 3,
             FinalizerLocation::OnDependents => 2,
@@ -106,7 +113,7 @@ impl Batch {
         self.may_be_operator_part() || self.resource.is("", "configmaps")
     }
 
-    pub(super) fn is_configuration(&self) -> bool {
+    pub(super) fn is_config_map_or_service(&self) -> bool {
         self.resource.is("", "configmaps") || self.resource.is("", "services")
     }
 

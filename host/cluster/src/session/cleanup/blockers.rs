@@ -41,14 +41,14 @@ impl Blockers {
         let may_cause_failure = !self.retries.is_empty() && is_admission_control(&batch.resource);
         let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
         // An object of any age may block the deletion of a namespace, such as a webhook, an APIService or a pod's node.
-        let may_block_container = self.oldest.is_none()
-            && self.retries.is_empty()
-            && !batch.may_be_operator_part()
-            && !batch.is_configuration();
+        let may_block_container =
+            self.oldest.is_none() && self.retries.is_empty() && !batch.is_likely_needed();
         match self.wait {
             Wait::Idle => true,
             _ if may_cause_failure => true,
             Wait::Progressing => false,
+            // An older Service may belong to the operator.
+            Wait::Stalled if batch.resource.is("", "services") => is_newer,
             Wait::Stalled => may_block_container || (is_newer && !batch.is_likely_needed()),
             Wait::Overdue | Wait::Rejected => {
                 may_block_container

@@ -219,8 +219,7 @@ impl DeletionOrder {
             .collect();
         let Some(next) = Batch::first(&allowed, selector.has_speculative_namespaces()) else {
             // A finalizer may be waiting for an object that the user may not delete.
-            let may_unblock = matches!(blockers.wait, Wait::Stalled | Wait::Overdue)
-                && !blockers.has_unlisted_objects;
+            let may_unblock = blockers.wait == Wait::Overdue && !blockers.has_unlisted_objects;
             let early = may_unblock.then(|| selector.with_denied_deletions(None))??;
             return Some(self.start_early_deletion(early));
         };
@@ -322,18 +321,20 @@ impl DeletionOrder {
         let is_collected =
             |uid: &String| gone.contains(uid) && !self.uncollected_uids.contains(uid);
         objects.retain(|object| {
-            (object.has_finalizer || self.is_awaited_container(object))
-                && (object.terminating || is_collected(&object.uid))
+            self.may_run_finalizers(object) && (object.terminating || is_collected(&object.uid))
         });
         objects
     }
 
-    fn is_awaited_container(&self, object: &ListedObject) -> bool {
-        self.early_containers
-            .get(&object.uid)
-            .is_some_and(|&is_speculative| {
-                !(is_speculative && self.skips_speculative) || object.contains_custom_finalizers()
-            })
+    fn may_run_finalizers(&self, object: &ListedObject) -> bool {
+        match self.early_containers.get(&object.uid) {
+            None => object.has_finalizer,
+            // If the server rejects the deletion of the namespace, a retained object may be the cause.
+            Some(&is_speculative) if is_speculative && self.skips_speculative => {
+                object.terminating && (object.has_finalizer || object.contains_custom_finalizers())
+            }
+            Some(_) => true,
+        }
     }
 
     /// See [`GARBAGE_COLLECTOR_TIMEOUT`].

@@ -97,22 +97,25 @@ impl Selector<'_> {
 
     /// Deleting a namespace early protects only the objects outside of it.
     fn select_speculative(&self, namespaces: &BTreeSet<String>, next: &Batch) -> Option<Batch> {
-        if self.skips_speculative || namespaces.is_empty() {
+        // A known finalizer may need objects in the namespace that cannot be listed.
+        let starts_finalizers = next.finalizers != FinalizerLocation::None;
+        if self.skips_speculative || starts_finalizers || namespaces.is_empty() {
             return None;
         }
         let mut unused = namespaces.clone();
         unused.retain(|name| !self.used_namespaces.contains(name));
-        if let Some(batch) = self.select(Stage::Namespaces, &unused) {
-            return Some(batch);
-        }
-        if next.finalizers != FinalizerLocation::None {
-            return None;
-        }
         let without_operator = namespaces - &self.operator_namespaces();
-        if !next.namespaces.is_subset(&without_operator)
-            && let Some(batch) = self.select(Stage::Namespaces, &without_operator)
-        {
-            return Some(batch);
+        let mut config_maps_and_services = self
+            .pending
+            .iter()
+            .filter(|batch| batch.is_config_map_or_service());
+        let without_needed = &without_operator - &namespaces_of(&mut config_maps_and_services);
+        for group in [&unused, &without_needed, &without_operator] {
+            if !next.namespaces.is_subset(group)
+                && let Some(batch) = self.select(Stage::Namespaces, group)
+            {
+                return Some(batch);
+            }
         }
         // Until its parts are due, the operator may have to finalize the dependents of the deleted objects.
         let is_operator_due =

@@ -197,9 +197,10 @@ fn crds_precede_an_early_namespace_with_a_part_of_the_operator() {
 }
 
 #[test]
-fn crd_of_a_denied_deletion_is_deleted_if_another_finalizer_stalls() {
+fn crd_of_a_denied_deletion_is_deleted_once_another_finalizer_is_overdue() {
     let mut inventory = Inventory::default();
     add(&mut inventory, CRDS, json!({"name": "widgets"}), 0);
+    add(&mut inventory, "secrets", json!({"name": "credentials"}), 0);
     add(&mut inventory, "providers", held("in-use", "existing"), 1);
     add(&mut inventory, "widgets", held("user", "existing"), 2);
     let mut containers = Containers::default();
@@ -218,9 +219,92 @@ fn crd_of_a_denied_deletion_is_deleted_if_another_finalizer_stalls() {
     let providers = &mut listing(&mut inventory, "providers").owned;
     providers.get_mut("in-use").unwrap().terminating = true;
 
-    assert!(deleted_kinds(&mut order, &mut inventory, start).is_empty());
-    let now = start + STALL_TIMEOUT;
+    for now in [start, start + STALL_TIMEOUT] {
+        assert!(deleted_kinds(&mut order, &mut inventory, now).is_empty());
+    }
+    let now = start + 10 * STALL_TIMEOUT;
     assert_eq!(deleted_kinds(&mut order, &mut inventory, now), [CRDS]);
+}
+
+#[test]
+fn known_finalizer_precedes_a_namespace_that_cannot_be_searched() {
+    let mut inventory = inventory_of(&["namespaces"]);
+    add(&mut inventory, "configmaps", held("known", "existing"), 1);
+    inventory.unsearched_containers = run_namespace();
+    let now = Instant::now();
+    let mut order = DeletionOrder::new(Arc::new(run_namespace()), now + STALL_TIMEOUT);
+    assert_eq!(
+        deleted_kinds(&mut order, &mut inventory, now),
+        ["configmaps"]
+    );
+}
+
+#[test]
+fn namespace_without_config_maps_precedes_those_of_another_namespace() {
+    let mut inventory = Inventory::default();
+    for (namespace, kind) in [("a", "pods"), ("b", "configmaps")] {
+        add(&mut inventory, "namespaces", json!({"name": namespace}), 0);
+        add(
+            &mut inventory,
+            kind,
+            json!({"name": kind, "namespace": namespace}),
+            1,
+        );
+        inventory
+            .unsearched_containers
+            .namespaces
+            .insert(namespace.to_owned());
+    }
+    let containers = Arc::new(inventory.unsearched_containers.clone());
+    let now = Instant::now();
+    let mut order = DeletionOrder::new(containers, now + STALL_TIMEOUT);
+    assert!(matches!(order.next_step(&inventory, now), Step::Delete(_)));
+    listing(&mut inventory, "pods").owned.clear();
+    let step = order.next_step(&inventory, now);
+    assert!(
+        matches!(&step, Step::Delete(batch) if batch.uids == ["a".to_owned()].into()),
+        "{step:?}"
+    );
+}
+
+#[test]
+fn namespace_with_a_finalizer_releases_the_objects_that_may_block_it() {
+    for (is_rejected, expected) in [(true, &["secrets", "services"][..]), (false, &["services"])] {
+        let mut inventory = Inventory::default();
+        add(&mut inventory, "namespaces", held("namespaces", ""), 0);
+        add(
+            &mut inventory,
+            "services",
+            json!({"name": "inside", "namespace": "namespaces"}),
+            1,
+        );
+        add(&mut inventory, "secrets", json!({"name": "outside"}), 2);
+        let start = Instant::now();
+        let soft_deadline = start + 10 * STALL_TIMEOUT;
+        let mut order = DeletionOrder::new(Arc::new(run_namespace()), soft_deadline);
+        assert!(matches!(order.next_step(&inventory, start), Step::Relist));
+        assert!(matches!(
+            order.next_step(&inventory, start),
+            Step::Delete(_)
+        ));
+        let namespaces = kind(&mut inventory, "namespaces");
+        if is_rejected {
+            namespaces
+                .set_batch_result(Err(ApiFailure::new(Code::Forbidden, "denied by a policy")));
+        } else {
+            namespaces
+                .listing
+                .owned
+                .get_mut("namespaces")
+                .unwrap()
+                .terminating = true;
+        }
+        assert!(deleted_kinds(&mut order, &mut inventory, start).is_empty());
+        assert_eq!(
+            deleted_kinds(&mut order, &mut inventory, soft_deadline),
+            expected
+        );
+    }
 }
 
 #[test]

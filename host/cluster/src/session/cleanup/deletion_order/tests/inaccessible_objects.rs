@@ -1,5 +1,5 @@
-//! A widget has a finalizer that only the deletion of its CRD or namespace can complete. In every combination of
-//! circumstances, that deletion precedes the one of the object that the finalizer needs.
+//! A widget has a finalizer that only the deletion of its CRD or namespace can complete. That deletion precedes
+//! the one of the object that the finalizer needs, unless another finalizer makes the order ambiguous.
 
 use super::*;
 
@@ -65,14 +65,16 @@ impl Scenario {
                 && self.container == Container::Namespace(Some(ROLES))
                 && self.obstacle != Obstacle::DeniedDeletion;
         }
-        let has_contents = match self.container {
+        let may_have_contents = match self.container {
             Container::Crd => false,
-            Container::Namespace(other) => other.is_some() || self.obstacle == Obstacle::Recreation,
+            Container::Namespace(other) => {
+                other.is_some() || self.obstacle != Obstacle::DeniedDeletion
+            }
         };
         let is_due_before_widget = self.is_needed_newer
             && self.needed_finalizers == FinalizerLocation::OnUnrecordedObjects
             && self.obstacle != Obstacle::DeniedList;
-        has_contents
+        may_have_contents
             || is_due_before_widget
             || !matches!(self.needed_kind, "secrets" | "configmaps")
     }
