@@ -101,6 +101,28 @@ async fn permission_to_list_may_be_deleted_with_the_namespace() {
 }
 
 #[tokio::test]
+async fn permission_to_list_may_be_deleted_after_the_kind() {
+    let test = TestCluster::start_plain().await;
+    let objects = set_up(&test, &[secret(), configmap("ns-0", "plain")]).await;
+    // The Secret stands in for a RoleBinding, because the simulator has no RBAC.
+    let may_list = AtomicBool::new(true);
+    let cluster = via_proxy(&test, move |request| {
+        if request.starts_with("DELETE") && request.contains("/secrets") {
+            may_list.store(false, Ordering::Relaxed);
+        }
+        if request.contains("/configmaps") && !may_list.load(Ordering::Relaxed) {
+            ProxyAction::Forbid
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
+}
+
+#[tokio::test]
 async fn denied_deletion_of_the_namespace_retains_the_secret_only_for_a_known_finalizer() {
     let check = async |object, is_retained: bool| {
         let test = TestCluster::start_plain().await;

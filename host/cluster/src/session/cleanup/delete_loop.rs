@@ -21,7 +21,7 @@ use crate::{
         run_id::RunId,
         run_start::{RunStart, StartEvidence},
     },
-    api::Cluster,
+    api::{Cluster, Code},
 };
 
 /// How long the kinds that cannot be listed may delay the deletion of the other kinds.
@@ -331,9 +331,19 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     .is_some_and(|recorded| state.target.is_only_in_run_namespaces(recorded));
             !(state.is_clean() && is_final)
         });
+        let recorded = self.cleaner.recorded.as_deref();
+        let may_be_creating = recorded.is_none_or(RunObjects::has_pending_creations);
+        let verified = self.inventory.targets(|state| {
+            !may_be_creating && state.is_clean() && state.target.labelled_in.is_empty()
+        });
         if Instant::now() < self.cleaner.deadline {
             self.repeat(Pass::DeleteAll, targets, self.cleaner.deadline)
                 .await;
+        }
+        // The run's own RoleBinding may have granted the permission to list these kinds.
+        for target in verified {
+            let KindState { listing, error, .. } = self.inventory.add(target);
+            error.take_if(|error| error.code == Code::Forbidden && listing.owned.is_empty());
         }
     }
 
