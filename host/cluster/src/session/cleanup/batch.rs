@@ -102,15 +102,15 @@ impl Batch {
             .max_by_key(|batch| (rank(batch), batch.oldest))
     }
 
-    /// Returns whether the deletion starts a finalizer, and other finalizers are unlikely to need the batch. Its finalizers
-    /// may then need the objects that only the deletion of a CRD or a namespace removes.
+    /// The finalizers that this deletion starts may need the contents of a CRD or a namespace. For a part of an operator,
+    /// the opposite is more likely.
     pub(super) fn precedes_containers(&self) -> bool {
-        self.finalizers != FinalizerLocation::None && !self.is_likely_needed()
+        self.finalizers != FinalizerLocation::None && !self.may_be_operator_part()
     }
 
-    /// Returns whether this is a kind that finalizers typically need.
-    pub(super) fn is_likely_needed(&self) -> bool {
-        self.may_be_operator_part() || self.resource.is("", "configmaps")
+    /// A pod on a node without a kubelet terminates only after the node is deleted.
+    pub(super) fn may_block_namespace(&self) -> bool {
+        self.extends_api_server() || self.resource.is("", "nodes")
     }
 
     pub(super) fn is_config_map_or_service(&self) -> bool {

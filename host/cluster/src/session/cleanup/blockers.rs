@@ -40,18 +40,19 @@ impl Blockers {
     fn finalizers_allow(&self, batch: &Batch) -> bool {
         let may_cause_failure = !self.retries.is_empty() && is_admission_control(&batch.resource);
         let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
-        // An object of any age may block the deletion of a namespace, such as a webhook, an APIService or a pod's node.
-        let may_block_container =
-            self.oldest.is_none() && self.retries.is_empty() && !batch.is_likely_needed();
+        let may_be_needed = batch.may_be_operator_part() || batch.resource.is("", "configmaps");
+        // The age of the objects in a CRD or a namespace may be unknown.
+        let awaits_only_containers = self.oldest.is_none() && self.retries.is_empty();
         match self.wait {
             Wait::Idle => true,
             _ if may_cause_failure => true,
             Wait::Progressing => false,
-            // An older Service may belong to the operator.
-            Wait::Stalled if batch.resource.is("", "services") => is_newer,
-            Wait::Stalled => may_block_container || (is_newer && !batch.is_likely_needed()),
+            Wait::Stalled if awaits_only_containers => {
+                batch.may_block_namespace() || batch.affects_other_users()
+            }
+            Wait::Stalled => is_newer && !may_be_needed,
             Wait::Overdue | Wait::Rejected => {
-                may_block_container
+                (awaits_only_containers && !batch.may_be_operator_part())
                     || !self.retains_for_operator(batch)
                     || (is_newer && batch.is_workload())
             }

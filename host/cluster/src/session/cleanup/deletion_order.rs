@@ -210,7 +210,6 @@ impl DeletionOrder {
             containers: &self.containers,
             pending,
             requested_uids: &self.requested_uids,
-            used_namespaces: &self.used_namespaces,
             skips_speculative: self.skips_speculative,
         };
         let allowed: Vec<&Batch> = pending

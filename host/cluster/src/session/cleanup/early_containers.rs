@@ -28,8 +28,6 @@ pub(super) struct Selector<'a> {
     /// The batches whose deletion was not yet requested.
     pub(super) pending: &'a [Batch],
     pub(super) requested_uids: &'a HashSet<String>,
-    /// The namespaces in which any listing had objects.
-    pub(super) used_namespaces: &'a HashSet<String>,
     /// Whether speculative deletions have ended.
     pub(super) skips_speculative: bool,
 }
@@ -102,20 +100,12 @@ impl Selector<'_> {
         if self.skips_speculative || starts_finalizers || namespaces.is_empty() {
             return None;
         }
-        let mut unused = namespaces.clone();
-        unused.retain(|name| !self.used_namespaces.contains(name));
+        // They go together, because any of them may contain an unknown operator that the others need.
         let without_operator = namespaces - &self.operator_namespaces();
-        let mut config_maps_and_services = self
-            .pending
-            .iter()
-            .filter(|batch| batch.is_config_map_or_service());
-        let without_needed = &without_operator - &namespaces_of(&mut config_maps_and_services);
-        for group in [&unused, &without_needed, &without_operator] {
-            if !next.namespaces.is_subset(group)
-                && let Some(batch) = self.select(Stage::Namespaces, group)
-            {
-                return Some(batch);
-            }
+        if !next.namespaces.is_subset(&without_operator)
+            && let Some(batch) = self.select(Stage::Namespaces, &without_operator)
+        {
+            return Some(batch);
         }
         // Until its parts are due, the operator may have to finalize the dependents of the deleted objects.
         let is_operator_due =

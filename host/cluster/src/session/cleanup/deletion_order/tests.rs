@@ -141,6 +141,7 @@ fn objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
     let soft_deadline = start + 10 * STALL_TIMEOUT;
     for is_namespace_stuck in [false, true] {
         let mut inventory = inventory_of(&[
+            "issuers",
             "nodes",
             API_SERVICES,
             "namespaces",
@@ -167,7 +168,7 @@ fn objects_that_may_block_an_early_namespace_are_deleted_after_a_stall() {
         }
         assert_eq!(
             deleted_kinds(&mut order, &mut inventory, now),
-            ["secrets", "configmaps", "services"]
+            ["secrets", "configmaps", "services", "issuers"]
         );
     }
 }
@@ -240,41 +241,42 @@ fn known_finalizer_precedes_a_namespace_that_cannot_be_searched() {
 }
 
 #[test]
-fn namespace_without_config_maps_precedes_those_of_another_namespace() {
+fn namespaces_that_cannot_be_searched_are_deleted_together() {
     let mut inventory = Inventory::default();
-    for (namespace, kind) in [("a", "pods"), ("b", "configmaps")] {
-        add(&mut inventory, "namespaces", json!({"name": namespace}), 0);
-        add(
-            &mut inventory,
-            kind,
-            json!({"name": kind, "namespace": namespace}),
-            1,
-        );
+    for name in ["a", "b"] {
+        add(&mut inventory, "namespaces", json!({"name": name}), 0);
         inventory
             .unsearched_containers
             .namespaces
-            .insert(namespace.to_owned());
+            .insert(name.to_owned());
     }
+    add(
+        &mut inventory,
+        "configmaps",
+        json!({"name": "inside", "namespace": "b"}),
+        1,
+    );
+    add(&mut inventory, "services", json!({"name": "outside"}), 2);
     let containers = Arc::new(inventory.unsearched_containers.clone());
     let now = Instant::now();
-    let mut order = DeletionOrder::new(containers, now + STALL_TIMEOUT);
-    assert!(matches!(order.next_step(&inventory, now), Step::Delete(_)));
-    listing(&mut inventory, "pods").owned.clear();
-    let step = order.next_step(&inventory, now);
+    let step = DeletionOrder::new(containers, now + STALL_TIMEOUT).next_step(&inventory, now);
     assert!(
-        matches!(&step, Step::Delete(batch) if batch.uids == ["a".to_owned()].into()),
+        matches!(&step, Step::Delete(batch) if batch.uids == ["a", "b"].map(str::to_owned).into()),
         "{step:?}"
     );
 }
 
 #[test]
 fn namespace_with_a_finalizer_releases_the_objects_that_may_block_it() {
-    for (is_rejected, expected) in [(true, &["secrets", "services"][..]), (false, &["services"])] {
+    for (is_rejected, expected) in [
+        (true, &["secrets", "configmaps"][..]),
+        (false, &["configmaps"]),
+    ] {
         let mut inventory = Inventory::default();
         add(&mut inventory, "namespaces", held("namespaces", ""), 0);
         add(
             &mut inventory,
-            "services",
+            "configmaps",
             json!({"name": "inside", "namespace": "namespaces"}),
             1,
         );

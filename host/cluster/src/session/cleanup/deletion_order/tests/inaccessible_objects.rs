@@ -74,9 +74,7 @@ impl Scenario {
         let is_due_before_widget = self.is_needed_newer
             && self.needed_finalizers == FinalizerLocation::OnUnrecordedObjects
             && self.obstacle != Obstacle::DeniedList;
-        may_have_contents
-            || is_due_before_widget
-            || !matches!(self.needed_kind, "secrets" | "configmaps")
+        may_have_contents || is_due_before_widget || self.needed_kind != "secrets"
     }
 
     fn set_up(self) -> (Inventory, Containers) {
@@ -149,13 +147,9 @@ impl Scenario {
 
 #[test]
 fn container_precedes_the_object_that_its_finalizer_needs() {
-    let unsafe_scenarios: Vec<Scenario> = Scenario::all()
-        .into_iter()
-        .filter(|scenario| !scenario.is_ambiguous() && !scenario.is_order_safe())
-        .collect();
-    assert!(
-        unsafe_scenarios.is_empty(),
-        "{}: {unsafe_scenarios:#?}",
-        unsafe_scenarios.len()
-    );
+    let mut scenarios = Scenario::all();
+    scenarios.retain(|scenario| !scenario.is_ambiguous());
+    assert_eq!(scenarios.len(), 105);
+    scenarios.retain(|scenario| !scenario.is_order_safe());
+    assert!(scenarios.is_empty(), "{scenarios:#?}");
 }
