@@ -73,10 +73,11 @@ impl Batch {
         batches.into_values().collect()
     }
 
-    /// Returns the batch to delete first. With `defers_config_maps_and_services`, ConfigMaps and Services are the last kinds.
+    /// Returns the batch to delete first. `namespace_may_go_early` moves pods before that namespace, whose deletion may not
+    /// shorten their grace period, and moves ConfigMaps and Services after it.
     pub(super) fn first<'a>(
         batches: &[&'a Self],
-        defers_config_maps_and_services: bool,
+        namespace_may_go_early: bool,
     ) -> Option<&'a Self> {
         let is_owner = |batch: &Self| {
             batch.finalizers == FinalizerLocation::OnDependents && !batch.may_be_operator_part()
@@ -84,17 +85,15 @@ impl Batch {
         let owners = batches.iter().filter(|batch| is_owner(batch));
         let newest_owner = owners.map(|batch| batch.oldest).max();
         let rank = |batch: &Self| match batch.finalizers {
-            FinalizerLocation::None
-                if defers_config_maps_and_services && batch.is_config_map_or_service() =>
-            {
-                0
-            }
+            FinalizerLocation::None if !namespace_may_go_early => 1,
+            FinalizerLocation::None if batch.is_config_map_or_service() => 0,
+            FinalizerLocation::None if batch.resource.is("", "pods") => 2,
             FinalizerLocation::None => 1,
-            _ if is_owner(batch) => 3,
-            FinalizerLocation::OnDependents => 2,
+            _ if is_owner(batch) => 4,
+            FinalizerLocation::OnDependents => 3,
             // The finalizers of a newer owner's dependents may need this part.
-            _ if batch.may_be_operator_part() && Some(batch.oldest) < newest_owner => 3,
-            _ => 4,
+            _ if batch.may_be_operator_part() && Some(batch.oldest) < newest_owner => 4,
+            _ => 5,
         };
         batches
             .iter()
@@ -113,7 +112,7 @@ impl Batch {
         self.extends_api_server() || self.resource.is("", "nodes")
     }
 
-    pub(super) fn is_config_map_or_service(&self) -> bool {
+    fn is_config_map_or_service(&self) -> bool {
         self.resource.is("", "configmaps") || self.resource.is("", "services")
     }
 

@@ -241,6 +241,25 @@ fn known_finalizer_precedes_a_namespace_that_cannot_be_searched() {
 }
 
 #[test]
+fn pods_precede_a_namespace_that_cannot_be_searched() {
+    let mut inventory = inventory_of(&["namespaces"]);
+    add(
+        &mut inventory,
+        "pods",
+        json!({"name": "inside", "namespace": "namespaces"}),
+        1,
+    );
+    add(&mut inventory, "leases", json!({"name": "outside"}), 2);
+    inventory.unsearched_containers = run_namespace();
+    let now = Instant::now();
+    let mut order = DeletionOrder::new(Arc::new(run_namespace()), now + STALL_TIMEOUT);
+    assert_eq!(
+        deleted_kinds(&mut order, &mut inventory, now),
+        ["pods", "namespaces"]
+    );
+}
+
+#[test]
 fn namespaces_that_cannot_be_searched_are_deleted_together() {
     let mut inventory = Inventory::default();
     for name in ["a", "b"] {
