@@ -68,7 +68,7 @@ impl Inspector {
             affected.extend(self.affected_of_kind(&groups).await);
         }
         affected.extend(self.dependents(&affected).await);
-        affected.sort();
+        affected.sort_unstable();
         let mut seen = BTreeSet::new();
         affected.retain(|object| {
             let (resource, namespace) = (object.resource.clone(), object.namespace.clone());
