@@ -117,7 +117,7 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
         .assert_stderr_contains(&["forbidden"]);
     tenant(&["cleanup", "--run=elsewhere"])
         .assert_exit_code(7)
-        .assert_stderr_contains(&["select another with --namespace"]);
+        .assert_stderr_contains(&["name each of them with --namespace"]);
 
     // A namespace that the server has refused to create is no leftover.
     let denied = tenant(&["run", "--plugin=pod_startup_latency", "--yes"]).text();
@@ -126,4 +126,26 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
         "{denied}"
     );
     assert!(!denied.contains("the cleanup failed"), "{denied}");
+
+    // The run may have created a namespace, or objects that the tenant cannot list.
+    for (resource, flags) in [("namespaces", &[][..]), ("secrets", &["-n", "default"])] {
+        let name = json!({"name": format!("create-{resource}")});
+        let rules = json!([{"apiGroups": [""], "resources": [resource], "verbs": ["create"]}]);
+        create(
+            &format!("{rbac}/clusterroles"),
+            json!({"metadata": name, "rules": rules}),
+        );
+        let role = json!({"kind": "ClusterRole", "name": name["name"]});
+        let binding = json!({"metadata": name, "roleRef": role, "subjects": subjects});
+        create(&format!("{rbac}/clusterrolebindings"), binding);
+        eventually("the binding takes effect", || {
+            create(
+                "/api/v1/namespaces/default/configmaps",
+                json!({"metadata": metadata("own")}),
+            );
+            let output = tenant(&[&["cleanup", "--run=own"], flags].concat());
+            let output = output.assert_stderr_contains(&["deleted 1 configmap"]);
+            (output.code == Some(7)).then_some(()).ok_or(output.stderr)
+        });
+    }
 }

@@ -1,9 +1,11 @@
 //! `kperf-host cleanup`: deletes the leftover objects of a run that was killed, used `--keep`, or failed to clean up.
 
-use std::time::Duration;
+use std::{slice, time::Duration};
 
+use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::RunId;
+use kperf_cluster::{RunId, session::cleanup::may_create};
+use tokio::time::Instant;
 
 use crate::{
     cli::{
@@ -28,6 +30,9 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .map(str::parse::<RunId>)
         .transpose()
         .or_exit(Exit::Usage)?;
+    if args.list && args.namespace.len() > 1 {
+        return Err(Exit::Usage.with_error(anyhow!("--list accepts only one --namespace")));
+    }
     let ClusterConnection {
         cluster,
         runtime,
@@ -37,21 +42,25 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let Some(id) = id else {
         return runtime.block_on(list::run(cluster, args, context_namespace, live));
     };
-    let delete = |namespace| {
+    let delete = |namespaces: &[String]| {
         runtime.block_on(leftovers::delete(
             cluster,
             &id,
-            namespace,
+            namespaces,
             args.timeout,
             live,
         ))
     };
-    let mut outcome = delete(args.namespace.as_deref());
-    if outcome.is_forbidden && !outcome.found_any {
-        live.print_message(&format!("run {id}: not permitted to search the whole cluster, so only namespace {context_namespace} is searched; select another with --namespace"));
-        outcome = delete(Some(context_namespace));
-        // The objects may be in another namespace.
-        outcome.has_leftovers |= !outcome.found_any;
+    let mut outcome = delete(&args.namespace);
+    if outcome.is_forbidden && outcome.found_any {
+        live.print_message(&format!("run {id}: not permitted to search the whole cluster; to delete the objects in existing namespaces, name each of them with --namespace"));
+    } else if outcome.is_forbidden {
+        outcome = delete(slice::from_ref(context_namespace));
+        live.print_message(&format!("run {id}: not permitted to search the whole cluster, so only namespace {context_namespace} was searched; if the run used others, name each of them with --namespace"));
+        // The objects may be in another namespace, or in one that the run created.
+        let deadline = Instant::now() + args.timeout;
+        outcome.has_leftovers |= !outcome.found_any
+            || runtime.block_on(may_create(cluster, "", "namespaces", "", deadline));
     }
     if outcome.has_leftovers {
         return Ok(Exit::Leftovers);
@@ -77,10 +86,10 @@ pub struct CleanupArgs {
     pub run: Option<String>,
     /// Delete or list only the objects in this namespace.
     ///
-    /// This needs no permission outside the namespace. If the cluster-wide search is forbidden, the namespace of the
-    /// context is used.
+    /// This needs no permission outside the namespace. With --run, repeat the flag for each namespace of the run. If the
+    /// cluster-wide search is forbidden, the namespace of the context is used.
     #[arg(long, short, value_name = "NAME", value_parser = super::namespace_flag::parse_namespace)]
-    pub namespace: Option<String>,
+    pub namespace: Vec<String>,
     /// List the runs that have leftover objects, without deleting anything.
     ///
     /// Each line shows the run ID, the age, and the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`),

@@ -433,8 +433,14 @@ impl<'a> Execution<'a> {
             scopes.insert(0, None);
         }
         for scope in scopes {
-            let deletion =
-                leftovers::delete(cluster, &run, scope, request.cleanup.timeout, self.live);
+            let namespace = scope.map(str::to_owned);
+            let deletion = leftovers::delete(
+                cluster,
+                &run,
+                namespace.as_slice(),
+                request.cleanup.timeout,
+                self.live,
+            );
             if runtime.block_on(deletion).has_leftovers {
                 return Err(cleanup_failed(&id));
             }

@@ -1,6 +1,6 @@
 //! The cleanup stage: deletes what a run created, and reports leftovers.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use kperf_cluster::{
     RunId,
@@ -140,12 +140,22 @@ impl Run {
         )
     }
 
-    pub(super) fn cleanup_command(&self, namespace: Option<&str>) -> String {
-        cleanup_command(&self.id, namespace, Some(&self.job.target))
+    pub(super) fn cleanup_command(&self, namespaces: Option<BTreeSet<String>>) -> String {
+        cleanup_command(&self.id, namespaces, Some(&self.job.target))
+    }
+
+    /// Like [`Self::cleanup_command`], if it is unknown where the objects are.
+    pub(super) fn default_cleanup_command(&self) -> String {
+        let namespace = self.job.setup.existing_namespace();
+        self.cleanup_command(namespace.map(|name| {
+            let mut namespaces = BTreeSet::new();
+            namespaces.insert(name.to_owned());
+            namespaces
+        }))
     }
 
     fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
-        let command = self.cleanup_command(self.job.setup.existing_namespace());
+        let command = self.default_cleanup_command();
         CleanupOutcome::leftovers(format!("cannot clean up: {error}; run {command} to retry"))
     }
 }
@@ -163,7 +173,7 @@ fn delete_objects(
     if objects.is_empty() || is_rejected {
         return Ok(CleanupOutcome::default());
     }
-    let cleanup_command = run.cleanup_command(objects.only_namespace());
+    let cleanup_command = run.cleanup_command(objects.confining_namespaces());
     let run = session.run();
     signals::set_cleanup_command(run.as_str(), &cleanup_command);
     if options.keep {
@@ -238,15 +248,17 @@ fn format_progress(progress: &CleanupProgress) -> String {
     }
 }
 
-/// Formats the command that deletes the objects of a run, which are all in `namespace` if there is one.
+/// Formats the command that deletes the objects of a run, which are all in `namespaces` if those are known.
 /// A runner does not know how the user selected the target.
 pub fn cleanup_command(
     run: impl fmt::Display,
-    namespace: Option<&str>,
+    namespaces: Option<BTreeSet<String>>,
     target: Option<&TargetChoice>,
 ) -> String {
     let mut flags = vec![kperf_text::flag("--run", run)];
-    flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
+    for namespace in &namespaces.unwrap_or_default() {
+        flags.push(kperf_text::flag("--namespace", namespace.as_str()));
+    }
     flags.extend(target.into_iter().flat_map(TargetChoice::kubeconfig_flags));
     format!("`kperf-host cleanup {}`", flags.join(" "))
 }

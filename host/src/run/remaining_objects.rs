@@ -47,7 +47,7 @@ impl Run {
         if objects.is_deletion_requested {
             return add_missing(objects, cleanup.load_object_count, report);
         }
-        let command = self.cleanup_command(objects.only_namespace());
+        let command = self.cleanup_command(objects.confining_namespaces());
         let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
             return add_created(&command, objects, Subject::Run, report);
         };
@@ -76,7 +76,7 @@ impl Run {
         if self.label_value().is_some() && runners_may_leave_objects(objects) {
             live.print_message(&format!(
                 "the runners may have left objects behind; run {} to delete them",
-                self.cleanup_command(self.job.setup.existing_namespace())
+                self.default_cleanup_command()
             ));
         }
     }
@@ -90,7 +90,7 @@ impl Run {
                 && !objects.labelled.is_empty()
                 && !objects.is_deletion_requested
             {
-                let command = cleanup_command(run, objects.only_namespace(), None);
+                let command = cleanup_command(run, objects.confining_namespaces(), None);
                 add_created(&command, objects, Subject::Runner, report);
             }
         }

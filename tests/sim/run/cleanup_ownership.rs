@@ -16,7 +16,7 @@ use kperf_tests::{
 };
 use serde_json::{Value, json};
 
-fn with_simulator(test: impl FnOnce(ClusterCli<'_>, &Client)) {
+pub(super) fn with_simulator(test: impl FnOnce(ClusterCli<'_>, &Client)) {
     let kperf = kperf!();
     let server = kperf.start_sim(&[
         "--objects",

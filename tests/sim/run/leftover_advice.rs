@@ -4,7 +4,9 @@ use std::path::Path;
 
 use kperf_control_plane::Client;
 use kperf_tests::{ClusterCli, eventually, kperf, report_assertions::finding};
+use serde_json::json;
 
+use super::cleanup_ownership::with_simulator;
 use crate::relations::access_reviews::ReviewProxy;
 
 const CREATES: &str = "version: 1
@@ -140,4 +142,25 @@ specs:
     let command = "run load.yaml --runners=2 --local --namespace=default --kubeconfig";
     let arguments = Vec::from_iter(command.split(' ').chain([sim.kubeconfig()]));
     let _ = kperf.run(&arguments).assert_exit_code(7);
+}
+
+#[test]
+fn printed_command_names_every_existing_namespace_of_the_run() {
+    with_simulator(|cli, _| {
+        let setup = ["default", "kube-system"].map(|namespace| {
+            let metadata = json!({"name": "kept", "namespace": namespace});
+            json!({"manifest": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}})
+        });
+        let specs = json!([{"total": 1, "requests": [{"request": {"path": "/version"}}]}]);
+        let profile = json!({"version": 1, "setup": setup, "specs": specs});
+        cli.kperf.write("p.yaml", &profile.to_string());
+        let report = cli.run_json("run p.yaml --namespace default --keep");
+        let id = report["run_id"].as_str().unwrap();
+        let command = format!("cleanup --run {id} --namespace default --namespace kube-system");
+        let advice = finding(&report, "cleanup/kept").unwrap();
+        assert!(advice.contains(&command), "{advice}");
+        cli.run(&command)
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["deleted 2 configmaps"]);
+    });
 }

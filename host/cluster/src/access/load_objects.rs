@@ -217,15 +217,13 @@ impl LoadObjects {
         recorded.map(String::as_str).chain(of_runners)
     }
 
-    /// Returns whether neither this process nor a runner creates objects outside the namespace.
-    pub(crate) fn is_confined_to(&self, namespace: &str) -> bool {
-        self.labelled.len() < MAX_RESOURCES && self.namespaces().all(|name| name == namespace)
-    }
-
-    /// Returns the namespace if all labelled objects are in the same one.
-    pub fn only_namespace(&self) -> Option<&str> {
-        let first = self.namespaces().next()?;
-        (!first.is_empty() && self.is_confined_to(first)).then_some(first)
+    /// Returns the namespaces of all labelled objects, or `None` if the objects may be anywhere in the cluster.
+    pub fn confining_namespaces(&self) -> Option<BTreeSet<String>> {
+        let mut namespaces = BTreeSet::new();
+        for name in self.namespaces() {
+            namespaces.insert(name.to_owned());
+        }
+        (self.labelled.len() < MAX_RESOURCES && !namespaces.contains("")).then_some(namespaces)
     }
 }
 

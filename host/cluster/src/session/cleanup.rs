@@ -45,6 +45,7 @@ use crate::{
 pub use crate::session::run_objects::RunObjects;
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
+pub use existing_namespace::may_create;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};
@@ -125,11 +126,11 @@ pub async fn clean_up(
         wait_for_pending_creations(timeout).await;
     }
     let mut recorded = recorded.cloned();
-    let search = match &mut recorded {
+    let unsearched = match &mut recorded {
         Some(objects) => {
             existing_namespace::add_labelled_kinds(cluster, run, objects, deadline).await
         }
-        None => Ok(Vec::new()),
+        None => existing_namespace::Unsearched::default(),
     };
     let targets = match targets::find(cluster, recorded.as_ref(), deadline).await {
         Ok(targets) => targets,
@@ -144,11 +145,7 @@ pub async fn clean_up(
     };
     let sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline, progress);
     let mut report = sweep.run(targets).await;
-    match search {
-        Ok(notes) => report.notes.extend(notes),
-        Err(failure) => report.errors.push(format!(
-            "cannot search the namespace for objects of the run: {failure}"
-        )),
-    }
+    report.notes.extend(unsearched.notes);
+    report.errors.extend(unsearched.errors);
     report
 }

@@ -23,14 +23,20 @@ pub struct RunObjects {
     kinds: Vec<(Arc<Resource>, BTreeSet<String>)>,
     /// The names of the kinds of which the server has accepted a creation.
     created_kinds: BTreeSet<String>,
+    /// The collections in which the server has accepted a creation, as in [`collection_key`].
+    accepted_collections: BTreeSet<String>,
+    /// Likewise for a rejected creation.
+    rejected_collections: BTreeSet<String>,
     /// Namespaces that the run requested, with their UIDs once the server has created them.
     namespaces: BTreeMap<String, Option<String>>,
     /// Number of create requests without a response, per object. The server may still be executing them.
     pending_creations: BTreeMap<CreationKey, u32>,
     /// Objects that the server has created. If `None`, the run owns every new object with its label.
     created: Option<Arc<RequestTimings>>,
-    /// A namespace that the run uses but did not create. In it, the run also owns the labelled objects of its loads.
-    existing_namespace: Option<String>,
+    /// The namespaces that the run uses but did not create. In them, the run also owns the labelled objects of its loads.
+    existing_namespaces: BTreeSet<String>,
+    /// Whether nothing is known about the run except `existing_namespaces`.
+    has_only_namespaces: bool,
     /// Whether an update by a load may have removed the run label from an object in `created`.
     may_lose_label: bool,
     /// Loads bypass the session, and record only their collections.
@@ -44,6 +50,10 @@ type CreationKey = (String, String, String);
 
 fn creation_key(resource: &Resource, namespace: &str, name: &str) -> CreationKey {
     (resource.to_string(), namespace.to_owned(), name.to_owned())
+}
+
+fn collection_key(resource: &Resource, namespace: &str) -> String {
+    format!("{namespace}/{resource}")
 }
 
 impl RunObjects {
@@ -83,10 +93,13 @@ impl RunObjects {
         }
     }
 
-    /// For a run without a record: the objects with the run label in one namespace.
-    pub fn in_namespace(namespace: &str) -> Self {
+    /// For a run without a record: the objects with the run label in these namespaces.
+    pub fn in_namespaces(namespaces: &[String]) -> Self {
+        let mut existing_namespaces = BTreeSet::new();
+        existing_namespaces.extend(namespaces.iter().cloned());
         Self {
-            existing_namespace: Some(namespace.to_owned()),
+            existing_namespaces,
+            has_only_namespaces: true,
             may_lose_label: true,
             loads: LoadObjects {
                 is_deletion_requested: true,
@@ -125,32 +138,41 @@ impl RunObjects {
     }
 
     pub(crate) fn expect_unlabelled_updates(&mut self, existing_namespace: Option<&str>) {
-        self.existing_namespace = existing_namespace.map(str::to_owned);
+        self.existing_namespaces
+            .extend(existing_namespace.map(str::to_owned));
         self.may_lose_label = true;
     }
 
-    pub fn existing_namespace(&self) -> Option<&str> {
-        self.existing_namespace.as_deref()
+    pub(crate) fn existing_namespaces(&self) -> &BTreeSet<String> {
+        &self.existing_namespaces
     }
 
-    /// Returns the namespace if the run did not create it, and every recorded object is in it.
-    pub fn only_namespace(&self) -> Option<&str> {
-        let only = match self.existing_namespace() {
-            existing if !self.includes_loads() => existing?,
-            Some(existing) => self.loads.is_confined_to(existing).then_some(existing)?,
-            None => self.loads.only_namespace()?,
-        };
-        self.kinds
-            .iter()
-            .flat_map(|(_, namespaces)| namespaces)
-            .all(|namespace| namespace == only)
-            .then_some(only)
+    pub(crate) fn has_only_namespaces(&self) -> bool {
+        self.has_only_namespaces
+    }
+
+    /// Returns the namespaces of all objects, or `None` if the run also has namespaces or other cluster-scoped objects.
+    pub fn confining_namespaces(&self) -> Option<BTreeSet<String>> {
+        let mut namespaces = self.existing_namespaces.clone();
+        if self.includes_loads() {
+            namespaces.extend(self.loads.confining_namespaces()?);
+        }
+        if namespaces.is_empty() {
+            return None;
+        }
+        for (resource, recorded) in &self.kinds {
+            let used = recorded
+                .iter()
+                .filter(|name| !self.was_rejected(resource, name));
+            namespaces.extend(used.cloned());
+        }
+        (!namespaces.contains("")).then_some(namespaces)
     }
 
     /// Returns the namespaces in which the loads create the kind, apart from the namespaces that the cleanup empties anyway.
     pub(crate) fn load_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
         let is_emptied =
-            |name| self.created_namespace(name) || self.existing_namespace() == Some(name);
+            |name| self.created_namespace(name) || self.existing_namespaces.contains(name);
         (self.loads.namespaces())
             .filter(|name| {
                 resource.namespaced && !is_emptied(name) && self.loads.covers(resource, name)
@@ -239,6 +261,12 @@ impl RunObjects {
         if is_created && !self.created_kinds.contains(&key.0) {
             self.created_kinds.insert(key.0.clone());
         }
+        let collections = if is_created {
+            &mut self.accepted_collections
+        } else {
+            &mut self.rejected_collections
+        };
+        collections.insert(collection_key(resource, namespace));
         if let Some(count) = self.pending_creations.get_mut(&key) {
             *count -= 1;
             if *count == 0 {
@@ -259,8 +287,17 @@ impl RunObjects {
             || (self.loads.is_deletion_requested && self.loads.namespaces().any(is_from_load))
     }
 
+    /// Returns whether the server has rejected every object of this kind that the session requested in the namespace.
+    pub(crate) fn was_rejected(&self, resource: &Resource, namespace: &str) -> bool {
+        let (key, name) = (collection_key(resource, namespace), resource.to_string());
+        let mut pending = self.pending_creations.keys();
+        self.rejected_collections.contains(&key)
+            && !self.accepted_collections.contains(&key)
+            && !pending.any(|(kind, pending_in, _)| *kind == name && pending_in == namespace)
+    }
+
     pub fn is_empty(&self) -> bool {
-        self.kinds.is_empty() && self.existing_namespace.is_none() && !self.includes_loads()
+        self.kinds.is_empty() && self.existing_namespaces.is_empty() && !self.includes_loads()
     }
 
     /// Returns false if the server rejected every object that the session requested.
@@ -340,7 +377,7 @@ impl RunObjects {
                     .contains_key(&creation_key(resource, namespace, name))
         };
         self.owns_all_in(namespace)
-            || self.existing_namespace() == Some(namespace)
+            || self.existing_namespaces.contains(namespace)
             || self.creation_ns(resource, metadata).is_some()
             || (self.loads.is_deletion_requested && self.may_be_from_load(resource, metadata))
             || is_pending(name)

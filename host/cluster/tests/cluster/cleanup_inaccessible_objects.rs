@@ -5,7 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster, session::cleanup::clean_up};
+use kperf_cluster::{
+    access::load_objects::LoadObjects,
+    api::Cluster,
+    session::cleanup::{RunObjects, clean_up},
+};
+use kperf_engine::StopSignal;
 use serde_json::json;
 
 use crate::{
@@ -15,7 +20,7 @@ use crate::{
         secret, set_up, via_proxy,
     },
     fault_proxy::ProxyAction,
-    harness::{TestCluster, configmap, widget, widget_crd},
+    harness::{TestCluster, configmap, session_on, widget, widget_crd},
 };
 
 /// For cleanups that are expected to time out.
@@ -229,6 +234,63 @@ async fn kind_that_the_run_failed_to_create_retains_nothing() {
     let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;
     let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
     assert!(!has_secret(&test).await, "{report:?}");
+}
+
+#[tokio::test]
+async fn rejected_creation_does_not_prevent_the_cleanup_of_other_namespaces() {
+    let test = TestCluster::start_plain().await;
+    let cluster = via_proxy(&test, |request| {
+        let is_denied = [
+            "/namespaces/default/",
+            "/v1/configmaps",
+            "/persistentvolumes",
+        ];
+        if is_denied.iter().any(|path| request.contains(path)) {
+            ProxyAction::Forbid
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let grants = "create:configmaps create:persistentvolumes";
+    let session = session_on(&cluster, "r1", grants, StopSignal::new());
+    session
+        .create(&configmap("ns-0", "a").to_string())
+        .await
+        .unwrap();
+    let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "c"}});
+    for denied in [configmap("default", "b"), volume] {
+        session.create(&denied.to_string()).await.unwrap_err();
+    }
+    assert_eq!(session.objects().kinds().count(), 2);
+    let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
+}
+
+#[tokio::test]
+async fn cleanup_of_several_namespaces_has_one_order() {
+    let test = TestCluster::start_plain().await;
+    create(&test, &labelled(secret())).await;
+    create(&test, &labelled(held("default", "held"))).await;
+    let scope = RunObjects::in_namespaces(&["ns-0".to_owned(), "default".to_owned()]);
+    let report = clean_up_with_operator(&test, &test.cluster, Some(&scope)).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(
+        json!(report.deleted),
+        json!({"configmaps": 1, "secrets": 1})
+    );
+}
+
+#[tokio::test]
+async fn cleanup_of_a_namespace_names_the_custom_kinds_that_it_cannot_list() {
+    let test = TestCluster::start_plain().await;
+    create(&test, &widget_crd()).await;
+    let cluster = failing_lists(&test, "/widgets", || ProxyAction::Forbid).await;
+    let scope = RunObjects::in_namespaces(&["ns-0".to_owned()]);
+    let report = clean_up_with_operator(&test, &cluster, Some(&scope)).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert!(report.notes[0].contains("widgets.example.io"), "{report:?}");
 }
 
 #[tokio::test]

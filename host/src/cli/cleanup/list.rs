@@ -75,7 +75,7 @@ pub(super) async fn run(
             .map_err(|error| anyhow!("cannot discover the server's API resources: {error}"))
             .or_exit(Exit::Target)
     };
-    let mut namespace = args.namespace.as_deref().unwrap_or_default();
+    let mut namespace = args.namespace.first().map_or("", String::as_str);
     let mut found = find(namespace).await?;
     let namespaces_failure = found.failures.get("namespaces");
     if found.runs.is_empty()

@@ -24,10 +24,7 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         active.cleanup_guard = Some(if run.target.in_process_server() {
             CleanupGuard::without_warning()
         } else {
-            CleanupGuard::for_run(
-                &run.id,
-                run.cleanup_command(run.job.setup.existing_namespace()),
-            )
+            CleanupGuard::for_run(&run.id, run.default_cleanup_command())
         });
     }
     if has_setup {

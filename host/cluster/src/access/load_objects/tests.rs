@@ -46,7 +46,10 @@ fn version_that_created_an_object_is_recorded() {
 fn record_is_bounded() {
     let mut objects = LoadObjects::default();
     objects.add_labelled(&created("/api/v1/namespaces/a/pods"), true);
-    assert_eq!(objects.only_namespace(), Some("a"));
+    assert_eq!(
+        objects.confining_namespaces(),
+        Some(["a".to_owned()].into())
+    );
     for index in 0..1000 {
         objects.add_labelled(&created(&format!("/api/v1/namespaces/n{index}/pods")), true);
         objects.add_labelled(&created(&format!("/api/v1/r{index}")), true);

@@ -1,7 +1,7 @@
 //! Finds the kinds that the loads of a run created in an existing namespace. Loads bypass the session, so only the run
 //! label identifies their objects.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use serde_json::Value;
@@ -16,7 +16,10 @@ use super::{
 use crate::{
     access::{rbac_preflight::review_access, run_id::RunId},
     api::{ApiFailure, Cluster, Code, Resource, Scope, retry_idempotent},
+    server_metrics::is_extension_group,
 };
+
+const MAX_KIND_NAMES_BYTES: usize = 200;
 
 enum SearchResult {
     Clean,
@@ -27,21 +30,90 @@ enum SearchResult {
     Forbidden(ApiFailure),
 }
 
-/// Adds the kinds with labelled objects to `objects`. Returns notes on the kinds that could not be searched.
+/// The kinds that could not be searched, as messages for the report.
+#[derive(Default)]
+pub(super) struct Unsearched {
+    pub(super) notes: BTreeSet<String>,
+    pub(super) errors: BTreeSet<String>,
+}
+
+/// Adds the kinds with labelled objects to `objects`.
 pub(super) async fn add_labelled_kinds(
     cluster: &Cluster,
     run: &RunId,
     objects: &mut RunObjects,
     deadline: Instant,
-) -> Result<Vec<String>, ApiFailure> {
-    let Some(namespace) = objects.existing_namespace().map(str::to_owned) else {
-        return Ok(Vec::new());
-    };
+) -> Unsearched {
+    let mut unsearched = Unsearched::default();
+    for namespace in &objects.existing_namespaces().clone() {
+        let scope = Scope::namespace(namespace).labels(run.selector());
+        match search_namespace(cluster, scope, deadline).await {
+            Ok(results) => add_results(results, namespace, objects, &mut unsearched),
+            Err(failure) => {
+                let error =
+                    format!("cannot search the namespace for objects of the run: {failure}");
+                unsearched.errors.insert(error);
+            }
+        }
+    }
+    unsearched
+}
+
+fn add_results(
+    results: Vec<(Resource, SearchResult)>,
+    namespace: &str,
+    objects: &mut RunObjects,
+    unsearched: &mut Unsearched,
+) {
+    // Without a record, the run may have objects of any kind.
+    let is_kind_unknown = objects.has_only_namespaces();
+    let (mut forbidden_count, mut custom_kinds) = (0, String::new());
+    for (resource, result) in results {
+        match result {
+            SearchResult::Clean => {}
+            SearchResult::NeedsCleanup => objects.add(&Arc::new(resource), namespace),
+            SearchResult::Unlistable => {
+                // The Events of a load have no run label, so a list would not find them either.
+                let messages = if is_kind_unknown && resource.plural != "events" {
+                    &mut unsearched.errors
+                } else {
+                    &mut unsearched.notes
+                };
+                messages.insert(format!(
+                    "{resource}: cannot check for objects of the run without the permission to list them in {namespace}"
+                ));
+            }
+            SearchResult::Forbidden(_) => {
+                forbidden_count += 1;
+                if is_extension_group(&resource.group) && custom_kinds.len() < MAX_KIND_NAMES_BYTES
+                {
+                    custom_kinds += if custom_kinds.is_empty() {
+                        ", including "
+                    } else {
+                        ", "
+                    };
+                    custom_kinds += &resource.to_string();
+                }
+            }
+        }
+    }
+    if is_kind_unknown && forbidden_count > 0 {
+        unsearched.notes.insert(format!(
+            "did not search {} in {namespace} that you may neither list nor create{custom_kinds}",
+            kperf_text::count(forbidden_count, "kind"),
+        ));
+    }
+}
+
+async fn search_namespace(
+    cluster: &Cluster,
+    scope: Scope,
+    deadline: Instant,
+) -> Result<Vec<(Resource, SearchResult)>, ApiFailure> {
     let stop = kperf_engine::StopSignal::new();
     let discovery = retry_idempotent(&stop, || deletable_resources(cluster, deadline));
     let mut resources = with_deadline(deadline, discovery).await?;
     resources.retain(|resource| resource.namespaced);
-    let scope = Scope::namespace(&namespace).labels(run.selector());
     let searches = map_concurrently(resources, |resource| {
         let (cluster, scope) = (cluster.clone(), scope.clone());
         async move {
@@ -58,18 +130,26 @@ pub(super) async fn add_labelled_kinds(
     {
         return Err(failure);
     }
-    let mut notes = Vec::new();
-    for result in results {
-        match result {
-            (_, SearchResult::Clean | SearchResult::Forbidden(_)) => {}
-            (resource, SearchResult::NeedsCleanup) => objects.add(&Arc::new(resource), &namespace),
-            (resource, SearchResult::Unlistable) => notes.push(format!(
-                "{resource}: cannot check for objects of the run without the permission to list them in {namespace}"
-            )),
-        }
-    }
-    notes.sort();
-    Ok(notes)
+    Ok(results)
+}
+
+/// Returns whether the user is allowed to create a kind. The namespace is empty for a cluster-scoped kind.
+pub async fn may_create(
+    cluster: &Cluster,
+    group: &str,
+    plural: &str,
+    namespace: &str,
+    deadline: Instant,
+) -> bool {
+    let attributes = ResourceAttributes {
+        verb: Some("create".to_owned()),
+        group: Some(group.to_owned()),
+        resource: Some(plural.to_owned()),
+        namespace: Some(namespace.to_owned()),
+        ..ResourceAttributes::default()
+    };
+    let review = with_deadline(deadline, review_access(cluster, attributes));
+    review.await.unwrap_or_default()
 }
 
 async fn search(
@@ -84,16 +164,18 @@ async fn search(
         // The cleanup retries, and reports an error that persists.
         Err(failure) if is_transient(&failure) => SearchResult::NeedsCleanup,
         Err(failure) if failure.code == Code::Forbidden => {
-            let attributes = ResourceAttributes {
-                verb: Some("create".to_owned()),
-                group: Some(resource.group.clone()),
-                resource: Some(resource.plural.clone()),
-                namespace: Some(scope.namespace.clone()),
-                ..ResourceAttributes::default()
-            };
-            match with_deadline(deadline, review_access(cluster, attributes)).await {
-                Ok(true) => SearchResult::Unlistable,
-                _ => SearchResult::Forbidden(failure),
+            if may_create(
+                cluster,
+                &resource.group,
+                &resource.plural,
+                &scope.namespace,
+                deadline,
+            )
+            .await
+            {
+                SearchResult::Unlistable
+            } else {
+                SearchResult::Forbidden(failure)
             }
         }
         _ => SearchResult::Clean,

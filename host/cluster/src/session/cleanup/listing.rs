@@ -151,6 +151,8 @@ impl Cleaner {
             self.list_by_namespace(target, namespaces, recorded).await
         } else if is_namespaces && recorded.namespaces().next().is_some() {
             self.get_namespaces(resource, recorded).await
+        } else if recorded.was_rejected(resource, "") {
+            Ok(Listing::default())
         } else {
             Err(forbidden)
         }
@@ -174,6 +176,9 @@ impl Cleaner {
             };
             match listed {
                 Err(failure) if failure.code == Code::NotFound => {}
+                Err(failure)
+                    if failure.code == Code::Forbidden
+                        && recorded.was_rejected(resource, namespace) => {}
                 // The permissions in a namespace are deleted with it. This must not hide the objects in other namespaces.
                 Err(failure)
                     if failure.code == Code::Forbidden
