@@ -144,7 +144,11 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
                 json!({"metadata": metadata("own")}),
             );
             let output = tenant(&[&["cleanup", "--run=own"], flags].concat());
-            let output = output.assert_stderr_contains(&["deleted 1 configmap"]);
+            assert!(
+                output.stderr.contains("deleted 1 configmap"),
+                "{}",
+                output.stderr
+            );
             (output.code == Some(7)).then_some(()).ok_or(output.stderr)
         });
     }

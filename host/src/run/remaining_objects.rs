@@ -76,7 +76,7 @@ impl Run {
         if self.label_value().is_some() && runners_may_leave_objects(objects) {
             live.print_message(&format!(
                 "the runners may have left objects behind; run {} to delete them",
-                self.default_cleanup_command()
+                self.cleanup_command(objects.confining_namespaces())
             ));
         }
     }

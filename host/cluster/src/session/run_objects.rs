@@ -154,7 +154,7 @@ impl RunObjects {
     /// Returns the namespaces of all objects, or `None` if the run also has namespaces or other cluster-scoped objects.
     pub fn confining_namespaces(&self) -> Option<BTreeSet<String>> {
         let mut namespaces = self.existing_namespaces.clone();
-        if self.includes_loads() {
+        if self.includes_loads() || !(namespaces.is_empty() || self.loads.labelled.is_empty()) {
             namespaces.extend(self.loads.confining_namespaces()?);
         }
         if namespaces.is_empty() {

@@ -269,6 +269,26 @@ async fn rejected_creation_does_not_prevent_the_cleanup_of_other_namespaces() {
 }
 
 #[tokio::test]
+async fn denied_list_in_one_namespace_does_not_prevent_the_cleanup_of_another() {
+    let test = TestCluster::start_plain().await;
+    let session = test.session("r1", "create:configmaps");
+    for object in [configmap("ns-0", "a"), configmap("default", "b")] {
+        session.create(&object.to_string()).await.unwrap();
+    }
+    let cluster = via_proxy(&test, |request| {
+        if request.contains("/namespaces/default/") || request.contains("/v1/configmaps") {
+            ProxyAction::Forbid
+        } else {
+            ProxyAction::Forward
+        }
+    })
+    .await;
+    let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
+    assert!(report.errors[0].starts_with("configmaps: "), "{report:?}");
+    assert_eq!(json!(report.deleted), json!({"configmaps": 1}));
+}
+
+#[tokio::test]
 async fn cleanup_of_several_namespaces_has_one_order() {
     let test = TestCluster::start_plain().await;
     create(&test, &labelled(secret())).await;

@@ -32,6 +32,8 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
+        let command = run.cleanup_command(run.session()?.objects().confining_namespaces());
+        signals::set_cleanup_command(run.id.as_str(), &command);
     }
     active.is_set_up = true;
     Ok(())

@@ -390,10 +390,13 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             if pass == Pass::DeleteAll {
                 state.batch_error = None;
             }
+            let mut denial = None;
             if let Ok(listing) = listed {
+                denial.clone_from(&listing.denial);
                 state.update(listing);
             }
             let is_deleting = pass == Pass::DeleteAll && state.error.is_none() && !state.is_clean();
+            state.error = state.error.take().or(denial);
             if is_deleting || state.has_transient_error() {
                 unfinished.push(target);
             }

@@ -36,7 +36,7 @@ pub(super) struct KindState {
 
 impl KindState {
     pub(super) fn update(&mut self, listing: Listing) {
-        self.is_listed = true;
+        self.is_listed = listing.denial.is_none();
         let previous = std::mem::replace(&mut self.listing, listing);
         for (name, object) in previous.owned {
             match self.listing.owned.get_mut(&name) {

@@ -35,6 +35,8 @@ pub(super) struct Listing {
     pub(super) evidence: StartEvidence,
     /// The run's namespaces in which the list was forbidden. Their objects are deleted with them.
     pub(super) forbidden_namespaces: BTreeSet<String>,
+    /// Why the objects in one of several existing namespaces are missing.
+    pub(super) denial: Option<ApiFailure>,
 }
 
 impl Listing {
@@ -43,6 +45,7 @@ impl Listing {
         self.foreign.extend(other.foreign);
         self.forbidden_namespaces.extend(other.forbidden_namespaces);
         self.evidence.merge(other.evidence);
+        self.denial = other.denial.or(self.denial.take());
     }
 
     pub(super) fn disown_older_than(&mut self, start: RunStart) {
@@ -186,6 +189,13 @@ impl Cleaner {
                         && !target.is_only_in_run_namespaces(recorded) =>
                 {
                     listing.forbidden_namespaces.insert(namespace.clone());
+                }
+                Err(failure)
+                    if failure.code == Code::Forbidden
+                        && is_outside(namespace)
+                        && namespaces.len() > 1 =>
+                {
+                    listing.denial = Some(failure);
                 }
                 listed => listing.extend(listed?),
             }
