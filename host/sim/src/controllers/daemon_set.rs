@@ -113,7 +113,7 @@ impl Worker {
             .filter(|node| !pod_by_node.contains_key(**node))
             .map(|node| (*node).to_owned())
             .collect();
-        plan.missing.sort();
+        plan.missing.sort_unstable();
         plan.desired = eligible_nodes.len() as u64;
         plan
     }

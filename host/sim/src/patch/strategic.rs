@@ -240,8 +240,9 @@ fn order_items(
     let (mut mentioned, mut unmentioned): (Vec<Value>, Vec<Value>) = list
         .into_iter()
         .partition(|item| position(order, item).is_some());
-    mentioned.sort_by_key(|item| position(order, item));
-    unmentioned.sort_by_key(|item| position(original, item));
+    for (items, reference) in [(&mut mentioned, order), (&mut unmentioned, original)] {
+        items.sort_by_key(|item| position(reference, item));
+    }
     let mut out = Vec::with_capacity(mentioned.len() + unmentioned.len());
     let (mut mentioned, mut unmentioned) = (
         mentioned.into_iter().peekable(),

@@ -65,8 +65,6 @@ impl Cleaner {
         })
         .await;
         kinds.retain(|(_, objects)| !objects.is_empty());
-        kinds
-            .sort_unstable_by_key(|(resource, objects)| (Reverse(objects.len()), resource.clone()));
         let describe = |(resource, objects): (String, Vec<ListedObject>)| {
             let count = count_objects(objects.len() as u64, &resource);
             let terminating = objects.iter().filter(|object| object.terminating);
@@ -75,6 +73,13 @@ impl Cleaner {
                 None => count,
             }
         };
-        kinds.into_iter().map(describe).collect()
+        // A sort would add several kilobytes to the binary for a few entries.
+        let mut descriptions = Vec::new();
+        while let Some(largest) =
+            (0..kinds.len()).min_by_key(|&index| (Reverse(kinds[index].1.len()), &kinds[index].0))
+        {
+            descriptions.push(describe(kinds.swap_remove(largest)));
+        }
+        descriptions
     }
 }
