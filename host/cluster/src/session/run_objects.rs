@@ -36,7 +36,7 @@ pub struct RunObjects {
     /// The namespaces that the run uses but did not create. In them, the run also owns the labelled objects of its loads.
     existing_namespaces: BTreeSet<String>,
     /// Whether nothing is known about the run except `existing_namespaces`.
-    has_only_namespaces: bool,
+    has_unknown_kinds: bool,
     /// Whether an update by a load may have removed the run label from an object in `created`.
     may_lose_label: bool,
     /// Loads bypass the session, and record only their collections.
@@ -99,7 +99,7 @@ impl RunObjects {
         existing_namespaces.extend(namespaces.iter().cloned());
         Self {
             existing_namespaces,
-            has_only_namespaces: true,
+            has_unknown_kinds: true,
             may_lose_label: true,
             loads: LoadObjects {
                 is_deletion_requested: true,
@@ -147,13 +147,15 @@ impl RunObjects {
         &self.existing_namespaces
     }
 
-    pub(crate) fn has_only_namespaces(&self) -> bool {
-        self.has_only_namespaces
+    /// Returns whether the run may have objects of any kind, because it has no record.
+    pub(crate) fn has_unknown_kinds(&self) -> bool {
+        self.has_unknown_kinds
     }
 
     /// Returns the namespaces of all objects, or `None` if the run also has namespaces or other cluster-scoped objects.
     pub fn confining_namespaces(&self) -> Option<BTreeSet<String>> {
         let mut namespaces = self.existing_namespaces.clone();
+        // The command for existing namespaces also deletes the objects of the loads, so it must name all of theirs.
         if self.includes_loads() || !(namespaces.is_empty() || self.loads.labelled.is_empty()) {
             namespaces.extend(self.loads.confining_namespaces()?);
         }

@@ -50,8 +50,9 @@ pub(super) async fn add_labelled_kinds(
         match search_namespace(cluster, scope, deadline).await {
             Ok(results) => add_results(results, namespace, objects, &mut unsearched),
             Err(failure) => {
-                let error =
-                    format!("cannot search the namespace for objects of the run: {failure}");
+                let error = format!(
+                    "cannot search namespace {namespace} for objects of the run: {failure}"
+                );
                 unsearched.errors.insert(error);
             }
         }
@@ -65,8 +66,7 @@ fn add_results(
     objects: &mut RunObjects,
     unsearched: &mut Unsearched,
 ) {
-    // Without a record, the run may have objects of any kind.
-    let is_kind_unknown = objects.has_only_namespaces();
+    let is_kind_unknown = objects.has_unknown_kinds();
     let (mut forbidden_count, mut custom_kinds) = (0, String::new());
     for (resource, result) in results {
         match result {
