@@ -119,10 +119,7 @@ impl KindState {
         }
         let is_unlistable = error.code == Code::Forbidden && self.listing.owned.is_empty();
         (self.target.is_speculative && is_unlistable).then(|| {
-            format!(
-                "objects in the run's namespaces were deleted with the namespaces; cannot check for objects in other \
-                 namespaces: {error}"
-            )
+            format!("cannot check for objects outside any namespaces that the run created: {error}")
         })
     }
 }
