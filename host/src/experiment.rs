@@ -13,6 +13,7 @@ mod empty_columns;
 mod execution;
 mod inputs;
 pub mod journal;
+mod leftovers;
 mod likely_mistakes;
 mod provenance;
 mod readiness;

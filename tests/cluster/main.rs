@@ -41,6 +41,7 @@ mod prometheus;
 mod pushgateway;
 mod rbac;
 mod shell_completion;
+mod tenant_cleanup;
 mod webhook_apf_incidents;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.

@@ -1,6 +1,7 @@
 //! Access control: which requests a run may send, and which objects it owns.
 
 pub mod authorization_gate;
+pub mod cleanup_scope;
 pub mod grant;
 pub mod load_objects;
 pub mod pod_access;

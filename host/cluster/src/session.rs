@@ -149,8 +149,8 @@ impl Session {
     }
 
     #[must_use]
-    pub fn with_access(mut self, access: Access) -> Self {
-        self.gate = Arc::new(Gate::new(access));
+    pub fn with_gate(mut self, gate: Gate) -> Self {
+        self.gate = Arc::new(gate);
         self
     }
 
@@ -240,6 +240,7 @@ impl Session {
 
     /// Records an object before its creation is requested. `name` is empty if the server generates it.
     pub(crate) fn record_creation(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
+        self.gate.cleanup_scope().add(namespace);
         let mut objects = self.objects.lock();
         objects.add(resource, namespace);
         objects.start_creation(resource, namespace, name);

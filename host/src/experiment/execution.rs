@@ -9,7 +9,6 @@ use std::{
 };
 
 use anyhow::anyhow;
-use kperf_cluster::access::rbac_preflight::{Permission, find_missing};
 use kperf_engine::request::redaction::redact_output;
 use kperf_report::Report;
 use kperf_results::compare::VARIABLE_PREFIX;
@@ -21,6 +20,7 @@ use super::{
     commands::{Commands, Stage},
     inputs::Targets,
     journal::{PlannedRun, RunEnd, RunState},
+    leftovers::{self, cleanup_failed},
     readiness,
     results_directory::ResultsDirectory,
     tabulation::read_run,
@@ -45,15 +45,14 @@ use crate::{
     },
     run::{
         job::{RunOutcome, Supervisor},
-        leftovers, server_warnings, signals,
+        server_warnings, signals,
         target::TargetChoice,
     },
+    terminal::print_message,
 };
 
 /// How long a run without `before` waits for a server that the previous run may have brought down.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
-/// Distinguishes the users of a whole cluster from the tenants of one namespace.
-const CLUSTER_ACCESS: &[Permission] = &[Permission::new(&["list"], "", "namespaces", false)];
 
 pub(super) struct Execution<'a> {
     experiment: &'a Experiment<'a>,
@@ -414,37 +413,11 @@ impl<'a> Execution<'a> {
     }
 
     fn delete_leftovers(&self, index: usize, request: &RunRequest) -> Result<(), ExitError> {
-        let Some(id) = self.directory.state(index).pending_cleanup else {
+        let state = self.directory.state(index);
+        let Some(id) = state.pending_cleanup else {
             return Ok(());
         };
-        let (connection, run) = (
-            readiness::connect(request)?,
-            id.parse().or_exit(Exit::Failure)?,
-        );
-        let (cluster, runtime) = (&connection.cluster, &connection.runtime);
-        let mut scopes = vec![request.namespace.as_deref()];
-        // `--namespace` does not confine cluster-scoped objects and runner groups.
-        let is_tenant = || {
-            runtime
-                .block_on(find_missing(cluster, CLUSTER_ACCESS, ""))
-                .is_ok_and(|missing| !missing.is_empty())
-        };
-        if request.namespace.is_some() && !is_tenant() {
-            scopes.insert(0, None);
-        }
-        for scope in scopes {
-            let namespace = scope.map(str::to_owned);
-            let deletion = leftovers::delete(
-                cluster,
-                &run,
-                namespace.as_slice(),
-                request.cleanup.timeout,
-                self.live,
-            );
-            if runtime.block_on(deletion).has_leftovers {
-                return Err(cleanup_failed(&id));
-            }
-        }
+        leftovers::delete(&id, state.cleanup_scope, request, self.live)?;
         self.directory
             .update(index, |state| state.pending_cleanup = None)
     }
@@ -478,10 +451,6 @@ fn check_interrupt() -> Result<(), ExitError> {
     }
 }
 
-fn cleanup_failed(run_id: &str) -> ExitError {
-    Exit::Leftovers.with_error(anyhow!("the cleanup of run {run_id} failed, and its objects would affect later runs; --resume retries the cleanup"))
-}
-
 struct RunRecorder {
     directory: Arc<ResultsDirectory>,
     index: usize,
@@ -492,8 +461,22 @@ struct RunRecorder {
 impl Supervisor for RunRecorder {
     fn on_run_id(&self, id: &str) -> Result<(), ExitError> {
         self.directory.update(self.index, |state| {
-            state.pending_cleanup = self.needs_cleanup.then(|| id.to_owned())
+            state.pending_cleanup = self.needs_cleanup.then(|| id.to_owned());
+            state.cleanup_scope = self.needs_cleanup.then(Vec::new);
         })
+    }
+
+    fn on_cleanup_scope(&self, namespaces: &BTreeSet<String>) {
+        let record = |state: &mut RunState| {
+            state.cleanup_scope = Some(namespaces.iter().cloned().collect());
+        };
+        if self.needs_cleanup
+            && let Err(error) = self.directory.update(self.index, record)
+        {
+            print_message(format_args!(
+                "warning: {error}; if this run is killed, --resume may miss some of its objects"
+            ));
+        }
     }
 
     fn on_finish(&self, outcome: RunOutcome) {

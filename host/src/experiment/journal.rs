@@ -119,6 +119,9 @@ pub struct RunState {
     pub end: Option<RunEnd>,
     /// The ID of a run whose objects may still exist.
     pub pending_cleanup: Option<String>,
+    /// The namespaces of these objects. An empty name stands for the whole cluster. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup_scope: Option<Vec<String>>,
     /// Whether the `after` commands have yet to succeed.
     pub pending_after: bool,
     /// Whether an output has yet to receive the run.

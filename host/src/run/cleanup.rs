@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 
 use kperf_cluster::{
     RunId,
-    access::load_objects::LoadObjects,
+    access::{
+        cleanup_scope::{CleanupScope, WHOLE_CLUSTER},
+        load_objects::LoadObjects,
+    },
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
 use kperf_formats::report_names::FindingCode;
@@ -12,7 +15,7 @@ use kperf_report::Finding;
 use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
-use super::{Run, signals, target::TargetChoice, workload::ActiveRun};
+use super::{Run, job::Job, signals, target::TargetChoice, workload::ActiveRun};
 use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
@@ -144,20 +147,38 @@ impl Run {
         cleanup_command(&self.id, namespaces, Some(&self.job.target))
     }
 
-    /// Like [`Self::cleanup_command`], if it is unknown where the objects are.
-    pub(super) fn default_cleanup_command(&self) -> String {
-        let namespace = self.job.setup.existing_namespace();
-        self.cleanup_command(namespace.map(|name| {
-            let mut namespaces = BTreeSet::new();
-            namespaces.insert(name.to_owned());
-            namespaces
-        }))
+    /// Like [`Self::cleanup_command`], for all objects that the run may have requested so far.
+    pub(super) fn current_cleanup_command(&self) -> String {
+        self.cleanup_command(confining_namespaces(&self.cleanup_scope.namespaces()))
     }
 
     fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
-        let command = self.default_cleanup_command();
+        let command = self.current_cleanup_command();
         CleanupOutcome::leftovers(format!("cannot clean up: {error}; run {command} to retry"))
     }
+}
+
+/// Creates the cleanup scope of a run. Each change reaches whatever cleans up if the run cannot: the command that a
+/// forced exit prints, and the journal of an experiment.
+pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
+    let (run_id, target) = (run_id.to_owned(), job.target.clone());
+    let supervisor = job.supervisor.clone();
+    let scope = CleanupScope::new(Box::new(move |namespaces| {
+        let command = cleanup_command(&run_id, confining_namespaces(namespaces), Some(&target));
+        signals::set_cleanup_command(&run_id, &command);
+        if let Some(supervisor) = &supervisor {
+            supervisor.on_cleanup_scope(namespaces);
+        }
+    }));
+    if let Some(namespace) = job.setup.existing_namespace() {
+        scope.add(namespace);
+    }
+    scope
+}
+
+/// Returns `None` if the scope includes the whole cluster.
+fn confining_namespaces(scope: &BTreeSet<String>) -> Option<BTreeSet<String>> {
+    (!scope.contains(WHOLE_CLUSTER)).then(|| scope.clone())
 }
 
 /// Deletes the objects of the run's session and, if requested, those of the loads.
@@ -175,7 +196,6 @@ fn delete_objects(
     }
     let cleanup_command = run.cleanup_command(objects.confining_namespaces());
     let run = session.run();
-    signals::set_cleanup_command(run.as_str(), &cleanup_command);
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return Ok(CleanupOutcome::kept(message));

@@ -1,6 +1,6 @@
 //! A job: the settings of a run, parsed, validated and loaded before the first request.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_cluster::{
     access::{authorization_gate::Access, load_objects::Containers},
@@ -89,6 +89,9 @@ pub struct Job {
 pub trait Supervisor: Send + Sync {
     /// Called before the run creates its first object.
     fn on_run_id(&self, id: &str) -> Result<(), ExitError>;
+
+    /// Called before the run requests an object outside the previous [scope](kperf_cluster::access::cleanup_scope).
+    fn on_cleanup_scope(&self, namespaces: &BTreeSet<String>);
 
     fn on_finish(&self, outcome: RunOutcome);
 }

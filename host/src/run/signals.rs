@@ -108,7 +108,7 @@ impl Drop for CleanupGuard {
     }
 }
 
-/// Replaces the command that a [`CleanupGuard`] names, once the namespaces of the run's objects are known.
+/// Replaces the command that a [`CleanupGuard`] names.
 pub(super) fn set_cleanup_command(run_id: &str, command: &str) {
     if let Some(stored) = OWNING_RUNS.lock().get_mut(run_id) {
         command.clone_into(stored);

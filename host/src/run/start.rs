@@ -9,7 +9,11 @@ use std::{
 
 use kperf_cluster::{
     RunId, Session,
-    access::{authorization_gate::Access, grant::Grant},
+    access::{
+        authorization_gate::{Access, Gate},
+        cleanup_scope::CleanupScope,
+        grant::Grant,
+    },
     api::RetryPolicy,
 };
 use kperf_report as report;
@@ -20,7 +24,8 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use super::{
-    LiveThresholds, Observation, Period, Timeout, job::Job, run_id, signals, target::RunTarget,
+    LiveThresholds, Observation, Period, Timeout, cleanup, job::Job, run_id, signals,
+    target::RunTarget,
 };
 use crate::{
     input::common_keys::substitute_run_scope,
@@ -54,6 +59,7 @@ pub struct Run {
     pub thresholds: LiveThresholds,
     pub period: Period,
     pub timeout: Timeout,
+    pub cleanup_scope: Arc<CleanupScope>,
     /// Records the objects that the run owns. Most loads need neither a session nor a runtime.
     session: OnceCell<Arc<Session>>,
     runtime: OnceCell<BlockingRuntime>,
@@ -99,6 +105,7 @@ impl Run {
         Ok(Self {
             period: Period::new(thresholds.clone(), observation.clone()),
             timeout: Timeout::new(job.timeout),
+            cleanup_scope: Arc::new(cleanup::new_scope(&id, &job)),
             exporters,
             id,
             seed,
@@ -145,11 +152,10 @@ impl Run {
             max_outage: self.job.load.max_outage.unwrap_or(Duration::MAX),
             ..RetryPolicy::for_benchmarks()
         };
-        let mut session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
-            .with_retry_policy(policy);
-        if let Some(access) = access {
-            session = session.with_access(access);
-        }
+        let access = access.unwrap_or_else(|| Access::for_benchmark(Vec::new(), &id, true));
+        let session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
+            .with_retry_policy(policy)
+            .with_gate(Gate::new(access).with_cleanup_scope(&self.cleanup_scope));
         Ok(self.session.get_or_init(|| Arc::new(session)))
     }
 

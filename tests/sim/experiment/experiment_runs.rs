@@ -826,6 +826,42 @@ fn resume_cleans_up_the_whole_cluster_and_rejects_another_server() {
 }
 
 #[test]
+fn resume_cleans_up_with_a_journal_that_has_no_cleanup_scope() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[OBJECTS]);
+    write_profile(
+        &kperf,
+        "setup: [{manifest: {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: role-$run}}}]",
+    );
+    let command = arguments(&[
+        "--kubeconfig",
+        server.kubeconfig(),
+        "--namespace=default",
+        "--rate=1",
+        "--total=600",
+        "--resume",
+    ]);
+    let mut process = kperf.start(&command);
+    process.wait_for_stderr("in flight");
+    process.kill();
+
+    let journal = read(&kperf, "out/experiment.jsonl");
+    assert!(
+        journal.contains(r#""cleanup_scope":["","default"]"#),
+        "{journal}"
+    );
+    kperf.write(
+        "out/experiment.jsonl",
+        &journal.replace("cleanup_scope", "ignored"),
+    );
+    let mut process = kperf.start(&command);
+    process.wait_for_stderr("in flight");
+    process.interrupt();
+    let _ = process.wait().assert_exit_code(130);
+    kperf.assert_no_leftovers(server.kubeconfig(), None);
+}
+
+#[test]
 fn running_command_does_not_survive_sigkill() {
     let kperf = kperf!();
     // The first `sleep` lets kperf-host register the command with the watchdog.

@@ -141,6 +141,17 @@ impl ChildProcess {
         }
     }
 
+    /// Sends kperf-host the three signals after which it exits without its cleanup.
+    #[track_caller]
+    pub fn force_exit(&mut self) -> ProcessOutput {
+        for acknowledgement in ["stopping:", "aborting in-flight requests"] {
+            self.interrupt();
+            self.wait_for_stderr(acknowledgement);
+        }
+        self.interrupt();
+        self.wait()
+    }
+
     /// Kills the process and waits for it to exit.
     pub fn kill(&mut self) {
         self.child.kill().ok();

@@ -1,12 +1,13 @@
 //! The single place that authorises plugin requests to an API server. [`Gate::authorize`] checks benchmark calls, and
 //! [`Gate::check`] checks each load request before it is sent.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
 
 use crate::access::{
+    cleanup_scope::CleanupScope,
     grant::{Grant, Request, RequestClass, Verb, targets_namespaces, targets_secrets},
     load_objects::LoadObjects,
     policy::{Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize},
@@ -88,6 +89,7 @@ pub struct Gate {
     /// Set only for a simulator, where missing grants are recorded instead of denying the request.
     missing: Option<Mutex<MissingGrants>>,
     load_objects: Mutex<LoadObjects>,
+    cleanup_scope: Arc<CleanupScope>,
 }
 
 /// Requests that were allowed on a simulator but would be denied on a real cluster.
@@ -112,7 +114,19 @@ impl Gate {
             trusts_builtin: access.trusts_builtin,
             missing: access.targets_simulator.then(Mutex::default),
             load_objects: Mutex::default(),
+            cleanup_scope: Arc::default(),
         }
+    }
+
+    /// Shares the scope with the other gates of the run.
+    #[must_use]
+    pub fn with_cleanup_scope(mut self, scope: &Arc<CleanupScope>) -> Self {
+        self.cleanup_scope = Arc::clone(scope);
+        self
+    }
+
+    pub fn cleanup_scope(&self) -> &CleanupScope {
+        &self.cleanup_scope
     }
 
     pub fn trusts_builtin(&self) -> bool {

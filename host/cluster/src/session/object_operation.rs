@@ -298,6 +298,9 @@ impl Session {
                 &prepared.name,
                 result.is_ok(),
             );
+            if result.is_err() {
+                self.gate.cleanup_scope().reject(namespace);
+            }
         }
         if result.is_ok()
             && prepared.op_type == OperationType::Delete

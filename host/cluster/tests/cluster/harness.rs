@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration, time::Instant};
 
 use kperf_cluster::{
     RunId, Session, TargetSource,
-    access::authorization_gate::Access,
+    access::authorization_gate::{Access, Gate},
     api::{Cluster, RetryPolicy},
     resolve,
 };
@@ -131,7 +131,7 @@ fn new_session(
     };
     let access = Access::for_benchmark(grants, &run, is_built_in);
     Session::new(cluster.clone(), run, Vec::new(), Instant::now(), stop)
-        .with_access(access)
+        .with_gate(Gate::new(access))
         .with_retry_policy(limits)
 }
 

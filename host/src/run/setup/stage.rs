@@ -24,7 +24,7 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         active.cleanup_guard = Some(if run.target.in_process_server() {
             CleanupGuard::without_warning()
         } else {
-            CleanupGuard::for_run(&run.id, run.default_cleanup_command())
+            CleanupGuard::for_run(&run.id, run.current_cleanup_command())
         });
     }
     if has_setup {
@@ -32,8 +32,6 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
-        let command = run.cleanup_command(run.session()?.objects().confining_namespaces());
-        signals::set_cleanup_command(run.id.as_str(), &command);
     }
     active.is_set_up = true;
     Ok(())

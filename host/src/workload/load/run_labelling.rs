@@ -12,6 +12,7 @@ use kperf_cluster::{
     RunId,
     access::{
         authorization_gate::Gate,
+        cleanup_scope::CleanupScope,
         load_objects::{Collection, Effect, add_resource},
         request_body::Labeller,
     },
@@ -91,6 +92,8 @@ struct TemplateState {
     recorded: Option<Collection>,
     /// The path of the latest request that created a labelled object, so that most responses are not parsed.
     created_path: Option<String>,
+    /// The namespace of the latest labelled request, so that most requests take no lock.
+    scope_namespace: Option<String>,
     /// Whether any request had the run label, and whether the host added the label to any request.
     has_label: bool,
     has_added_label: bool,
@@ -154,6 +157,7 @@ impl TemplateState {
             latest: None,
             recorded: None,
             created_path: None,
+            scope_namespace: None,
             has_label: false,
             has_added_label: false,
             labelled: 0,
@@ -168,8 +172,12 @@ impl TemplateState {
     }
 
     /// Counts a request that may create an object.
-    fn add_request(&mut self, collection: &Collection, is_labelled: bool) {
+    fn add_request(&mut self, collection: &Collection, is_labelled: bool, scope: &CleanupScope) {
         if is_labelled {
+            if self.scope_namespace.as_ref() != Some(&collection.namespace) {
+                scope.add(&collection.namespace);
+                self.scope_namespace = Some(collection.namespace.clone());
+            }
             self.has_label = true;
             self.labelled += 1;
             return;
@@ -224,7 +232,7 @@ impl Tracker {
                 new_body.is_some()
             };
             state.has_added_label |= uses_edited_body || new_body.is_some();
-            state.add_request(collection, is_labelled);
+            state.add_request(collection, is_labelled, self.gate.cleanup_scope());
         } else {
             self.record_write(state, &effect, body);
             // The label must not reach an existing object, for example through a Binding.
@@ -245,7 +253,7 @@ impl Tracker {
                 if state.method == Method::PUT && !is_labelled && is_first {
                     add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
                 }
-                state.add_request(collection, is_labelled);
+                state.add_request(collection, is_labelled, self.gate.cleanup_scope());
             }
         }
     }

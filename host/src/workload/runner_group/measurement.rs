@@ -3,7 +3,11 @@
 use std::{rc::Rc, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster, run_preview::Intents};
+use kperf_cluster::{
+    access::{cleanup_scope::WHOLE_CLUSTER, load_objects::LoadObjects},
+    api::Cluster,
+    run_preview::Intents,
+};
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group::{check_permissions, namespace_exists};
 use tokio::task::JoinHandle;
@@ -218,6 +222,10 @@ impl Measurement for GroupMeasurement {
     }
 
     fn start(&mut self, run: &Run) -> Result<(), ExitError> {
+        run.cleanup_scope.add_grants(&self.workload.group.grants);
+        if matches!(self.workload.launcher.site, Site::Cluster { .. }) {
+            run.cleanup_scope.add(WHOLE_CLUSTER);
+        }
         let launch = Launch {
             group: self.workload.group.clone(),
             site: self.workload.launcher.site.clone(),

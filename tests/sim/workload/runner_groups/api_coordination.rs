@@ -175,6 +175,33 @@ fn group_survives_the_deletion_of_the_shared_namespace_by_another_group() {
 }
 
 #[test]
+fn command_of_a_forced_exit_deletes_the_group_of_a_run_in_an_existing_namespace() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let list = "{request: {verb: list, manifest: {apiVersion: v1, kind: ConfigMap}}}";
+    let profile = format!("{{version: 1, specs: [{{total: 1, requests: [{list}]}}]}}");
+    kperf.write("load.yaml", &profile);
+    let mut launcher = kperf.start(&[
+        "run",
+        "load.yaml",
+        "--namespace=default",
+        "--runners=1",
+        "--runner-image=x",
+        "--kubeconfig",
+        server.kubeconfig(),
+    ]);
+    launcher.wait_for_stderr("created runner group");
+    send_signal(server.id(), "STOP");
+    let stderr = launcher.force_exit().stderr;
+    send_signal(server.id(), "CONT");
+    let advice = stderr.split_once("cleanup was interrupted").expect(&stderr);
+    let command = advice.1.split('`').nth(1).unwrap();
+    let arguments: Vec<_> = command.split(' ').skip(1).collect();
+    let _ = kperf.run(&arguments).assert_exit_code(0);
+    kperf.assert_no_leftovers(server.kubeconfig(), None);
+}
+
+#[test]
 fn runners_synchronise_and_report_through_the_kubernetes_api() {
     let kperf = kperf!();
     let server = kperf.start_sim(&[]);

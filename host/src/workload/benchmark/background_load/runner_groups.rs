@@ -11,7 +11,7 @@ mod group_load;
 
 use std::sync::Arc;
 
-use kperf_cluster::OUTER_RUN_LABEL;
+use kperf_cluster::{OUTER_RUN_LABEL, access::cleanup_scope::WHOLE_CLUSTER};
 use kperf_engine::StopSignal;
 use kperf_formats::report_names::MetricName;
 use kperf_report::Severity;
@@ -277,11 +277,14 @@ impl Host {
             Ok(group) => group.map_err(|failed| invalid(&failed))?,
             Err(error) => return Err(failure("failed", format!("load `{name}`: {error}"))),
         };
-        self.session
-            .gate()
-            .load_objects()
+        let gate = self.session.gate();
+        gate.load_objects()
             .runner_grants
             .extend(group.grants.clone());
+        gate.cleanup_scope().add_grants(&group.grants);
+        if matches!(placement, Placement::Cluster { .. }) {
+            gate.cleanup_scope().add(WHOLE_CLUSTER);
+        }
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");
             self.recorder

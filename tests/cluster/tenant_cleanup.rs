@@ -1,0 +1,142 @@
+//! A tenant cannot discover the namespaces of a run. If the run cannot clean up, it must have passed them on.
+
+use std::collections::BTreeSet;
+
+use kperf_control_plane::{Client, Component, ControlPlane, Options};
+use kperf_tests::{ChildProcess, Kperf, eventually, kperf, send_signal};
+use serde_json::json;
+
+const NAMESPACES: [&str; 2] = ["first", "second"];
+const MAP: &str =
+    "{apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, namespace: second}}";
+
+/// Returns the files and flags of runs that create ConfigMaps in the second namespace, and then last for minutes.
+fn runs() -> Vec<(String, &'static str)> {
+    let profile = |setup: &str, request: &str| {
+        format!(
+            "{{version: 1, {setup} specs: [{{rate: 1, total: 600, requests: [{{request: {request}}}]}}]}}"
+        )
+    };
+    let own = "{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: own}}}";
+    let setup = &format!("setup: [{own}],");
+    let list = "{verb: list, manifest: {apiVersion: v1, kind: ConfigMap}}";
+    let create = format!("{{verb: create, manifest: {MAP}}}");
+    // Unlike a manifest, a path does not give the run a namespace.
+    let post = "{method: POST, path: /api/v1/namespaces/second/configmaps, body: {metadata: {generateName: map-}}}";
+    let slow_setup = format!("setup: [{own}, {{manifest: {MAP}}}, {{wait: 10m}}],");
+    let benchmark = "{jobs: [{name: maps, jobIterations: 1, namespace: first, namespacedIterations: false, qps: 5, burst: 5, \
+        waitWhenFinished: false, verifyObjects: false, jobPause: 10m, objects: [{objectTemplate: map.yaml, replicas: 1}]}]}";
+    vec![
+        (profile(&slow_setup, list), "--namespace=first"),
+        (profile(setup, &create), "--namespace=first"),
+        (
+            profile(setup, &create),
+            "--namespace=first --runners=2 --local",
+        ),
+        (profile("", post), "--cleanup"),
+        (benchmark.to_owned(), "--namespace=first"),
+    ]
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    for namespace in NAMESPACES {
+        admit_tenant(client, &tenant, namespace);
+    }
+    let server = plane.process_id(Component::ApiServer).unwrap();
+    for (file, flags) in runs() {
+        let kperf = kperf!();
+        kperf.write("test.yaml", &file);
+        kperf.write("map.yaml", &MAP.replace("$index", "0"));
+        let command = format!(
+            "run test.yaml --yes --kubeconfig={} {flags}",
+            kubeconfig.display()
+        );
+        let command: Vec<_> = command.split(' ').collect();
+        let experiment = [&command[..], &["--repeat=2", "--resume"]].concat();
+
+        let mut killed = kperf.start(&experiment);
+        let run = wait_for_second_namespace(&mut killed, client, "");
+        killed.kill();
+        let mut resumed = kperf.start(&experiment);
+        resumed.wait_for_stderr("run 1 of 2");
+        let remaining =
+            run_ids(client, "first").contains(&run) || run_ids(client, "second").contains(&run);
+        assert!(!remaining, "{file} {flags}\n{}", resumed.stderr());
+
+        let run = wait_for_second_namespace(&mut resumed, client, &run);
+        send_signal(server, "STOP");
+        let stderr = resumed.force_exit().stderr;
+        send_signal(server, "CONT");
+        run_printed_command(&kperf, &stderr, &run);
+        for namespace in NAMESPACES {
+            assert_eq!(
+                run_ids(client, namespace),
+                BTreeSet::new(),
+                "{file} {flags}\n{stderr}"
+            );
+        }
+    }
+}
+
+fn admit_tenant(admin: &Client, tenant: &Client, namespace: &str) {
+    let create = |path: &str, object| {
+        let response = admin.post(path, &object).unwrap();
+        response.error_for_status().unwrap();
+    };
+    create(
+        "/api/v1/namespaces",
+        json!({"metadata": {"name": namespace}}),
+    );
+    let rbac = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}");
+    let metadata = json!({"name": "tenant"});
+    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]);
+    create(
+        &format!("{rbac}/roles"),
+        json!({"metadata": metadata, "rules": rules}),
+    );
+    let binding = json!({
+        "metadata": metadata, "roleRef": {"kind": "Role", "name": "tenant"},
+        "subjects": [{"kind": "User", "name": "tenant"}],
+    });
+    create(&format!("{rbac}/rolebindings"), binding);
+    eventually("the binding takes effect", || {
+        let response = tenant.get(&format!("/api/v1/namespaces/{namespace}/configmaps"));
+        let response = response.unwrap().error_for_status();
+        response.map_err(|error| error.to_string())
+    });
+}
+
+/// Returns the runs that have ConfigMaps in the namespace.
+fn run_ids(client: &Client, namespace: &str) -> BTreeSet<String> {
+    let list = client.get(&format!("/api/v1/namespaces/{namespace}/configmaps"));
+    let list = list.unwrap().json();
+    let items = list["items"].as_array().unwrap().iter();
+    let ids = items.filter_map(|item| item["metadata"]["labels"]["kperf-host.io/run"].as_str());
+    ids.map(str::to_owned).collect()
+}
+
+/// Returns the ID of the run.
+fn wait_for_second_namespace(
+    process: &mut ChildProcess,
+    client: &Client,
+    earlier_run: &str,
+) -> String {
+    process.wait_until("the run has an object in the second namespace", || {
+        let mut ids = run_ids(client, "second").into_iter();
+        ids.find(|id| id != earlier_run).ok_or_else(String::new)
+    })
+}
+
+fn run_printed_command(kperf: &Kperf, stderr: &str, run: &str) {
+    let advice = format!("run {run}: cleanup was interrupted");
+    let line = stderr.lines().find(|line| line.contains(&advice));
+    let command = line.and_then(|line| line.split('`').nth(1)).expect(stderr);
+    let arguments: Vec<_> = command.split(' ').skip(1).collect();
+    let _ = kperf.run(&arguments).assert_exit_code(0);
+}
