@@ -205,7 +205,7 @@ pub fn evict_oldest(
             Some((metadata.modified().ok()?, metadata.len(), entry.path()))
         })
         .collect::<Vec<_>>();
-    entries.sort();
+    entries.sort_unstable();
     let mut total: u64 = entries.iter().map(|(_, size, _)| size).sum();
     for (_, size, path) in entries {
         if total <= max_bytes {

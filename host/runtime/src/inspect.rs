@@ -104,7 +104,7 @@ pub fn inspect_with_limits(
             });
         }
     }
-    interfaces.sort();
+    interfaces.sort_unstable();
     let wasi_imports = check_imports(&errors, world, &signature.imports)?;
     if !signature.exports("kperf:core/identity") {
         return Err(errors.build(

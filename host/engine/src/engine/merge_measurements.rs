@@ -340,7 +340,7 @@ impl Merger {
         // If a shard has died, the intervals of the other shards still count.
         self.finished_shards.extend(0..self.shards);
         self.emit(&mut |_| {});
-        self.reports.sort_by_key(|report| report.shard);
+        self.reports.sort_unstable_by_key(|report| report.shard);
         let elapsed = self.elapsed();
         let credential_waits = self.reports.iter().map(|report| report.credential_waits);
         PhaseResult {

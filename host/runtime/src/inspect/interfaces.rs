@@ -187,7 +187,7 @@ pub(super) fn check_imports(
             ));
         }
     }
-    wasi.sort();
+    wasi.sort_unstable();
     Ok(wasi)
 }
 
