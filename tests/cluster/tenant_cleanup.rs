@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use kperf_control_plane::{Client, Component, ControlPlane, Options};
 use kperf_tests::{ChildProcess, Kperf, eventually, kperf, send_signal};
-use serde_json::json;
+use serde_json::{Value, json};
 
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const NAMESPACES: [&str; 2] = ["first", "second"];
 const MAP: &str =
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, namespace: second}}";
@@ -26,7 +27,17 @@ fn runs() -> Vec<(String, &'static str)> {
     let slow_setup = format!("setup: [{own}, {{manifest: {MAP}}}, {{wait: 10m}}],");
     let benchmark = "{jobs: [{name: maps, jobIterations: 1, namespace: first, namespacedIterations: false, qps: 5, burst: 5, \
         waitWhenFinished: false, verifyObjects: false, jobPause: 10m, objects: [{objectTemplate: map.yaml, replicas: 1}]}]}";
+    // The tenant may not create these objects, and could not search for them.
+    let denied = ["nodes", "namespaces/default/configmaps"].map(|collection| {
+        let request = post.replace("namespaces/second/configmaps", collection);
+        format!("{{total: 2, requests: [{{request: {request}}}]}}")
+    });
+    let denied = format!("specs: [{}, ", denied.join(", "));
     vec![
+        (
+            profile(setup, &create).replace("specs: [", &denied),
+            "--namespace=first",
+        ),
         (profile(&slow_setup, list), "--namespace=first"),
         (profile(setup, &create), "--namespace=first"),
         (
@@ -84,27 +95,74 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
     }
 }
 
-fn admit_tenant(admin: &Client, tenant: &Client, namespace: &str) {
-    let create = |path: &str, object| {
-        let response = admin.post(path, &object).unwrap();
-        response.error_for_status().unwrap();
-    };
-    create(
-        "/api/v1/namespaces",
-        json!({"metadata": {"name": namespace}}),
+#[test]
+#[ignore = "needs a control plane"]
+fn resume_stops_once_if_the_tenant_cannot_search_for_cluster_scoped_objects() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let rules = json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": ["create"]}]);
+    bind_tenant(client, RBAC, "ClusterRole", &rules);
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "second");
+    eventually("the cluster role takes effect", || {
+        let response = tenant.post("/api/v1/nodes", &json!({"metadata": {"name": "probe"}}));
+        (response.unwrap().error_for_status()).map_err(|error| error.to_string())
+    });
+    let kperf = kperf!();
+    let node = "{apiVersion: v1, kind: Node, metadata: {name: node-$run}}";
+    let setup = format!("[{{manifest: {node}}}, {{manifest: {MAP}}}, {{wait: 10m}}]");
+    let specs = "[{total: 1, requests: [{request: {path: /version}}]}]";
+    kperf.write(
+        "test.yaml",
+        &format!("{{version: 1, setup: {setup}, specs: {specs}}}"),
     );
-    let rbac = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}");
+    let command = format!(
+        "run test.yaml --yes --namespace=second --repeat=2 --resume --kubeconfig={}",
+        kubeconfig.display()
+    );
+    let command: Vec<_> = command.split(' ').collect();
+
+    let mut killed = kperf.start(&command);
+    let run = wait_for_second_namespace(&mut killed, client, "");
+    killed.kill();
+    let advice = format!("ask an administrator to run `kperf-host cleanup --run {run}");
+    kperf
+        .run(&command)
+        .assert_exit_code(7)
+        .assert_stderr_contains(&[&advice]);
+    assert_eq!(run_ids(client, "second"), BTreeSet::new());
+    wait_for_second_namespace(&mut kperf.start(&command), client, &run);
+}
+
+/// Creates a Role or ClusterRole below `path`, and binds it to the tenant.
+fn bind_tenant(admin: &Client, path: &str, kind: &str, rules: &Value) {
     let metadata = json!({"name": "tenant"});
-    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]);
-    create(
-        &format!("{rbac}/roles"),
-        json!({"metadata": metadata, "rules": rules}),
-    );
+    let role = json!({"metadata": metadata, "rules": rules});
     let binding = json!({
-        "metadata": metadata, "roleRef": {"kind": "Role", "name": "tenant"},
+        "metadata": metadata, "roleRef": {"kind": kind, "name": "tenant"},
         "subjects": [{"kind": "User", "name": "tenant"}],
     });
-    create(&format!("{rbac}/rolebindings"), binding);
+    for (suffix, object) in [("s", role), ("bindings", binding)] {
+        let collection = format!("{path}/{}{suffix}", kind.to_lowercase());
+        let response = admin.post(&collection, &object).unwrap();
+        response.error_for_status().unwrap();
+    }
+}
+
+fn admit_tenant(admin: &Client, tenant: &Client, namespace: &str) {
+    let response = admin.post(
+        "/api/v1/namespaces",
+        &json!({"metadata": {"name": namespace}}),
+    );
+    response.unwrap().error_for_status().unwrap();
+    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]);
+    bind_tenant(
+        admin,
+        &format!("{RBAC}/namespaces/{namespace}"),
+        "Role",
+        &rules,
+    );
     eventually("the binding takes effect", || {
         let response = tenant.get(&format!("/api/v1/namespaces/{namespace}/configmaps"));
         let response = response.unwrap().error_for_status();

@@ -240,7 +240,7 @@ impl Session {
 
     /// Records an object before its creation is requested. `name` is empty if the server generates it.
     pub(crate) fn record_creation(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
-        self.gate.cleanup_scope().add(namespace);
+        self.gate.cleanup_scope().request(namespace);
         let mut objects = self.objects.lock();
         objects.add(resource, namespace);
         objects.start_creation(resource, namespace, name);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use kperf_splitmix::{GOLDEN_GAMMA, SplitMix64};
 
 use crate::request::{
-    Batch, ExchangeKind, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
+    Batch, Creation, ExchangeKind, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
 };
 
 pub struct Mix {
@@ -347,12 +347,12 @@ impl Source for Mix {
         Ok(next)
     }
 
-    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
+    fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
         let index = self.entry_for_template(template);
         if let Some(entry) = index.and_then(|index| self.entries.get_mut(index)) {
             entry
                 .source
-                .on_creation(template - entry.first_template, path, is_certain);
+                .on_creation(template - entry.first_template, path, creation);
         }
     }
 

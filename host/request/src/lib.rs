@@ -14,7 +14,7 @@ pub use api_path::ApiPath;
 pub use batch::{Batch, HeaderColumn, MalformedBatch, Row, parse_path};
 pub use expected_statuses::ExpectedStatuses;
 pub use source::{
-    NextStep, Outcomes, ShardContext, Source, SourceError, SourceFactory, StepOutcome,
+    Creation, NextStep, Outcomes, ShardContext, Source, SourceError, SourceFactory, StepOutcome,
 };
 
 use std::{num::NonZeroU32, time::Duration};

@@ -132,11 +132,21 @@ pub trait Source {
         Vec::new()
     }
 
-    /// Called for each request that may have created an object, whether or not the source wants outcomes. Only the
-    /// status `201 Created` is certain. `path` includes the query.
-    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
-        let _ = (template, path, is_certain);
+    /// Called for each request that may have created an object or was forbidden to, whether or not the source wants
+    /// outcomes. `path` includes the query.
+    fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
+        let _ = (template, path, creation);
     }
+}
+
+/// Whether a write has created an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Creation {
+    /// The status is `201 Created`.
+    Certain,
+    Possible,
+    /// The status of the only attempt is `403 Forbidden`.
+    Forbidden,
 }
 
 /// Creates the source of one shard. Called on that shard's thread before the phase starts.

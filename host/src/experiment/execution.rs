@@ -20,7 +20,7 @@ use super::{
     commands::{Commands, Stage},
     inputs::Targets,
     journal::{PlannedRun, RunEnd, RunState},
-    leftovers::{self, cleanup_failed},
+    leftovers::{self, Verification, cleanup_failed},
     readiness,
     results_directory::ResultsDirectory,
     tabulation::read_run,
@@ -417,9 +417,14 @@ impl<'a> Execution<'a> {
         let Some(id) = state.pending_cleanup else {
             return Ok(());
         };
-        leftovers::delete(&id, state.cleanup_scope, request, self.live)?;
+        let verification = leftovers::delete(&id, state.cleanup_scope, request, self.live)?;
         self.directory
-            .update(index, |state| state.pending_cleanup = None)
+            .update(index, |state| state.pending_cleanup = None)?;
+        match verification {
+            Verification::Complete => Ok(()),
+            // A retry would fail again, so the next `--resume` continues.
+            Verification::Forbidden => Err(leftovers::cleanup_unverified(&id, request)),
+        }
     }
 }
 
@@ -471,7 +476,7 @@ impl Supervisor for RunRecorder {
             state.cleanup_scope = Some(namespaces.iter().cloned().collect());
         };
         if self.needs_cleanup
-            && let Err(error) = self.directory.update(self.index, record)
+            && let Err(error) = self.directory.update_without_sync(self.index, record)
         {
             print_message(format_args!(
                 "warning: {error}; if this run is killed, --resume may miss some of its objects"

@@ -258,8 +258,12 @@ impl Journal {
         let line = serde_json::to_string(entry)? + "\n";
         (&self.file)
             .write_all(line.as_bytes())
-            .and_then(|()| self.file.sync_data())
             .with_context(|| format!("cannot write {}", self.path.display()))
+    }
+
+    /// Makes the entries survive a power failure too.
+    pub fn sync(&self) -> anyhow::Result<()> {
+        (self.file.sync_data()).with_context(|| format!("cannot write {}", self.path.display()))
     }
 }
 

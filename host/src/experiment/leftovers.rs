@@ -11,11 +11,18 @@ use crate::{
     output::live_progress::LiveView,
     plan::RunRequest,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{leftovers, target::ClusterConnection},
+    run::{cleanup::cleanup_command, leftovers},
 };
 
 /// Distinguishes the users of a whole cluster from the tenants of one namespace.
 const CLUSTER_ACCESS: &[Permission] = &[Permission::new(&["list"], "", "namespaces", false)];
+
+/// The outcome of a cleanup that has deleted all the objects that it found.
+pub(super) enum Verification {
+    Complete,
+    /// The run may have objects where the user may not search.
+    Forbidden,
+}
 
 /// `scope` is the run's [`cleanup_scope`](super::journal::RunState::cleanup_scope).
 pub(super) fn delete(
@@ -23,38 +30,42 @@ pub(super) fn delete(
     scope: Option<Vec<String>>,
     request: &RunRequest,
     live: &LiveView,
-) -> Result<(), ExitError> {
+) -> Result<Verification, ExitError> {
     let run = id.parse().or_exit(Exit::Failure)?;
     let connection = readiness::connect(request)?;
-    let mut namespaces = scope.unwrap_or_else(|| infer_scope(request, &connection));
-    let includes_cluster = namespaces.iter().any(|name| name == WHOLE_CLUSTER);
-    namespaces.retain(|name| name != WHOLE_CLUSTER);
-    let has_leftovers = |namespaces: &[String]| {
-        let timeout = request.cleanup.timeout;
-        let deletion = leftovers::delete(&connection.cluster, &run, namespaces, timeout, live);
-        connection.runtime.block_on(deletion).has_leftovers
+    let (cluster, runtime) = (&connection.cluster, &connection.runtime);
+    let missing = runtime.block_on(find_missing(cluster, CLUSTER_ACCESS, ""));
+    let is_tenant = missing.is_ok_and(|missing| !missing.is_empty());
+    let needs_cluster = match &scope {
+        Some(scope) => scope.iter().any(|name| name == WHOLE_CLUSTER),
+        None => request.namespace.is_none() || !is_tenant,
     };
-    if (includes_cluster && has_leftovers(&[]))
-        || (!namespaces.is_empty() && has_leftovers(&namespaces))
-    {
+    let mut namespaces = scope.unwrap_or_else(|| request.namespace.as_slice().to_vec());
+    namespaces.retain(|name| name != WHOLE_CLUSTER);
+    let delete = |namespaces: &[String]| {
+        let timeout = request.cleanup.timeout;
+        runtime.block_on(leftovers::delete(cluster, &run, namespaces, timeout, live))
+    };
+    let (mut has_failed, mut verification) = (false, Verification::Complete);
+    // The whole cluster also has the objects that the run did not label itself.
+    if needs_cluster || !is_tenant {
+        let outcome = delete(&[]);
+        if !outcome.is_forbidden || outcome.has_listed_leftovers {
+            has_failed = outcome.has_leftovers;
+        } else if needs_cluster {
+            verification = Verification::Forbidden;
+        }
+    }
+    has_failed |= !namespaces.is_empty() && delete(&namespaces).has_leftovers;
+    if has_failed {
         return Err(cleanup_failed(id));
     }
-    Ok(())
+    Ok(verification)
 }
 
-/// The journals of earlier releases have no scope.
-fn infer_scope(request: &RunRequest, connection: &ClusterConnection) -> Vec<String> {
-    let is_tenant = || {
-        let missing = find_missing(&connection.cluster, CLUSTER_ACCESS, "");
-        let missing = connection.runtime.block_on(missing);
-        missing.is_ok_and(|missing| !missing.is_empty())
-    };
-    let mut scope = request.namespace.as_slice().to_vec();
-    // `--namespace` does not confine cluster-scoped objects and runner groups.
-    if scope.is_empty() || !is_tenant() {
-        scope.push(WHOLE_CLUSTER.to_owned());
-    }
-    scope
+pub(super) fn cleanup_unverified(run_id: &str, request: &RunRequest) -> ExitError {
+    let command = cleanup_command(run_id, None, request.target.choice.as_ref().ok());
+    Exit::Leftovers.with_error(anyhow!("run {run_id} may have objects where you may not search; ask an administrator to run {command}, and then continue with --resume"))
 }
 
 pub(super) fn cleanup_failed(run_id: &str) -> ExitError {

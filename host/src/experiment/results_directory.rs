@@ -108,6 +108,7 @@ impl ResultsDirectory {
                 inputs: inputs.digests.clone(),
                 runs: runs.clone(),
             })?;
+            journal.sync()?;
             (vec![RunState::default(); runs.len()], None)
         };
         Ok(Self {
@@ -137,6 +138,16 @@ impl ResultsDirectory {
 
     /// Changes the state of a run, and saves it.
     pub(super) fn update(
+        &self,
+        index: usize,
+        change: impl FnOnce(&mut RunState),
+    ) -> Result<(), ExitError> {
+        self.update_without_sync(index, change)?;
+        self.journal.sync().or_exit(Exit::Output)
+    }
+
+    /// For changes during a measurement, which must not wait for the disk.
+    pub(super) fn update_without_sync(
         &self,
         index: usize,
         change: impl FnOnce(&mut RunState),

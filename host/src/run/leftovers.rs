@@ -42,6 +42,9 @@ pub async fn delete(
     DeletionOutcome {
         found_any: !report.deleted.is_empty() || groups.found_any || pools.found_any,
         has_leftovers: !report.is_complete() || groups.has_leftovers || pools.has_leftovers,
+        has_listed_leftovers: report.leftover_count > 0
+            || groups.has_leftovers
+            || pools.has_leftovers,
         is_forbidden: groups.is_forbidden && !report.errors.is_empty(),
     }
 }
@@ -49,7 +52,9 @@ pub async fn delete(
 #[derive(Default)]
 pub struct DeletionOutcome {
     pub found_any: bool,
+    /// Objects remain, or the search for them has failed.
     pub has_leftovers: bool,
+    pub has_listed_leftovers: bool,
     /// The user may not search the whole cluster.
     pub is_forbidden: bool,
 }

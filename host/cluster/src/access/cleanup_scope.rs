@@ -22,36 +22,44 @@ const MAX_NAMESPACES: usize = 64;
 
 type Listener = Box<dyn Fn(&BTreeSet<String>) + Send + Sync>;
 
+/// What is known about the run's objects in a namespace. It only advances, so each namespace has few announcements.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Requested,
+    Denied,
+    Used,
+}
+
 /// The namespaces in which a run may have objects.
 #[derive(Default)]
 pub struct CleanupScope {
-    /// Number of creations per namespace that the server has not rejected.
-    creations: Mutex<BTreeMap<String, u64>>,
+    states: Mutex<BTreeMap<String, State>>,
     listener: Option<Listener>,
 }
 
 impl CleanupScope {
-    /// `listener` receives the namespaces after each change, except for changes within [`WHOLE_CLUSTER`]. No creation
-    /// proceeds until it returns.
+    /// `listener` receives the namespaces after each change. No creation proceeds until it returns.
     pub fn new(listener: Listener) -> Self {
         Self {
-            creations: Mutex::default(),
+            states: Mutex::default(),
             listener: Some(listener),
         }
     }
 
-    /// Call this before requesting an object.
-    pub fn add(&self, mut namespace: &str) {
-        let mut creations = self.creations.lock();
-        if creations.len() >= MAX_NAMESPACES && !creations.contains_key(namespace) {
-            namespace = WHOLE_CLUSTER;
-        }
-        if let Some(count) = creations.get_mut(namespace) {
-            *count += 1;
-        } else {
-            creations.insert(namespace.to_owned(), 1);
-            self.announce(&creations, namespace);
-        }
+    /// Call this before requesting an object, and [`Self::add`] or [`Self::deny`] afterwards.
+    pub fn request(&self, namespace: &str) {
+        self.advance(namespace, State::Requested);
+    }
+
+    /// Removes a namespace in which the server has forbidden a creation, until an object may exist there. The user
+    /// probably cannot search it.
+    pub fn deny(&self, namespace: &str) {
+        self.advance(namespace, State::Denied);
+    }
+
+    /// Adds a namespace for the rest of the run.
+    pub fn add(&self, namespace: &str) {
+        self.advance(namespace, State::Used);
     }
 
     /// Adds the namespaces in which runners with these grants can create objects.
@@ -68,35 +76,34 @@ impl CleanupScope {
         }
     }
 
-    /// Undoes one [`Self::add`], because the server has rejected the object.
-    pub(crate) fn reject(&self, namespace: &str) {
-        let mut creations = self.creations.lock();
-        match creations.get_mut(namespace) {
-            Some(1) => {
-                creations.remove(namespace);
-                self.announce(&creations, namespace);
-            }
-            Some(count) => *count -= 1,
-            None => {}
-        }
-    }
-
     pub fn namespaces(&self) -> BTreeSet<String> {
-        names(&self.creations.lock())
+        included_names(&self.states.lock())
     }
 
-    fn announce(&self, creations: &BTreeMap<String, u64>, changed: &str) {
+    fn advance(&self, mut namespace: &str, mut state: State) {
+        let mut states = self.states.lock();
+        if states.len() >= MAX_NAMESPACES && !states.contains_key(namespace) {
+            (namespace, state) = (WHOLE_CLUSTER, State::Used);
+        }
+        let previous = states.get(namespace).copied();
+        if previous >= Some(state) {
+            return;
+        }
+        states.insert(namespace.to_owned(), state);
+        let was_included = previous.is_some_and(|previous| previous != State::Denied);
+        let is_included = state != State::Denied;
         if let Some(listener) = &self.listener
-            && (changed == WHOLE_CLUSTER || !creations.contains_key(WHOLE_CLUSTER))
+            && was_included != is_included
         {
-            listener(&names(creations));
+            listener(&included_names(&states));
         }
     }
 }
 
-fn names(creations: &BTreeMap<String, u64>) -> BTreeSet<String> {
+fn included_names(states: &BTreeMap<String, State>) -> BTreeSet<String> {
+    let included = states.iter().filter(|(_, state)| **state != State::Denied);
     let mut names = BTreeSet::new();
-    names.extend(creations.keys().cloned());
+    names.extend(included.map(|(name, _)| name.clone()));
     names
 }
 
@@ -124,33 +131,26 @@ mod tests {
     }
 
     #[test]
-    fn namespace_remains_until_all_of_its_creations_are_rejected() {
+    fn denied_namespace_is_removed_until_it_is_used() {
         let (scope, announced) = observed_scope();
-        for namespace in ["a", "b", "b"] {
-            scope.add(namespace);
-        }
-        scope.reject("b");
-        assert_eq!(*announced.lock(), ["a", "a,b"]);
-        scope.reject("b");
-        assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
-    }
-
-    #[test]
-    fn rejected_cluster_scoped_object_reveals_the_namespaces_since() {
-        let (scope, announced) = observed_scope();
-        scope.add(WHOLE_CLUSTER);
         scope.add("a");
-        scope.reject(WHOLE_CLUSTER);
-        assert_eq!(*announced.lock(), ["", "a"]);
+        for namespace in ["a", "b", "b", "b"] {
+            scope.request(namespace);
+            scope.deny(namespace);
+        }
+        assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
+        scope.add("b");
+        scope.deny("b");
+        assert_eq!(*announced.lock(), ["a", "a,b", "a", "a,b"]);
     }
 
     #[test]
     fn too_many_namespaces_become_the_whole_cluster() {
         let (scope, announced) = observed_scope();
         for index in 0..1000 {
-            scope.add(&format!("n{index}"));
+            scope.request(&format!("n{index}"));
         }
-        scope.reject("n999");
+        scope.deny("n999");
         assert!(scope.namespaces().contains(WHOLE_CLUSTER));
         assert_eq!(announced.lock().len(), MAX_NAMESPACES + 1);
     }

@@ -289,6 +289,13 @@ impl Session {
                 prepared.request.body(),
                 result.as_ref().err(),
             );
+            let scope = self.gate.cleanup_scope();
+            match &result {
+                Err(failure) if is_outcome_known && failure.code == Code::Forbidden => {
+                    scope.deny(&prepared.namespace);
+                }
+                _ => scope.add(&prepared.namespace),
+            }
         }
         if is_recorded && is_outcome_known {
             let (resource, namespace) = (&prepared.resource, &prepared.namespace);
@@ -298,9 +305,6 @@ impl Session {
                 &prepared.name,
                 result.is_ok(),
             );
-            if result.is_err() {
-                self.gate.cleanup_scope().reject(namespace);
-            }
         }
         if result.is_ok()
             && prepared.op_type == OperationType::Delete

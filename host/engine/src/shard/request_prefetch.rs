@@ -15,7 +15,8 @@ use super::request_templates::with_prefix;
 use crate::net::prepared_request::Overrides;
 use crate::rate_limiter::{clock::as_ns, schedule::Replay};
 use crate::request::{
-    Batch, MalformedBatch, NextStep, Outcomes, Row, Source, SourceError, StepOutcome, parse_path,
+    Batch, Creation, MalformedBatch, NextStep, Outcomes, Row, Source, SourceError, StepOutcome,
+    parse_path,
 };
 
 /// Batch size of the first call. The size then adapts, so that each call takes about `CALL_BUDGET`.
@@ -288,8 +289,8 @@ impl Feed {
         Ok(Continuation::Send { request, delay })
     }
 
-    pub(crate) fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
-        self.source.on_creation(template, path, is_certain);
+    pub(crate) fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
+        self.source.on_creation(template, path, creation);
     }
 
     pub(crate) fn take_counters(&mut self) -> Vec<(String, u64)> {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use http::Method;
 use kperf_cluster::server_metrics::RequestKey;
 use kperf_engine::request::{
-    ApiPath, Batch, ExchangeKind, NextStep, Outcomes, Source, SourceError, SourceFactory,
+    ApiPath, Batch, Creation, ExchangeKind, NextStep, Outcomes, Source, SourceError, SourceFactory,
     StepOutcome, Template,
 };
 use kperf_results::threshold::{ApiCall, Scope, SeriesKind};
@@ -243,8 +243,8 @@ impl Source for ClassifyingSource {
         Ok(next)
     }
 
-    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
-        self.source.on_creation(template, path, is_certain);
+    fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
+        self.source.on_creation(template, path, creation);
     }
 
     fn take_counters(&mut self) -> Vec<(String, u64)> {

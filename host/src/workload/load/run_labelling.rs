@@ -18,7 +18,7 @@ use kperf_cluster::{
     },
 };
 use kperf_engine::request::{
-    Batch, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
+    Batch, Creation, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
 };
 
 use crate::input::profile::RunScope;
@@ -175,7 +175,7 @@ impl TemplateState {
     fn add_request(&mut self, collection: &Collection, is_labelled: bool, scope: &CleanupScope) {
         if is_labelled {
             if self.scope_namespace.as_ref() != Some(&collection.namespace) {
-                scope.add(&collection.namespace);
+                scope.request(&collection.namespace);
                 self.scope_namespace = Some(collection.namespace.clone());
             }
             self.has_label = true;
@@ -258,6 +258,15 @@ impl Tracker {
         }
     }
 
+    fn record_denial(&self, state: &TemplateState, path: &str) {
+        if state.has_label
+            && let Effect::Create(collection) | Effect::Upsert(collection) =
+                self.effect(&state.method, path)
+        {
+            self.gate.cleanup_scope().deny(&collection.namespace);
+        }
+    }
+
     /// Records the collection of a finished request. Returns false if the request cannot have created a labelled object.
     fn record_collection(&self, state: &mut TemplateState, path: &str, is_certain: bool) -> bool {
         if !state.has_label || state.created_path.as_deref() == Some(path) {
@@ -268,6 +277,7 @@ impl Tracker {
         else {
             return false;
         };
+        self.gate.cleanup_scope().add(&collection.namespace);
         let mut objects = self.gate.load_objects();
         objects.add_labelled(&collection, is_certain);
         let ends_with_setup =
@@ -321,10 +331,14 @@ impl Source for TrackedSource {
     }
 
     /// If a template has both labelled and untracked requests, an object may count as both.
-    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
+    fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
         let Some(state) = self.states.get_mut(template as usize) else {
             return;
         };
+        if creation == Creation::Forbidden {
+            return self.tracker.record_denial(state, path);
+        }
+        let is_certain = creation == Creation::Certain;
         let is_labelled =
             self.tracker.record_collection(state, path, is_certain) && state.labelled > 0;
         if !is_certain || (!is_labelled && state.untracked == 0) {

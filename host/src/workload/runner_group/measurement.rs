@@ -223,7 +223,8 @@ impl Measurement for GroupMeasurement {
 
     fn start(&mut self, run: &Run) -> Result<(), ExitError> {
         run.cleanup_scope.add_grants(&self.workload.group.grants);
-        if matches!(self.workload.launcher.site, Site::Cluster { .. }) {
+        if let Site::Cluster { namespace } = &self.workload.launcher.site {
+            run.cleanup_scope.add(namespace);
             run.cleanup_scope.add(WHOLE_CLUSTER);
         }
         let launch = Launch {

@@ -15,7 +15,7 @@ use crate::{
     net::in_flight_request::{Completion, ExchangeEnd},
     phase_result::HeldWatchUsage,
     rate_limiter::{clock::as_ns, limiter::Arrival},
-    request::StepOutcome,
+    request::{Creation, StepOutcome},
     shard::{read_coalescing, request_prefetch::Continuation},
 };
 
@@ -136,27 +136,27 @@ impl Phase {
         now_ns
     }
 
-    /// Notifies the source if a finished request may have created an object.
+    /// Notifies the source if a finished request may have created an object, or was forbidden to.
     fn report_creation(&mut self, request: &ActiveRequest, status: u16) {
         let template = &request.template;
         let is_write = matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
         if !is_write || request.first_sent_at.is_none() {
             return;
         }
-        let is_certain = status == StatusCode::CREATED.as_u16();
-        let is_possible = match status {
-            200..300 => template.method == Method::POST,
-            400..500 => false,
-            _ => true,
+        let creation = match status {
+            201 => Creation::Certain,
+            // An earlier attempt may have been executed although it failed.
+            _ if request.retries > 0 => Creation::Possible,
+            200..300 if template.method != Method::POST => return,
+            403 => Creation::Forbidden,
+            400..500 => return,
+            _ => Creation::Possible,
         };
-        // An earlier attempt may have been executed although it failed.
-        if is_certain || is_possible || request.retries > 0 {
-            let path = request.fetched.overrides.path.as_ref();
-            let path = path.unwrap_or(&template.path).as_str();
-            let path = path.get(template.path_prefix_bytes..).unwrap_or_default();
-            self.feed
-                .on_creation(request.fetched.template, path, is_certain);
-        }
+        let path = request.fetched.overrides.path.as_ref();
+        let path = path.unwrap_or(&template.path).as_str();
+        let path = path.get(template.path_prefix_bytes..).unwrap_or_default();
+        self.feed
+            .on_creation(request.fetched.template, path, creation);
     }
 
     /// Records the latencies and the result of a finished request. For a step of a workflow, returns how the source
