@@ -73,13 +73,7 @@ impl Cleaner {
                 None => count,
             }
         };
-        // A sort would add several kilobytes to the binary for a few entries.
-        let mut descriptions = Vec::new();
-        while let Some(largest) =
-            (0..kinds.len()).min_by_key(|&index| (Reverse(kinds[index].1.len()), &kinds[index].0))
-        {
-            descriptions.push(describe(kinds.swap_remove(largest)));
-        }
-        descriptions
+        kinds.sort_unstable_by(|a, b| (Reverse(a.1.len()), &a.0).cmp(&(Reverse(b.1.len()), &b.0)));
+        kinds.into_iter().map(describe).collect()
     }
 }
