@@ -72,7 +72,7 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
         let experiment = [&command[..], &["--repeat=2", "--resume"]].concat();
 
         let mut killed = kperf.start(&experiment);
-        let run = wait_for_second_namespace(&mut killed, client, "");
+        let run = wait_for_second_namespace(&mut killed, client);
         killed.kill();
         let mut resumed = kperf.start(&experiment);
         resumed.wait_for_stderr("run 1 of 2");
@@ -80,7 +80,7 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
             run_ids(client, "first").contains(&run) || run_ids(client, "second").contains(&run);
         assert!(!remaining, "{file} {flags}\n{}", resumed.stderr());
 
-        let run = wait_for_second_namespace(&mut resumed, client, &run);
+        let run = wait_for_second_namespace(&mut resumed, client);
         send_signal(server, "STOP");
         let stderr = resumed.force_exit().stderr;
         send_signal(server, "CONT");
@@ -97,7 +97,7 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
 
 #[test]
 #[ignore = "needs a control plane"]
-fn resume_stops_once_if_the_tenant_cannot_search_for_cluster_scoped_objects() {
+fn resume_stops_once_if_the_tenant_may_not_search_for_all_objects() {
     let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let client = plane.client().unwrap();
     let rules = json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": ["create"]}]);
@@ -109,30 +109,40 @@ fn resume_stops_once_if_the_tenant_cannot_search_for_cluster_scoped_objects() {
         let response = tenant.post("/api/v1/nodes", &json!({"metadata": {"name": "probe"}}));
         (response.unwrap().error_for_status()).map_err(|error| error.to_string())
     });
-    let kperf = kperf!();
-    let node = "{apiVersion: v1, kind: Node, metadata: {name: node-$run}}";
-    let setup = format!("[{{manifest: {node}}}, {{manifest: {MAP}}}, {{wait: 10m}}]");
-    let specs = "[{total: 1, requests: [{request: {path: /version}}]}]";
-    kperf.write(
-        "test.yaml",
-        &format!("{{version: 1, setup: {setup}, specs: {specs}}}"),
-    );
-    let command = format!(
-        "run test.yaml --yes --namespace=second --repeat=2 --resume --kubeconfig={}",
-        kubeconfig.display()
-    );
-    let command: Vec<_> = command.split(' ').collect();
+    let node = "{manifest: {apiVersion: v1, kind: Node, metadata: {name: node-$run}}}";
+    let create = format!("{{request: {{verb: create, manifest: {MAP}}}}}");
+    let denied = create.replace("second", "default");
+    // The launcher does not see the responses to the runners.
+    for (setup, requests, flags) in [
+        (node, create.clone(), ""),
+        ("", format!("{create}, {denied}"), "--runners=2 --local"),
+    ] {
+        let kperf = kperf!();
+        let specs = format!("[{{rate: 5, total: 3000, requests: [{requests}]}}]");
+        kperf.write(
+            "test.yaml",
+            &format!("{{version: 1, setup: [{setup}], specs: {specs}}}"),
+        );
+        let command = format!(
+            "run test.yaml --yes --namespace=second --repeat=2 --resume --kubeconfig={} {flags}",
+            kubeconfig.display()
+        );
+        let command: Vec<_> = command.split_whitespace().collect();
+        let mut killed = kperf.start(&command);
+        let run = wait_for_second_namespace(&mut killed, client);
+        killed.kill();
 
-    let mut killed = kperf.start(&command);
-    let run = wait_for_second_namespace(&mut killed, client, "");
-    killed.kill();
-    let advice = format!("ask an administrator to run `kperf-host cleanup --run {run}");
-    kperf
-        .run(&command)
-        .assert_exit_code(7)
-        .assert_stderr_contains(&[&advice]);
-    assert_eq!(run_ids(client, "second"), BTreeSet::new());
-    wait_for_second_namespace(&mut kperf.start(&command), client, &run);
+        let advice = format!("ask an administrator to run `kperf-host cleanup --run {run}");
+        kperf
+            .run(&command)
+            .assert_exit_code(7)
+            .assert_stderr_contains(&[&advice]);
+        assert!(!run_ids(client, "second").contains(&run), "{flags}");
+        let mut resumed = kperf.start(&command);
+        wait_for_second_namespace(&mut resumed, client);
+        resumed.interrupt();
+        let _ = resumed.wait().assert_exit_code(130);
+    }
 }
 
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.
@@ -180,14 +190,11 @@ fn run_ids(client: &Client, namespace: &str) -> BTreeSet<String> {
 }
 
 /// Returns the ID of the run.
-fn wait_for_second_namespace(
-    process: &mut ChildProcess,
-    client: &Client,
-    earlier_run: &str,
-) -> String {
+fn wait_for_second_namespace(process: &mut ChildProcess, client: &Client) -> String {
     process.wait_until("the run has an object in the second namespace", || {
-        let mut ids = run_ids(client, "second").into_iter();
-        ids.find(|id| id != earlier_run).ok_or_else(String::new)
+        run_ids(client, "second")
+            .pop_first()
+            .ok_or_else(String::new)
     })
 }
 

@@ -46,21 +46,23 @@ pub(super) fn delete(
         let timeout = request.cleanup.timeout;
         runtime.block_on(leftovers::delete(cluster, &run, namespaces, timeout, live))
     };
-    let (mut has_failed, mut verification) = (false, Verification::Complete);
+    let (mut needs_retry, mut is_unverified) = (false, false);
     // The whole cluster also has the objects that the run did not label itself.
     if needs_cluster || !is_tenant {
         let outcome = delete(&[]);
-        if !outcome.is_forbidden || outcome.has_listed_leftovers {
-            has_failed = outcome.has_leftovers;
-        } else if needs_cluster {
-            verification = Verification::Forbidden;
-        }
+        needs_retry |= outcome.needs_retry;
+        is_unverified |= outcome.has_leftovers && needs_cluster;
     }
-    has_failed |= !namespaces.is_empty() && delete(&namespaces).has_leftovers;
-    if has_failed {
-        return Err(cleanup_failed(id));
+    if !namespaces.is_empty() {
+        let outcome = delete(&namespaces);
+        needs_retry |= outcome.needs_retry;
+        is_unverified |= outcome.has_leftovers;
     }
-    Ok(verification)
+    match (needs_retry, is_unverified) {
+        (true, _) => Err(cleanup_failed(id)),
+        (false, true) => Ok(Verification::Forbidden),
+        (false, false) => Ok(Verification::Complete),
+    }
 }
 
 pub(super) fn cleanup_unverified(run_id: &str, request: &RunRequest) -> ExitError {

@@ -149,7 +149,13 @@ impl Run {
 
     /// Like [`Self::cleanup_command`], for all objects that the run may have requested so far.
     pub(super) fn current_cleanup_command(&self) -> String {
-        self.cleanup_command(confining_namespaces(&self.cleanup_scope.namespaces()))
+        let may_be_tenant = self.job.setup.existing_namespace().is_some();
+        scope_command(
+            &self.id,
+            self.cleanup_scope.namespaces(),
+            &self.job.target,
+            may_be_tenant,
+        )
     }
 
     fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
@@ -163,8 +169,9 @@ impl Run {
 pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
     let (run_id, target) = (run_id.to_owned(), job.target.clone());
     let supervisor = job.supervisor.clone();
+    let may_be_tenant = job.setup.existing_namespace().is_some();
     let scope = CleanupScope::new(Box::new(move |namespaces| {
-        let command = cleanup_command(&run_id, confining_namespaces(namespaces), Some(&target));
+        let command = scope_command(&run_id, namespaces.clone(), &target, may_be_tenant);
         signals::set_cleanup_command(&run_id, &command);
         if let Some(supervisor) = &supervisor {
             supervisor.on_cleanup_scope(namespaces);
@@ -176,9 +183,24 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
     scope
 }
 
-/// Returns `None` if the scope includes the whole cluster.
-fn confining_namespaces(scope: &BTreeSet<String>) -> Option<BTreeSet<String>> {
-    (!scope.contains(WHOLE_CLUSTER)).then(|| scope.clone())
+/// Formats the command that deletes the objects in a cleanup scope. `may_be_tenant` adds one for a user who may not
+/// search the whole cluster.
+fn scope_command(
+    run_id: &str,
+    mut scope: BTreeSet<String>,
+    target: &TargetChoice,
+    may_be_tenant: bool,
+) -> String {
+    let command = |namespaces| cleanup_command(run_id, namespaces, Some(target));
+    match (scope.remove(WHOLE_CLUSTER), may_be_tenant) {
+        (false, _) => command(Some(scope)),
+        (true, false) => command(None),
+        (true, true) => format!(
+            "{} (this needs access to the whole cluster; without it, delete at least those in the known namespaces with {})",
+            command(None),
+            command(Some(scope))
+        ),
+    }
 }
 
 /// Deletes the objects of the run's session and, if requested, those of the loads.

@@ -39,13 +39,15 @@ pub async fn delete(
         Some(_) => DeletionOutcome::default(),
         None => delete_pools(cluster, run, timeout, live).await,
     };
+    let is_forbidden = groups.is_forbidden && !report.errors.is_empty();
+    let has_only_denials = is_forbidden || report.errors.len() == report.forbidden_search_count;
+    let has_failed_deletions =
+        report.leftover_count > 0 || groups.has_leftovers || pools.has_leftovers;
     DeletionOutcome {
         found_any: !report.deleted.is_empty() || groups.found_any || pools.found_any,
-        has_leftovers: !report.is_complete() || groups.has_leftovers || pools.has_leftovers,
-        has_listed_leftovers: report.leftover_count > 0
-            || groups.has_leftovers
-            || pools.has_leftovers,
-        is_forbidden: groups.is_forbidden && !report.errors.is_empty(),
+        has_leftovers: has_failed_deletions || !report.errors.is_empty(),
+        needs_retry: has_failed_deletions || !has_only_denials,
+        is_forbidden,
     }
 }
 
@@ -54,7 +56,8 @@ pub struct DeletionOutcome {
     pub found_any: bool,
     /// Objects remain, or the search for them has failed.
     pub has_leftovers: bool,
-    pub has_listed_leftovers: bool,
+    /// Like `has_leftovers`, but false if the only failures are forbidden searches.
+    pub needs_retry: bool,
     /// The user may not search the whole cluster.
     pub is_forbidden: bool,
 }

@@ -83,6 +83,8 @@ pub struct CleanupReport {
     pub leftover_count: u64,
     /// Errors that no retry resolved, without duplicates.
     pub errors: Vec<String>,
+    /// How many of the errors are forbidden searches in the run's existing namespaces.
+    pub forbidden_search_count: usize,
     /// Notes on kinds that could not be listed but probably need no cleanup, and on skipped objects that have the run
     /// label but were not created by the run.
     pub notes: Vec<String>,
@@ -146,6 +148,8 @@ pub async fn clean_up(
     let sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline, progress);
     let mut report = sweep.run(targets).await;
     report.notes.extend(unsearched.notes);
-    report.errors.extend(unsearched.errors);
+    report.forbidden_search_count = unsearched.denials.len();
+    report.errors.extend(unsearched.denials);
+    report.errors.extend(unsearched.failures);
     report
 }

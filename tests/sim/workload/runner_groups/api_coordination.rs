@@ -195,7 +195,10 @@ fn command_of_a_forced_exit_deletes_the_group_of_a_run_in_an_existing_namespace(
     let stderr = launcher.force_exit().stderr;
     send_signal(server.id(), "CONT");
     let advice = stderr.split_once("cleanup was interrupted").expect(&stderr);
-    let command = advice.1.split('`').nth(1).unwrap();
+    let mut commands = advice.1.split('`').skip(1).step_by(2);
+    let (command, for_tenant) = (commands.next().unwrap(), commands.next().unwrap());
+    let namespaces = "--namespace default --namespace runnergroups-kperf-io";
+    assert!(for_tenant.contains(namespaces), "{for_tenant}");
     let arguments: Vec<_> = command.split(' ').skip(1).collect();
     let _ = kperf.run(&arguments).assert_exit_code(0);
     kperf.assert_no_leftovers(server.kubeconfig(), None);

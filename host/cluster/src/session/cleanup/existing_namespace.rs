@@ -34,7 +34,9 @@ enum SearchResult {
 #[derive(Default)]
 pub(super) struct Unsearched {
     pub(super) notes: BTreeSet<String>,
-    pub(super) errors: BTreeSet<String>,
+    /// Errors that only a permission can resolve.
+    pub(super) denials: BTreeSet<String>,
+    pub(super) failures: BTreeSet<String>,
 }
 
 /// Adds the kinds with labelled objects to `objects`.
@@ -53,7 +55,11 @@ pub(super) async fn add_labelled_kinds(
                 let error = format!(
                     "cannot search namespace {namespace} for objects of the run: {failure}"
                 );
-                unsearched.errors.insert(error);
+                if failure.code == Code::Forbidden {
+                    unsearched.denials.insert(error);
+                } else {
+                    unsearched.failures.insert(error);
+                }
             }
         }
     }
@@ -75,7 +81,7 @@ fn add_results(
             SearchResult::Unlistable => {
                 // The Events of a load have no run label, so a list would not find them either.
                 let messages = if is_kind_unknown && resource.plural != "events" {
-                    &mut unsearched.errors
+                    &mut unsearched.denials
                 } else {
                     &mut unsearched.notes
                 };
