@@ -47,7 +47,7 @@ pub(super) fn delete(
         runtime.block_on(leftovers::delete(cluster, &run, namespaces, timeout, live))
     };
     let (mut needs_retry, mut is_unverified) = (false, false);
-    // The whole cluster also has the objects that the run did not label itself.
+    // A cluster-wide search also finds objects that a generator or a controller has labelled.
     if needs_cluster || !is_tenant {
         let outcome = delete(&[]);
         needs_retry |= outcome.needs_retry;

@@ -1,4 +1,4 @@
-//! Where a cleanup must search if the run ends at this moment.
+//! The namespaces that a cleanup must search if the run is killed.
 //!
 //! A user who may not search the whole cluster cannot discover the namespaces of a run. So the run announces each
 //! namespace before it requests the first object there.
