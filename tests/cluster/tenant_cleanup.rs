@@ -145,6 +145,59 @@ fn resume_stops_once_if_the_tenant_may_not_search_for_all_objects() {
     }
 }
 
+#[test]
+#[ignore = "needs a control plane"]
+fn resume_searches_a_namespace_that_has_denied_a_creation() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    for namespace in NAMESPACES {
+        admit_tenant(client, &tenant, namespace);
+    }
+    let kperf = kperf!();
+    let specs = ["first/secrets", "second/configmaps"]
+        .into_iter()
+        .zip([2, 600]);
+    let specs: Vec<_> = specs
+        .map(|(collection, total)| {
+            let path = format!("/api/v1/namespaces/{collection}");
+            let body = json!({"metadata": {"generateName": "object-"}});
+            let request = json!({"method": "POST", "path": path, "body": body});
+            json!({"rate": 2, "total": total, "requests": [{"request": request}]})
+        })
+        .collect();
+    kperf.write(
+        "test.yaml",
+        &json!({"version": 1, "specs": specs}).to_string(),
+    );
+    let target = format!("--kubeconfig={}", kubeconfig.display());
+    let command = [
+        "run",
+        "test.yaml",
+        "--yes",
+        "--cleanup",
+        "--repeat=2",
+        "--resume",
+        &target,
+    ];
+    let mut killed = kperf.start(&command);
+    let run = wait_for_second_namespace(&mut killed, client);
+    killed.kill();
+
+    // This stands for a creation whose response the run has not received.
+    let late = json!({"metadata": {"name": "late", "labels": {"kperf-host.io/run": run}}});
+    let response = tenant.post("/api/v1/namespaces/first/configmaps", &late);
+    response.unwrap().error_for_status().unwrap();
+    let mut resumed = kperf.start(&command);
+    resumed.wait_for_stderr("run 1 of 2");
+    assert!(
+        !run_ids(client, "first").contains(&run),
+        "{}",
+        resumed.stderr()
+    );
+}
+
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.
 fn bind_tenant(admin: &Client, path: &str, kind: &str, rules: &Value) {
     let metadata = json!({"name": "tenant"});

@@ -414,16 +414,16 @@ impl<'a> Execution<'a> {
 
     fn delete_leftovers(&self, index: usize, request: &RunRequest) -> Result<(), ExitError> {
         let state = self.directory.state(index);
-        let Some(id) = state.pending_cleanup else {
+        let Some(id) = &state.pending_cleanup else {
             return Ok(());
         };
-        let verification = leftovers::delete(&id, state.cleanup_scope, request, self.live)?;
+        let verification = leftovers::delete(id, &state, request, self.live)?;
         self.directory
             .update(index, |state| state.pending_cleanup = None)?;
         match verification {
             Verification::Complete => Ok(()),
             // A retry would fail again, so the next `--resume` continues.
-            Verification::Forbidden => Err(leftovers::cleanup_unverified(&id, request)),
+            Verification::Forbidden => Err(leftovers::cleanup_unverified(id, request)),
         }
     }
 }
@@ -468,12 +468,19 @@ impl Supervisor for RunRecorder {
         self.directory.update(self.index, |state| {
             state.pending_cleanup = self.needs_cleanup.then(|| id.to_owned());
             state.cleanup_scope = self.needs_cleanup.then(Vec::new);
+            state.denied_namespaces.clear();
         })
     }
 
     fn on_cleanup_scope(&self, namespaces: &BTreeSet<String>) {
         let record = |state: &mut RunState| {
-            state.cleanup_scope = Some(namespaces.iter().cloned().collect());
+            let previous = state
+                .cleanup_scope
+                .replace(namespaces.iter().cloned().collect());
+            state.denied_namespaces.extend(previous.unwrap_or_default());
+            state
+                .denied_namespaces
+                .retain(|name| !namespaces.contains(name));
         };
         if self.needs_cleanup
             && let Err(error) = self.directory.update_without_sync(self.index, record)

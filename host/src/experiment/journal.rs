@@ -122,6 +122,9 @@ pub struct RunState {
     /// The namespaces of these objects. An empty name stands for the whole cluster. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_scope: Option<Vec<String>>,
+    /// The namespaces that left the scope after a 403. A later creation in them may have been in flight.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub denied_namespaces: Vec<String>,
     /// Whether the `after` commands have yet to succeed.
     pub pending_after: bool,
     /// Whether an output has yet to receive the run.

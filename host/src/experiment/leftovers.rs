@@ -6,7 +6,7 @@ use kperf_cluster::access::{
     rbac_preflight::{Permission, find_missing},
 };
 
-use super::readiness;
+use super::{journal::RunState, readiness};
 use crate::{
     output::live_progress::LiveView,
     plan::RunRequest,
@@ -24,10 +24,9 @@ pub(super) enum Verification {
     Forbidden,
 }
 
-/// `scope` is the run's [`cleanup_scope`](super::journal::RunState::cleanup_scope).
 pub(super) fn delete(
     id: &str,
-    scope: Option<Vec<String>>,
+    state: &RunState,
     request: &RunRequest,
     live: &LiveView,
 ) -> Result<Verification, ExitError> {
@@ -36,23 +35,26 @@ pub(super) fn delete(
     let (cluster, runtime) = (&connection.cluster, &connection.runtime);
     let missing = runtime.block_on(find_missing(cluster, CLUSTER_ACCESS, ""));
     let is_tenant = missing.is_ok_and(|missing| !missing.is_empty());
-    let needs_cluster = match &scope {
-        Some(scope) => scope.iter().any(|name| name == WHOLE_CLUSTER),
+    let needs_cluster = match &state.cleanup_scope {
+        Some(scope) => includes_cluster(scope),
         None => request.namespace.is_none() || !is_tenant,
     };
-    let mut namespaces = scope.unwrap_or_else(|| request.namespace.as_slice().to_vec());
-    namespaces.retain(|name| name != WHOLE_CLUSTER);
+    let scope = state.cleanup_scope.as_deref();
+    let namespaces = named_namespaces(scope.unwrap_or(request.namespace.as_slice()));
+    let denied = named_namespaces(&state.denied_namespaces);
     let delete = |namespaces: &[String]| {
         let timeout = request.cleanup.timeout;
         runtime.block_on(leftovers::delete(cluster, &run, namespaces, timeout, live))
     };
     let (mut needs_retry, mut is_unverified) = (false, false);
     // A cluster-wide search also finds objects that a generator or a controller has labelled.
-    if needs_cluster || !is_tenant {
+    if needs_cluster || !is_tenant || includes_cluster(&state.denied_namespaces) {
         let outcome = delete(&[]);
         needs_retry |= outcome.needs_retry;
         is_unverified |= outcome.has_leftovers && needs_cluster;
     }
+    // A forbidden search is expected where the creation was forbidden too.
+    needs_retry |= !denied.is_empty() && delete(&denied).needs_retry;
     if !namespaces.is_empty() {
         let outcome = delete(&namespaces);
         needs_retry |= outcome.needs_retry;
@@ -63,6 +65,15 @@ pub(super) fn delete(
         (false, true) => Ok(Verification::Forbidden),
         (false, false) => Ok(Verification::Complete),
     }
+}
+
+fn includes_cluster(scope: &[String]) -> bool {
+    scope.iter().any(|name| name == WHOLE_CLUSTER)
+}
+
+fn named_namespaces(scope: &[String]) -> Vec<String> {
+    let named = scope.iter().filter(|name| *name != WHOLE_CLUSTER);
+    named.cloned().collect()
 }
 
 pub(super) fn cleanup_unverified(run_id: &str, request: &RunRequest) -> ExitError {
