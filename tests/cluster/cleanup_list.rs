@@ -109,15 +109,14 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
         .assert_stderr_contains(&["only namespace default is searched"]);
 
     let tenant = |args: &[&str]| kperf.run(&[args, &["--kubeconfig=tenant.kubeconfig"]].concat());
+    // The tenant cannot know whether the run has used other namespaces.
     tenant(&["cleanup", "--run=own"])
-        .assert_exit_code(0)
-        .assert_stderr_contains(&["deleted 1 configmap"]);
+        .assert_exit_code(7)
+        .assert_stderr_contains(&["deleted 1 configmap", "objects may remain", "--namespace"]);
+    let _ = tenant(&["cleanup", "--run=own", "-n", "default"]).assert_exit_code(0);
     tenant(&["cleanup", "--run=own", "-n", "kube-system"])
         .assert_exit_code(7)
         .assert_stderr_contains(&["forbidden"]);
-    tenant(&["cleanup", "--run=elsewhere"])
-        .assert_exit_code(7)
-        .assert_stderr_contains(&["name each of them with --namespace"]);
 
     // A namespace that the server has refused to create is no leftover.
     let denied = tenant(&["run", "--plugin=pod_startup_latency", "--yes"]).text();
@@ -127,29 +126,23 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
     );
     assert!(!denied.contains("the cleanup failed"), "{denied}");
 
-    // The run may have created a namespace, or objects that the tenant cannot list.
-    for (resource, flags) in [("namespaces", &[][..]), ("secrets", &["-n", "default"])] {
-        let name = json!({"name": format!("create-{resource}")});
-        let rules = json!([{"apiGroups": [""], "resources": [resource], "verbs": ["create"]}]);
+    // The run may have created objects that the tenant cannot list.
+    let name = json!({"name": "create-secrets"});
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}]);
+    create(
+        &format!("{roles}/roles"),
+        json!({"metadata": name, "rules": rules}),
+    );
+    let role = json!({"kind": "Role", "name": name["name"]});
+    let binding = json!({"metadata": name, "roleRef": role, "subjects": subjects});
+    create(&format!("{roles}/rolebindings"), binding);
+    eventually("the binding takes effect", || {
         create(
-            &format!("{rbac}/clusterroles"),
-            json!({"metadata": name, "rules": rules}),
+            "/api/v1/namespaces/default/configmaps",
+            json!({"metadata": metadata("own")}),
         );
-        let role = json!({"kind": "ClusterRole", "name": name["name"]});
-        let binding = json!({"metadata": name, "roleRef": role, "subjects": subjects});
-        create(&format!("{rbac}/clusterrolebindings"), binding);
-        eventually("the binding takes effect", || {
-            create(
-                "/api/v1/namespaces/default/configmaps",
-                json!({"metadata": metadata("own")}),
-            );
-            let output = tenant(&[&["cleanup", "--run=own"], flags].concat());
-            assert!(
-                output.stderr.contains("deleted 1 configmap"),
-                "{}",
-                output.stderr
-            );
-            (output.code == Some(7)).then_some(()).ok_or(output.stderr)
-        });
-    }
+        let output = tenant(&["cleanup", "--run=own", "-n", "default"]);
+        output.assert_stderr_contains(&["deleted 1 configmap"]);
+        (output.code == Some(7)).then_some(()).ok_or(output.stderr)
+    });
 }

@@ -4,8 +4,7 @@ use std::{slice, time::Duration};
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::{RunId, session::cleanup::may_create};
-use tokio::time::Instant;
+use kperf_cluster::RunId;
 
 use crate::{
     cli::{
@@ -51,16 +50,17 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
             live,
         ))
     };
-    let mut outcome = delete(&args.namespace);
-    if outcome.is_forbidden && outcome.found_any {
-        live.print_message(&format!("run {id}: not permitted to search the whole cluster; to delete the objects in existing namespaces, name each of them with --namespace"));
-    } else if outcome.is_forbidden {
-        outcome = delete(slice::from_ref(context_namespace));
-        live.print_message(&format!("run {id}: not permitted to search the whole cluster, so only namespace {context_namespace} was searched; if the run used others, name each of them with --namespace"));
-        // The objects may be in another namespace, or in one that the run created.
-        let deadline = Instant::now() + args.timeout;
-        outcome.has_leftovers |= !outcome.found_any
-            || runtime.block_on(may_create(cluster, "", "namespaces", "", deadline));
+    let outcome = delete(&args.namespace);
+    if outcome.is_forbidden {
+        if !outcome.found_any {
+            delete(slice::from_ref(context_namespace));
+            live.print_message(&format!(
+                "run {id}: searched only namespace {context_namespace}"
+            ));
+        }
+        // The API has no way to list the namespaces that a user may use.
+        live.print_message(&format!("run {id}: not permitted to search the whole cluster, so objects may remain; name each namespace of the run with --namespace, or ask an administrator to run this command"));
+        return Ok(Exit::Leftovers);
     }
     if outcome.has_leftovers {
         return Ok(Exit::Leftovers);
@@ -87,7 +87,7 @@ pub struct CleanupArgs {
     /// Delete or list only the objects in this namespace.
     ///
     /// This needs no permission outside the namespace. With --run, repeat the flag for each namespace of the run. If the
-    /// cluster-wide search is forbidden, the namespace of the context is used.
+    /// cluster-wide search is forbidden, the namespace of the context is used, and --run exits with 7.
     #[arg(long, short, value_name = "NAME", value_parser = super::namespace_flag::parse_namespace)]
     pub namespace: Vec<String>,
     /// List the runs that have leftover objects, without deleting anything.

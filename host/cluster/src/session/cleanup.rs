@@ -45,7 +45,6 @@ use crate::{
 pub use crate::session::run_objects::RunObjects;
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
-pub use existing_namespace::may_create;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};

@@ -139,18 +139,16 @@ async fn search_namespace(
     Ok(results)
 }
 
-/// Returns whether the user is allowed to create a kind. The namespace is empty for a cluster-scoped kind.
-pub async fn may_create(
+async fn may_create(
     cluster: &Cluster,
-    group: &str,
-    plural: &str,
+    resource: &Resource,
     namespace: &str,
     deadline: Instant,
 ) -> bool {
     let attributes = ResourceAttributes {
         verb: Some("create".to_owned()),
-        group: Some(group.to_owned()),
-        resource: Some(plural.to_owned()),
+        group: Some(resource.group.clone()),
+        resource: Some(resource.plural.clone()),
         namespace: Some(namespace.to_owned()),
         ..ResourceAttributes::default()
     };
@@ -170,15 +168,7 @@ async fn search(
         // The cleanup retries, and reports an error that persists.
         Err(failure) if is_transient(&failure) => SearchResult::NeedsCleanup,
         Err(failure) if failure.code == Code::Forbidden => {
-            if may_create(
-                cluster,
-                &resource.group,
-                &resource.plural,
-                &scope.namespace,
-                deadline,
-            )
-            .await
-            {
+            if may_create(cluster, resource, &scope.namespace, deadline).await {
                 SearchResult::Unlistable
             } else {
                 SearchResult::Forbidden(failure)
