@@ -132,8 +132,8 @@ pub trait Source {
         Vec::new()
     }
 
-    /// Called for each request that may have created an object or was forbidden to, whether or not the source wants
-    /// outcomes. `path` includes the query.
+    /// Called before each write, and again if it may have created an object or was forbidden to, whether or not the
+    /// source wants outcomes. `path` includes the query.
     fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
         let _ = (template, path, creation);
     }
@@ -142,6 +142,8 @@ pub trait Source {
 /// Whether a write has created an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Creation {
+    /// The request is about to be sent for the first time.
+    Pending,
     /// The status is `201 Created`.
     Certain,
     Possible,

@@ -70,7 +70,7 @@ use crate::{
         in_flight_request::{Clients, Completion, Event, Exchange, ExchangeEnd, Wait},
     },
     rate_limiter::{clock::PhaseClock, limiter::RateLimiter},
-    request::{ExchangeKind, SourceError},
+    request::{Creation, ExchangeKind, SourceError},
 };
 
 /// Maximum number of resends of a request that the server has not processed.
@@ -290,6 +290,11 @@ impl Phase {
         let Some(request) = &mut client.request else {
             return;
         };
+        let is_first = request.first_sent_at.is_none();
+        if is_first && request.is_write() {
+            let (template, path) = (request.fetched.template, request.api_path());
+            self.feed.on_creation(template, path, Creation::Pending);
+        }
         let path = request.fetched.overrides.path.clone();
         let mut exchange = Exchange::new(client_id, &request.template, path, now);
         exchange.tracked_watch.clone_from(&request.tracked_watch);
@@ -299,7 +304,6 @@ impl Phase {
         let (series, scheduled_ns) = (request.series, request.scheduled_ns);
         let trigger = request.trigger();
         request.end_wait(now);
-        let is_first = request.first_sent_at.is_none();
         request.first_sent_at.get_or_insert(now);
         self.transition(client_id, ClientState::Sent(stream));
         self.totals.sends += 1;

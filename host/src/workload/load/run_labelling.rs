@@ -12,13 +12,12 @@ use kperf_cluster::{
     RunId,
     access::{
         authorization_gate::Gate,
-        cleanup_scope::CleanupScope,
         load_objects::{Collection, Effect, add_resource},
         request_body::Labeller,
     },
 };
 use kperf_engine::request::{
-    Batch, Creation, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
+    ApiPath, Batch, Creation, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
 };
 
 use crate::input::profile::RunScope;
@@ -92,7 +91,7 @@ struct TemplateState {
     recorded: Option<Collection>,
     /// The path of the latest request that created a labelled object, so that most responses are not parsed.
     created_path: Option<String>,
-    /// The namespace of the latest labelled request, so that most requests take no lock.
+    /// The latest namespace that was added to the cleanup scope, so that most requests take no lock.
     scope_namespace: Option<String>,
     /// Whether any request had the run label, and whether the host added the label to any request.
     has_label: bool,
@@ -172,12 +171,8 @@ impl TemplateState {
     }
 
     /// Counts a request that may create an object.
-    fn add_request(&mut self, collection: &Collection, is_labelled: bool, scope: &CleanupScope) {
+    fn add_request(&mut self, collection: &Collection, is_labelled: bool) {
         if is_labelled {
-            if self.scope_namespace.as_ref() != Some(&collection.namespace) {
-                scope.request(&collection.namespace);
-                self.scope_namespace = Some(collection.namespace.clone());
-            }
             self.has_label = true;
             self.labelled += 1;
             return;
@@ -232,7 +227,7 @@ impl Tracker {
                 new_body.is_some()
             };
             state.has_added_label |= uses_edited_body || new_body.is_some();
-            state.add_request(collection, is_labelled, self.gate.cleanup_scope());
+            state.add_request(collection, is_labelled);
         } else {
             self.record_write(state, &effect, body);
             // The label must not reach an existing object, for example through a Binding.
@@ -253,8 +248,22 @@ impl Tracker {
                 if state.method == Method::PUT && !is_labelled && is_first {
                     add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
                 }
-                state.add_request(collection, is_labelled, self.gate.cleanup_scope());
+                state.add_request(collection, is_labelled);
             }
+        }
+    }
+
+    /// Adds the namespace of a request to the cleanup scope. A prefetched request may never be sent, so this happens later
+    /// than [`Self::inspect`].
+    fn record_pending(&self, state: &mut TemplateState, path: &str) {
+        let namespace = || ApiPath::parse(path).map(|path| path.namespace.unwrap_or_default());
+        if state.has_label
+            && state.scope_namespace.as_deref() != namespace()
+            && let Effect::Create(collection) | Effect::Upsert(collection) =
+                self.effect(&state.method, path)
+        {
+            self.gate.cleanup_scope().request(&collection.namespace);
+            state.scope_namespace = Some(collection.namespace);
         }
     }
 
@@ -335,10 +344,12 @@ impl Source for TrackedSource {
         let Some(state) = self.states.get_mut(template as usize) else {
             return;
         };
-        if creation == Creation::Forbidden {
-            return self.tracker.record_denial(state, path);
-        }
-        let is_certain = creation == Creation::Certain;
+        let is_certain = match creation {
+            Creation::Pending => return self.tracker.record_pending(state, path),
+            Creation::Forbidden => return self.tracker.record_denial(state, path),
+            Creation::Possible => false,
+            Creation::Certain => true,
+        };
         let is_labelled =
             self.tracker.record_collection(state, path, is_certain) && state.labelled > 0;
         if !is_certain || (!is_labelled && state.untracked == 0) {

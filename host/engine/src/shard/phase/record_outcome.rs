@@ -67,6 +67,21 @@ impl Totals {
 }
 
 impl ActiveRequest {
+    pub(super) fn is_write(&self) -> bool {
+        matches!(
+            self.template.method,
+            Method::POST | Method::PUT | Method::PATCH
+        )
+    }
+
+    /// Returns the path and query, without the prefix of the server's URL.
+    pub(super) fn api_path(&self) -> &str {
+        let path = self.fetched.overrides.path.as_ref();
+        let path = path.unwrap_or(&self.template.path).as_str();
+        path.get(self.template.path_prefix_bytes..)
+            .unwrap_or_default()
+    }
+
     /// Returns `None` if the request was never sent.
     pub(super) fn service_ns(&self, completion: &Completion) -> Option<u64> {
         let service = completion
@@ -138,25 +153,20 @@ impl Phase {
 
     /// Notifies the source if a finished request may have created an object, or was forbidden to.
     fn report_creation(&mut self, request: &ActiveRequest, status: u16) {
-        let template = &request.template;
-        let is_write = matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
-        if !is_write || request.first_sent_at.is_none() {
+        if !request.is_write() || request.first_sent_at.is_none() {
             return;
         }
         let creation = match status {
             201 => Creation::Certain,
             // An earlier attempt may have been executed although it failed.
             _ if request.retries > 0 => Creation::Possible,
-            200..300 if template.method != Method::POST => return,
+            200..300 if request.template.method != Method::POST => return,
             403 => Creation::Forbidden,
             400..500 => return,
             _ => Creation::Possible,
         };
-        let path = request.fetched.overrides.path.as_ref();
-        let path = path.unwrap_or(&template.path).as_str();
-        let path = path.get(template.path_prefix_bytes..).unwrap_or_default();
         self.feed
-            .on_creation(request.fetched.template, path, creation);
+            .on_creation(request.fetched.template, request.api_path(), creation);
     }
 
     /// Records the latencies and the result of a finished request. For a step of a workflow, returns how the source
