@@ -33,11 +33,16 @@ fn runs() -> Vec<(String, &'static str)> {
         format!("{{total: 2, requests: [{{request: {request}}}]}}")
     });
     let denied = format!("specs: [{}, ", denied.join(", "));
+    let denied = profile(setup, &create).replace("specs: [", &denied);
+    // The load prefetches a denied request long before it sends one.
+    let rarely_denied = format!(
+        "{{version: 1, {setup} specs: [{{rate: 0.5, total: 300, requests: [{{shares: 8, request: {create}}}, {{request: {}}}]}}]}}",
+        create.replace("second", "default")
+    );
     vec![
-        (
-            profile(setup, &create).replace("specs: [", &denied),
-            "--namespace=first",
-        ),
+        (denied.clone(), "--namespace=first"),
+        (denied, "--namespace=first --runners=2 --local"),
+        (rarely_denied, "--namespace=first"),
         (profile(&slow_setup, list), "--namespace=first"),
         (profile(setup, &create), "--namespace=first"),
         (
@@ -111,11 +116,11 @@ fn resume_stops_once_if_the_tenant_may_not_search_for_all_objects() {
     });
     let node = "{manifest: {apiVersion: v1, kind: Node, metadata: {name: node-$run}}}";
     let create = format!("{{request: {{verb: create, manifest: {MAP}}}}}");
-    let denied = create.replace("second", "default");
-    // The launcher does not see the responses to the runners.
+    let varying = create.replace("second", "other-$index");
+    // The launcher does not see the namespaces that the runners use.
     for (setup, requests, flags) in [
         (node, create.clone(), ""),
-        ("", format!("{create}, {denied}"), "--runners=2 --local"),
+        ("", format!("{create}, {varying}"), "--runners=2 --local"),
     ] {
         let kperf = kperf!();
         let specs = format!("[{{rate: 5, total: 3000, requests: [{requests}]}}]");
@@ -196,6 +201,74 @@ fn resume_searches_a_namespace_that_has_denied_a_creation() {
         "{}",
         resumed.stderr()
     );
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn cleanup_of_runners_fails_only_if_objects_remain() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let rules =
+        json!([{"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["impersonate"]}]);
+    bind_tenant(client, RBAC, "ClusterRole", &rules);
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    for namespace in ["first", "team-0"] {
+        admit_tenant(client, &tenant, namespace);
+    }
+    let kperf = kperf!();
+    let start = |manifest: &str, keys: &str, flags: &str| {
+        let request = format!("{{request: {{verb: create, manifest: {manifest}}}}}");
+        let specs = format!("[{{rate: 20, {keys}, requests: [{request}]}}]");
+        kperf.write("test.yaml", &format!("{{version: 1, specs: {specs}}}"));
+        let command = format!(
+            "run test.yaml --yes --namespace=first --cleanup --runners=2 --local --kubeconfig={} {flags}",
+            kubeconfig.display()
+        );
+        kperf.start(&command.split_whitespace().collect::<Vec<_>>())
+    };
+    let map_in = |namespace| MAP.replace("second", namespace);
+    let node = "{apiVersion: v1, kind: Node, metadata: {name: node-$index}}";
+    // This account may create ConfigMaps in every namespace.
+    let impersonation = "total: 4, as: system:serviceaccount:kube-system:root-ca-cert-publisher";
+    for (manifest, keys, flags, remains_in) in [
+        (map_in("team-0"), "total: 4", "", None),
+        (map_in("default"), "total: 4", "", None),
+        (node.to_owned(), "total: 4", "", None),
+        (
+            map_in("first"),
+            "total: 4",
+            "--grant=create:configmaps",
+            None,
+        ),
+        (map_in("team-$index"), "total: 4", "", Some("team-0")),
+        (
+            map_in("default"),
+            impersonation,
+            "--grant=impersonate:users",
+            Some("default"),
+        ),
+    ] {
+        let output = start(&manifest, keys, flags).wait();
+        let details = format!("{manifest} {keys} {flags}\n{}", output.text());
+        assert!(output.text().contains("RESULT"), "{details}");
+        assert_eq!(output.code == Some(7), remains_in.is_some(), "{details}");
+        for namespace in ["first", "team-0", "default"] {
+            let has_objects = !run_ids(client, namespace).is_empty();
+            assert_eq!(has_objects, remains_in == Some(namespace), "{details}");
+            let response = client.delete(&format!("/api/v1/namespaces/{namespace}/configmaps"));
+            response.unwrap().error_for_status().unwrap();
+        }
+    }
+
+    // The tenant gains a permission during the run.
+    let mut process = start(MAP, "total: 12000", "");
+    process.wait_for_stderr("2 of 2 runners ready");
+    admit_tenant(client, &tenant, "second");
+    wait_for_second_namespace(&mut process, client);
+    process.interrupt();
+    let _ = process.wait().assert_exit_code(130);
+    assert_eq!(run_ids(client, "second"), BTreeSet::new());
 }
 
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.

@@ -14,6 +14,7 @@ mod pod_security_labels;
 pub(crate) mod raw_get_and_exec;
 mod retry_stats;
 mod run_objects;
+mod runner_grants;
 pub mod stall_diagnosis;
 mod verbs;
 

@@ -11,8 +11,8 @@ use kperf_cluster::{
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
 use kperf_formats::report_names::FindingCode;
-use kperf_report::Finding;
-use kperf_results::names::code;
+use kperf_report::{Finding, Report};
+use kperf_results::names::{code, metric};
 use tokio::{sync::watch, time::Instant};
 
 use super::{Run, job::Job, signals, target::TargetChoice, workload::ActiveRun};
@@ -97,6 +97,10 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     } = active;
     let guard = active.cleanup_guard.take();
     let is_interrupted = matches!(&active.measured, Err(error) if error.exit == Exit::Interrupted);
+    let may_have_other_objects = match &active.measured {
+        Ok(Some(measured)) => measured.missing.is_some() || has_runner_objects(&measured.report),
+        _ => true,
+    };
     let report = match &mut active.measured {
         Ok(Some(measured)) => Some(&mut measured.report),
         _ => None,
@@ -106,13 +110,27 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         run.checkpoint(report, "the cleanup");
     }
     let mut outcome = measurement.delete_runners(run, live);
-    let loads = measurement.load_objects(run);
+    let mut loads = measurement.load_objects(run);
+    if !loads.denied_runner_grants.is_empty()
+        && let (Ok(session), Ok(runtime)) = (run.session(), run.runtime())
+    {
+        runtime.block_on(session.review_denied_runner_grants());
+        loads = measurement.load_objects(run);
+    }
     if guard.is_some() {
         // The loads of a run whose set-up has failed have created nothing.
-        let loads = active.is_set_up.then(|| loads.clone());
-        outcome.add(
-            delete_objects(run, loads, live).unwrap_or_else(|error| run.failed_cleanup(&error)),
-        );
+        let recorded = active.is_set_up.then(|| loads.clone());
+        let mut deletion =
+            delete_objects(run, recorded, live).unwrap_or_else(|error| run.failed_cleanup(&error));
+        if loads.is_deletion_requested
+            && loads.is_partial
+            && may_have_other_objects
+            && !deletion.has_leftovers
+        {
+            deletion
+                .add(verify_runner_search(run).unwrap_or_else(|error| run.failed_cleanup(&error)));
+        }
+        outcome.add(deletion);
     }
     outcome.add(measurement.delete_infrastructure(run, live));
     drop(guard);
@@ -239,6 +257,24 @@ fn delete_objects(
         options.timeout,
         live,
     ))
+}
+
+/// Returns whether runners have reported objects outside the run's namespaces.
+fn has_runner_objects(report: &Report) -> bool {
+    let mut metrics = report.metrics.iter();
+    metrics.any(|found| found.name == metric::OBJECTS_CREATED.as_str())
+}
+
+/// Reports leftovers if only a forbidden, cluster-wide search could find the objects of runners.
+fn verify_runner_search(run: &Run) -> Result<CleanupOutcome, ExitError> {
+    let search = run.session()?.find_unsearchable_runner_resource();
+    let Some(resource) = run.runtime()?.block_on(search) else {
+        return Ok(CleanupOutcome::default());
+    };
+    Ok(CleanupOutcome::leftovers(format!(
+        "objects of the runners may remain, because you may not list {resource} in all namespaces; run {} with --namespace for each namespace of the load, or ask an administrator to run it",
+        run.cleanup_command(None)
+    )))
 }
 
 type ProgressCallback = Box<dyn FnMut(&CleanupProgress) + Send>;

@@ -86,10 +86,12 @@ impl Run {
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
         if let Some(run) = self.label_value().and(run.parse::<RunId>().ok()) {
             add_untracked(objects, Subject::Runner, report);
-            if objects.may_outlive_setup
-                && !objects.labelled.is_empty()
-                && !objects.is_deletion_requested
-            {
+            if !objects.may_outlive_setup || objects.labelled.is_empty() {
+                return;
+            }
+            if objects.is_deletion_requested {
+                add_created_count(objects, report);
+            } else {
                 let command = cleanup_command(run, objects.confining_namespaces(), None);
                 add_created(&command, objects, Subject::Runner, report);
             }
@@ -212,7 +214,12 @@ fn add_created(command: &str, objects: &LoadObjects, subject: Subject, report: &
     report
         .findings
         .push(Finding::info(code::CLEANUP_REMAINING, message));
-    let metric = Metric::new(metric::OBJECTS_CREATED, count as f64, "count");
+    add_created_count(objects, report);
+}
+
+fn add_created_count(objects: &LoadObjects, report: &mut Report) {
+    let count = objects.labelled_count as f64;
+    let metric = Metric::new(metric::OBJECTS_CREATED, count, "count");
     report.metrics.push(metric);
 }
 

@@ -341,7 +341,7 @@ impl Gate {
 
 /// Returns whether the request is a `SubjectAccessReview`, `TokenReview` or similar. Reviews use the verb `create` but
 /// store nothing.
-pub(super) fn is_review(request: &Request<'_>) -> bool {
+pub(crate) fn is_review(request: &Request<'_>) -> bool {
     matches!(
         request.group,
         "authorization.k8s.io" | "authentication.k8s.io"

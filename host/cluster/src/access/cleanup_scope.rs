@@ -10,11 +10,6 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{
-    authorization_gate::is_review,
-    grant::{Grant, Verb},
-};
-
 /// Stands for a namespace in the scope of a run that has cluster-scoped objects, or too many namespaces.
 pub const WHOLE_CLUSTER: &str = "";
 /// Bounds the memory of a scope, and the calls of its listener.
@@ -60,20 +55,6 @@ impl CleanupScope {
     /// Adds a namespace for the rest of the run.
     pub fn add(&self, namespace: &str) {
         self.advance(namespace, State::Used);
-    }
-
-    /// Adds the namespaces in which runners with these grants can create objects.
-    pub fn add_grants(&self, grants: &[Grant]) {
-        // The scope has the run's namespace already.
-        let grants = grants.iter().filter(|grant| !grant.is_run_scoped());
-        for request in grants.flat_map(Grant::requests) {
-            if request.verb == Verb::Create
-                && request.subresource.is_empty()
-                && !is_review(&request)
-            {
-                self.add(request.namespace.unwrap_or(WHOLE_CLUSTER));
-            }
-        }
     }
 
     pub fn namespaces(&self) -> BTreeSet<String> {
@@ -153,21 +134,5 @@ mod tests {
         scope.deny("n999");
         assert!(scope.namespaces().contains(WHOLE_CLUSTER));
         assert_eq!(announced.lock().len(), MAX_NAMESPACES + 1);
-    }
-
-    #[test]
-    fn only_grants_to_create_objects_add_namespaces() {
-        let (scope, announced) = observed_scope();
-        let grants = [
-            "create:configmaps@a",
-            "list:pods@b",
-            "create:pods/eviction@c",
-            "create:secrets@_run",
-            "create:tokenreviews.authentication.k8s.io",
-            "create:secrets@d",
-            "create:nodes",
-        ];
-        scope.add_grants(&grants.map(|grant| grant.parse().unwrap()));
-        assert_eq!(*announced.lock(), ["a", "a,d", ",a,d"]);
     }
 }

@@ -158,6 +158,8 @@ pub struct LoadObjects {
     pub is_partial: bool,
     /// The requests that runners send. Empty if this process sends the loads.
     pub runner_grants: Vec<Grant>,
+    /// The runners' other grants, whose objects the user may neither create nor list.
+    pub denied_runner_grants: Vec<Grant>,
     /// Whether the objects are deleted at the end of the run.
     pub is_deletion_requested: bool,
     /// Whether the deletion omits the objects of the runner group that has sent the loads, which have the run label too.

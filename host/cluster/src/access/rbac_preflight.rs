@@ -107,8 +107,8 @@ pub async fn find_missing(
     Ok(missing)
 }
 
-/// Returns whether the server confirms that the user may not send this request.
-pub async fn is_denied(cluster: &Cluster, request: Request<'_>) -> bool {
+/// Returns whether the server confirms that the user may send this request.
+pub async fn review_request(cluster: &Cluster, request: Request<'_>) -> Result<bool, ApiFailure> {
     let attributes = ResourceAttributes {
         verb: Some(request.verb.as_str().to_owned()),
         group: Some(request.group.to_owned()),
@@ -118,7 +118,7 @@ pub async fn is_denied(cluster: &Cluster, request: Request<'_>) -> bool {
         name: request.name.map(str::to_owned),
         ..ResourceAttributes::default()
     };
-    matches!(review_access(cluster, attributes).await, Ok(false))
+    review_access(cluster, attributes).await
 }
 
 /// Returns whether a SelfSubjectAccessReview allows these `resourceAttributes`. Fails with `not-found` if the server

@@ -181,7 +181,7 @@ pub async fn denial_warnings(cluster: &Cluster, phases: &[PreparedPhase]) -> Vec
                 continue;
             };
             let resource = request.resource;
-            if rbac_preflight::is_denied(cluster, request).await {
+            if let Ok(false) = rbac_preflight::review_request(cluster, request).await {
                 warnings.insert(format!(
                     "{method} {resource}: you lack the RBAC permission for this request, so its expected 403 does not come \
                      from admission; to test admission, check the namespace and your roles"

@@ -211,10 +211,14 @@ impl Measurement for GroupMeasurement {
         if run.job.containers.namespaces.len() <= MAX_PLAN_NAMESPACES {
             group.bundle.plan.containers = run.job.containers.clone();
         }
+        let (session, runtime) = (run.session()?, run.runtime()?);
         // Pods have a service account with the permissions that their requests need.
-        if matches!(self.workload.launcher.site, Site::Local(_)) {
-            let review = load::preflight::denial_warnings(run.session()?.cluster(), group.phases());
-            let warnings = run.runtime()?.block_on(review);
+        let is_local = matches!(self.workload.launcher.site, Site::Local(_));
+        let has_user_permissions = is_local && !group.impersonates();
+        runtime.block_on(session.add_runner_grants(&group.grants, has_user_permissions));
+        if is_local {
+            let review = load::preflight::denial_warnings(session.cluster(), group.phases());
+            let warnings = runtime.block_on(review);
             live.warn_all(&warnings);
             group.bundle.plan.input_warnings.extend(warnings);
         }
@@ -222,7 +226,6 @@ impl Measurement for GroupMeasurement {
     }
 
     fn start(&mut self, run: &Run) -> Result<(), ExitError> {
-        run.cleanup_scope.add_grants(&self.workload.group.grants);
         if let Site::Cluster { namespace } = &self.workload.launcher.site {
             run.cleanup_scope.add(namespace);
             run.cleanup_scope.add(WHOLE_CLUSTER);
@@ -317,11 +320,16 @@ impl Measurement for GroupMeasurement {
 
     fn load_objects(&self, run: &Run) -> LoadObjects {
         let group = &self.workload.group;
+        let recorded = run
+            .session()
+            .map(|session| session.gate().load_objects().clone());
+        let recorded = recorded.unwrap_or_default();
         // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
         LoadObjects {
             may_create: true,
             is_partial: true,
-            runner_grants: group.grants.clone(),
+            runner_grants: recorded.runner_grants,
+            denied_runner_grants: recorded.denied_runner_grants,
             is_deletion_requested: group.cleanup,
             keeps_runner_group: self.has_unread_reports || !group.cleanup,
             containers: run.job.containers.clone(),

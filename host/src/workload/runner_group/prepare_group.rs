@@ -364,6 +364,12 @@ impl Group {
         &self.phases
     }
 
+    /// Returns whether any request is sent as another user.
+    pub fn impersonates(&self) -> bool {
+        let mut entries = self.phases.iter().flat_map(|phase| &phase.generators);
+        entries.any(|entry| entry.impersonates || entry.user.is_some())
+    }
+
     /// Makes the runners send their intervals to a [`Supervisor`](super::Supervisor), for these thresholds.
     pub fn stream_intervals(&mut self, thresholds: &[ThresholdSpec]) {
         // An error threshold decides whether failures abort a latency threshold, so the runners need the others too.

@@ -277,13 +277,13 @@ impl Host {
             Ok(group) => group.map_err(|failed| invalid(&failed))?,
             Err(error) => return Err(failure("failed", format!("load `{name}`: {error}"))),
         };
-        let gate = self.session.gate();
-        gate.load_objects()
-            .runner_grants
-            .extend(group.grants.clone());
-        gate.cleanup_scope().add_grants(&group.grants);
-        if matches!(placement, Placement::Cluster { .. }) {
-            gate.cleanup_scope().add(WHOLE_CLUSTER);
+        let is_local = matches!(placement, Placement::Local(_));
+        let has_user_permissions = is_local && !group.impersonates();
+        (self.session)
+            .add_runner_grants(&group.grants, has_user_permissions)
+            .await;
+        if !is_local {
+            self.session.gate().cleanup_scope().add(WHOLE_CLUSTER);
         }
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");

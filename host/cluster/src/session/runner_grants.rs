@@ -1,0 +1,140 @@
+//! Records where the runners of a run can create objects.
+//!
+//! The launcher does not see the responses to its runners, so it relies on their grants. It asks the server which of
+//! them the user cannot use, because a cleanup would otherwise report every forbidden search as a failure.
+
+use std::{mem, time::Duration};
+
+use tokio::time::{Instant, timeout_at};
+
+use super::Session;
+use crate::access::{
+    authorization_gate::is_review,
+    cleanup_scope::WHOLE_CLUSTER,
+    grant::{Grant, Request, Verb},
+    rbac_preflight::review_request,
+};
+use crate::api::Resource;
+
+/// Time limit for the reviews of all grants.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl Session {
+    /// Call this before the runners start. Runners lack the user's permissions if they have a service account, or
+    /// impersonate other users.
+    pub async fn add_runner_grants(&self, grants: &[Grant], has_user_permissions: bool) {
+        let deadline = Instant::now() + REVIEW_TIMEOUT;
+        for grant in grants {
+            let is_denied =
+                has_user_permissions && self.is_denied(grant, deadline).await == Some(true);
+            self.record_runner_grant(grant.clone(), is_denied);
+        }
+    }
+
+    /// Call this before the cleanup, because the user may have gained a permission during the run.
+    pub async fn review_denied_runner_grants(&self) {
+        let deadline = Instant::now() + REVIEW_TIMEOUT;
+        let grants = mem::take(&mut self.gate.load_objects().denied_runner_grants);
+        for grant in grants {
+            let is_denied = self.is_denied(&grant, deadline).await != Some(false);
+            self.record_runner_grant(grant, is_denied);
+        }
+    }
+
+    /// Returns a resource that runners may create in any namespace, but that the user may not list cluster-wide.
+    pub async fn find_unsearchable_runner_resource(&self) -> Option<String> {
+        let deadline = Instant::now() + REVIEW_TIMEOUT;
+        let grants = self.gate.load_objects().runner_grants.clone();
+        for request in grants.iter().filter_map(creation) {
+            if request.namespace.is_none()
+                && self.is_allowed(Verb::List, request, deadline).await == Some(false)
+            {
+                return Some(request.resource.to_owned());
+            }
+        }
+        None
+    }
+
+    fn record_runner_grant(&self, grant: Grant, is_denied: bool) {
+        let scope = self.gate.cleanup_scope();
+        if let Some(request) = creation(&grant) {
+            let namespace = request.namespace.unwrap_or(WHOLE_CLUSTER);
+            if is_denied {
+                // `--resume` still tries to search a namespace that has left the scope.
+                scope.request(namespace);
+                scope.deny(namespace);
+            } else {
+                scope.add(namespace);
+            }
+        }
+        let mut objects = self.gate.load_objects();
+        if is_denied {
+            objects.denied_runner_grants.push(grant);
+        } else {
+            objects.runner_grants.push(grant);
+        }
+    }
+
+    /// Returns whether the user may neither create nor list the objects of a grant. `None` if that is unknown.
+    async fn is_denied(&self, grant: &Grant, deadline: Instant) -> Option<bool> {
+        // The denial of a wildcard says nothing about the resources that it covers.
+        let request =
+            creation(grant).filter(|found| found.group != "*" && found.resource != "*")?;
+        for verb in [Verb::Create, Verb::List] {
+            if self.is_allowed(verb, request, deadline).await? {
+                return Some(false);
+            }
+        }
+        if request.namespace.is_some() {
+            return Some(true);
+        }
+        // Likewise, a cluster-wide denial says nothing about individual namespaces.
+        let resources = timeout_at(deadline, self.cluster.resources())
+            .await
+            .ok()?
+            .ok()?;
+        let is_requested = |found: &&Resource| found.is(request.group, request.resource);
+        Some(!resources.iter().find(is_requested)?.namespaced)
+    }
+
+    async fn is_allowed(
+        &self,
+        verb: Verb,
+        request: Request<'_>,
+        deadline: Instant,
+    ) -> Option<bool> {
+        let review = review_request(&self.cluster, Request { verb, ..request });
+        timeout_at(deadline, review).await.ok()?.ok()
+    }
+}
+
+/// Returns the request by which a grant creates objects, unless they are in the run's namespace.
+fn creation(grant: &Grant) -> Option<Request<'_>> {
+    let is_creation = |request: &Request<'_>| {
+        request.verb == Verb::Create && request.subresource.is_empty() && !is_review(request)
+    };
+    let request = grant.requests().find(is_creation);
+    request.filter(|_| !grant.is_run_scoped())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_grants_to_create_objects_have_a_creation() {
+        for (text, namespace) in [
+            ("create:configmaps@a", Some("a")),
+            ("*:secrets@d", Some("d")),
+            ("create:nodes", Some(WHOLE_CLUSTER)),
+            ("list:pods@b", None),
+            ("create:pods/eviction@c", None),
+            ("create:secrets@_run", None),
+            ("create:tokenreviews.authentication.k8s.io", None),
+        ] {
+            let grant = text.parse().unwrap();
+            let found = creation(&grant).map(|request| request.namespace.unwrap_or(WHOLE_CLUSTER));
+            assert_eq!(found, namespace, "{text}");
+        }
+    }
+}
