@@ -141,11 +141,10 @@ pub fn merge_grants<'a>(
             (&other.group, &other.resource, &other.subresource)
                 == (&grant.group, &grant.resource, &grant.subresource)
         };
-        let namespaces: BTreeSet<_> = grants
-            .iter()
-            .filter(same_resource)
-            .map(|other| &other.namespace)
-            .collect();
+        let mut namespaces = BTreeSet::new();
+        for other in grants.iter().filter(same_resource) {
+            namespaces.insert(&other.namespace);
+        }
         let namespace = grant
             .namespace
             .clone()

@@ -17,25 +17,23 @@ const MAX_NAMESPACES: usize = 4;
 impl Inspector {
     /// Skips the kinds that cannot be listed. The result may repeat objects of `affected`.
     pub(super) async fn dependents(&self, affected: &[AffectedObject]) -> Vec<AffectedObject> {
-        let deleted: BTreeSet<(&str, &str, &str)> = affected
-            .iter()
-            .filter(|object| {
-                object.effect == Effect::Delete && object.evidence == Evidence::Addressed
-            })
-            .map(|object| (&*object.resource, &*object.namespace, &*object.name))
-            .collect();
+        let mut deleted = BTreeSet::new();
+        let (mut definitions, mut namespaces) = (BTreeSet::new(), BTreeSet::new());
+        for object in affected {
+            if object.effect != Effect::Delete || object.evidence != Evidence::Addressed {
+                continue;
+            }
+            deleted.insert((&*object.resource, &*object.namespace, &*object.name));
+            if &*object.resource == CRDS {
+                definitions.insert(&*object.name);
+            }
+            if !object.namespace.is_empty() {
+                namespaces.insert(&*object.namespace);
+            }
+        }
         if deleted.is_empty() {
             return Vec::new();
         }
-        let definitions: BTreeSet<&str> = deleted
-            .iter()
-            .filter_map(|(resource, _, name)| (*resource == CRDS).then_some(*name))
-            .collect();
-        let namespaces: BTreeSet<&str> = deleted
-            .iter()
-            .map(|(_, namespace, _)| *namespace)
-            .filter(|namespace| !namespace.is_empty())
-            .collect();
         let mut candidates: Vec<(AffectedObject, Value)> = Vec::new();
         for resource in self
             .query(self.cluster.resources())
