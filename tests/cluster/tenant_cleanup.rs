@@ -89,6 +89,8 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
         send_signal(server, "STOP");
         let stderr = resumed.force_exit().stderr;
         send_signal(server, "CONT");
+        let names_denied = stderr.contains("the server has forbidden creations in default");
+        assert!(names_denied || !file.contains("nodes"), "{stderr}");
         run_printed_command(&kperf, &stderr, &run);
         for namespace in NAMESPACES {
             assert_eq!(
@@ -213,7 +215,7 @@ fn cleanup_of_runners_fails_only_if_objects_remain() {
     bind_tenant(client, RBAC, "ClusterRole", &rules);
     let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
     let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
-    for namespace in ["first", "team-0"] {
+    for namespace in ["first", "team-0", "team-1"] {
         admit_tenant(client, &tenant, namespace);
     }
     let kperf = kperf!();
@@ -231,35 +233,39 @@ fn cleanup_of_runners_fails_only_if_objects_remain() {
     let node = "{apiVersion: v1, kind: Node, metadata: {name: node-$index}}";
     // This account may create ConfigMaps in every namespace.
     let impersonation = "total: 4, as: system:serviceaccount:kube-system:root-ca-cert-publisher";
-    for (manifest, keys, flags, remains_in) in [
-        (map_in("team-0"), "total: 4", "", None),
-        (map_in("default"), "total: 4", "", None),
-        (node.to_owned(), "total: 4", "", None),
-        (
-            map_in("first"),
-            "total: 4",
-            "--grant=create:configmaps",
-            None,
-        ),
-        (map_in("team-$index"), "total: 4", "", Some("team-0")),
+    let broad_grants = "--grant=create:configmaps --grant=create:secrets";
+    // Exit code 3 means that the server has denied all requests.
+    for (manifest, keys, flags, code, remains_in) in [
+        (map_in("team-0"), "total: 4", "", 0, None),
+        (map_in("team-0"), "total: 4", broad_grants, 0, None),
+        (map_in("first"), "total: 4", broad_grants, 0, None),
+        (map_in("team-$index"), "total: 2", "", 0, None),
+        (map_in("default"), "total: 4", "", 3, None),
+        (map_in("other-$index"), "total: 4", "", 3, None),
+        (node.to_owned(), "total: 4", "", 3, None),
         (
             map_in("default"),
             impersonation,
             "--grant=impersonate:users",
+            7,
             Some("default"),
         ),
     ] {
         let output = start(&manifest, keys, flags).wait();
         let details = format!("{manifest} {keys} {flags}\n{}", output.text());
-        assert!(output.text().contains("RESULT"), "{details}");
-        assert_eq!(output.code == Some(7), remains_in.is_some(), "{details}");
-        for namespace in ["first", "team-0", "default"] {
+        assert_eq!(output.code, Some(code), "{details}");
+        for namespace in ["first", "team-0", "team-1", "default"] {
             let has_objects = !run_ids(client, namespace).is_empty();
             assert_eq!(has_objects, remains_in == Some(namespace), "{details}");
-            let response = client.delete(&format!("/api/v1/namespaces/{namespace}/configmaps"));
-            response.unwrap().error_for_status().unwrap();
         }
     }
+
+    // A runner records at most 16 namespaces.
+    for index in 2..34 {
+        admit_tenant(client, &tenant, &format!("team-{index}"));
+    }
+    let output = start(&map_in("team-$index"), "total: 34", "").wait();
+    let _ = output.assert_exit_code(7);
 
     // The tenant gains a permission during the run.
     let mut process = start(MAP, "total: 12000", "");

@@ -142,7 +142,7 @@ pub trait Source {
 /// Whether a write has created an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Creation {
-    /// The request is about to be sent for the first time.
+    /// The request has not been sent yet, but is about to be.
     Pending,
     /// The status is `201 Created`.
     Certain,

@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::anyhow;
+use kperf_cluster::access::cleanup_scope::Namespaces;
 use kperf_engine::request::redaction::redact_output;
 use kperf_report::Report;
 use kperf_results::compare::VARIABLE_PREFIX;
@@ -472,15 +473,10 @@ impl Supervisor for RunRecorder {
         })
     }
 
-    fn on_cleanup_scope(&self, namespaces: &BTreeSet<String>) {
+    fn on_cleanup_scope(&self, namespaces: &Namespaces) {
         let record = |state: &mut RunState| {
-            let previous = state
-                .cleanup_scope
-                .replace(namespaces.iter().cloned().collect());
-            state.denied_namespaces.extend(previous.unwrap_or_default());
-            state
-                .denied_namespaces
-                .retain(|name| !namespaces.contains(name));
+            state.cleanup_scope = Some(namespaces.included.iter().cloned().collect());
+            state.denied_namespaces = namespaces.denied.iter().cloned().collect();
         };
         if self.needs_cleanup
             && let Err(error) = self.directory.update_without_sync(self.index, record)

@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use kperf_cluster::{
     RunId,
     access::{
-        cleanup_scope::{CleanupScope, WHOLE_CLUSTER},
+        cleanup_scope::{CleanupScope, Namespaces, WHOLE_CLUSTER},
         load_objects::LoadObjects,
     },
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
 use kperf_formats::report_names::FindingCode;
-use kperf_report::{Finding, Report};
-use kperf_results::names::{code, metric};
+use kperf_report::Finding;
+use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
 use super::{Run, job::Job, signals, target::TargetChoice, workload::ActiveRun};
@@ -97,10 +97,6 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     } = active;
     let guard = active.cleanup_guard.take();
     let is_interrupted = matches!(&active.measured, Err(error) if error.exit == Exit::Interrupted);
-    let may_have_other_objects = match &active.measured {
-        Ok(Some(measured)) => measured.missing.is_some() || has_runner_objects(&measured.report),
-        _ => true,
-    };
     let report = match &mut active.measured {
         Ok(Some(measured)) => Some(&mut measured.report),
         _ => None,
@@ -111,7 +107,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     }
     let mut outcome = measurement.delete_runners(run, live);
     let mut loads = measurement.load_objects(run);
-    if !loads.denied_runner_grants.is_empty()
+    if loads.unreported_group_count > 0
         && let (Ok(session), Ok(runtime)) = (run.session(), run.runtime())
     {
         runtime.block_on(session.review_denied_runner_grants());
@@ -119,18 +115,10 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     }
     if guard.is_some() {
         // The loads of a run whose set-up has failed have created nothing.
-        let recorded = active.is_set_up.then(|| loads.clone());
-        let mut deletion =
-            delete_objects(run, recorded, live).unwrap_or_else(|error| run.failed_cleanup(&error));
-        if loads.is_deletion_requested
-            && loads.is_partial
-            && may_have_other_objects
-            && !deletion.has_leftovers
-        {
-            deletion
-                .add(verify_runner_search(run).unwrap_or_else(|error| run.failed_cleanup(&error)));
-        }
-        outcome.add(deletion);
+        let loads = active.is_set_up.then(|| loads.clone());
+        outcome.add(
+            delete_objects(run, loads, live).unwrap_or_else(|error| run.failed_cleanup(&error)),
+        );
     }
     outcome.add(measurement.delete_infrastructure(run, live));
     drop(guard);
@@ -205,20 +193,34 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
 /// search the whole cluster.
 fn scope_command(
     run_id: &str,
-    mut scope: BTreeSet<String>,
+    scope: Namespaces,
     target: &TargetChoice,
     may_be_tenant: bool,
 ) -> String {
     let command = |namespaces| cleanup_command(run_id, namespaces, Some(target));
-    match (scope.remove(WHOLE_CLUSTER), may_be_tenant) {
-        (false, _) => command(Some(scope)),
-        (true, false) => command(None),
+    let Namespaces {
+        mut included,
+        mut denied,
+    } = scope;
+    let mut text = match (included.remove(WHOLE_CLUSTER), may_be_tenant) {
+        (false, _) => command(Some(included)),
+        (true, false) => return command(None),
         (true, true) => format!(
             "{} (this needs access to the whole cluster; without it, delete at least those in the known namespaces with {})",
             command(None),
-            command(Some(scope))
+            command(Some(included))
         ),
+    };
+    if denied.remove(WHOLE_CLUSTER) {
+        denied.insert("the cluster scope".to_owned());
     }
+    if !denied.is_empty() {
+        let names = Vec::from_iter(denied).join(", ");
+        text += &format!(
+            " (the server has forbidden creations in {names}; if it has accepted later ones, clean up there too)"
+        );
+    }
+    text
 }
 
 /// Deletes the objects of the run's session and, if requested, those of the loads.
@@ -257,24 +259,6 @@ fn delete_objects(
         options.timeout,
         live,
     ))
-}
-
-/// Returns whether runners have reported objects outside the run's namespaces.
-fn has_runner_objects(report: &Report) -> bool {
-    let mut metrics = report.metrics.iter();
-    metrics.any(|found| found.name == metric::OBJECTS_CREATED.as_str())
-}
-
-/// Reports leftovers if only a forbidden, cluster-wide search could find the objects of runners.
-fn verify_runner_search(run: &Run) -> Result<CleanupOutcome, ExitError> {
-    let search = run.session()?.find_unsearchable_runner_resource();
-    let Some(resource) = run.runtime()?.block_on(search) else {
-        return Ok(CleanupOutcome::default());
-    };
-    Ok(CleanupOutcome::leftovers(format!(
-        "objects of the runners may remain, because you may not list {resource} in all namespaces; run {} with --namespace for each namespace of the load, or ask an administrator to run it",
-        run.cleanup_command(None)
-    )))
 }
 
 type ProgressCallback = Box<dyn FnMut(&CleanupProgress) + Send>;

@@ -1,9 +1,9 @@
 //! A job: the settings of a run, parsed, validated and loaded before the first request.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
-    access::{authorization_gate::Access, load_objects::Containers},
+    access::{authorization_gate::Access, cleanup_scope::Namespaces, load_objects::Containers},
     observe::ComponentSpec,
 };
 use kperf_engine::{StopSignal, config::EngineConfig};
@@ -91,7 +91,7 @@ pub trait Supervisor: Send + Sync {
     fn on_run_id(&self, id: &str) -> Result<(), ExitError>;
 
     /// Called before the run requests an object outside the previous [scope](kperf_cluster::access::cleanup_scope).
-    fn on_cleanup_scope(&self, namespaces: &BTreeSet<String>);
+    fn on_cleanup_scope(&self, namespaces: &Namespaces);
 
     fn on_finish(&self, outcome: RunOutcome);
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::{
-    RunId,
+    RunId, Session,
     access::{grant::Verb, load_objects::LoadObjects},
     api::{Cluster, count_objects},
     session::cleanup,
@@ -86,12 +86,11 @@ impl Run {
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
         if let Some(run) = self.label_value().and(run.parse::<RunId>().ok()) {
             add_untracked(objects, Subject::Runner, report);
-            if !objects.may_outlive_setup || objects.labelled.is_empty() {
-                return;
-            }
-            if objects.is_deletion_requested {
-                add_created_count(objects, report);
-            } else {
+            add_collections(objects, report);
+            if objects.may_outlive_setup
+                && !objects.labelled.is_empty()
+                && !objects.is_deletion_requested
+            {
                 let command = cleanup_command(run, objects.confining_namespaces(), None);
                 add_created(&command, objects, Subject::Runner, report);
             }
@@ -113,6 +112,44 @@ fn runners_may_leave_objects(objects: &LoadObjects) -> bool {
                 && !grant.is_run_scoped()
                 && !grant.namespace().is_some_and(is_deleted)
         })
+}
+
+/// Tells the launcher where a runner has created objects.
+fn add_collections(objects: &LoadObjects, report: &mut Report) {
+    for (resource, (_, namespaces)) in &objects.labelled {
+        for namespace in namespaces {
+            let mut metric = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
+            metric
+                .labels
+                .insert("resource".to_owned(), resource.clone());
+            if !namespace.is_empty() {
+                metric
+                    .labels
+                    .insert("namespace".to_owned(), namespace.clone());
+            }
+            report.metrics.push(metric);
+        }
+    }
+}
+
+/// Passes the collections in the merged report of a group to the run's cleanup.
+pub fn record_group_collections(session: &Session, report: &Report, mut has_all_reports: bool) {
+    let mut used = Vec::new();
+    for found in &report.metrics {
+        if found.name == metric::COLLECTION_RUNNERS.as_str()
+            && let Some(resource) = found.labels.get("resource")
+        {
+            let grant = match found.labels.get("namespace") {
+                Some(namespace) => format!("create:{resource}@{namespace}"),
+                None => format!("create:{resource}"),
+            };
+            match grant.parse() {
+                Ok(grant) => used.push(grant),
+                Err(_) => has_all_reports = false,
+            }
+        }
+    }
+    session.add_runner_reports(used, has_all_reports);
 }
 
 /// Adds the sums of the runners' objects to the findings of a group's merged report.
@@ -214,12 +251,7 @@ fn add_created(command: &str, objects: &LoadObjects, subject: Subject, report: &
     report
         .findings
         .push(Finding::info(code::CLEANUP_REMAINING, message));
-    add_created_count(objects, report);
-}
-
-fn add_created_count(objects: &LoadObjects, report: &mut Report) {
-    let count = objects.labelled_count as f64;
-    let metric = Metric::new(metric::OBJECTS_CREATED, count, "count");
+    let metric = Metric::new(metric::OBJECTS_CREATED, count as f64, "count");
     report.metrics.push(metric);
 }
 

@@ -15,7 +15,16 @@ pub const WHOLE_CLUSTER: &str = "";
 /// Bounds the memory of a scope, and the calls of its listener.
 const MAX_NAMESPACES: usize = 64;
 
-type Listener = Box<dyn Fn(&BTreeSet<String>) + Send + Sync>;
+type Listener = Box<dyn Fn(&Namespaces) + Send + Sync>;
+
+/// The current state of a [`CleanupScope`].
+#[derive(Clone, Debug, Default)]
+pub struct Namespaces {
+    /// Where the run may have objects.
+    pub included: BTreeSet<String>,
+    /// Where the server has forbidden a creation, and is not known to have accepted one.
+    pub denied: BTreeSet<String>,
+}
 
 /// What is known about the run's objects in a namespace. It only advances, so each namespace has few announcements.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,8 +66,8 @@ impl CleanupScope {
         self.advance(namespace, State::Used);
     }
 
-    pub fn namespaces(&self) -> BTreeSet<String> {
-        included_names(&self.states.lock())
+    pub fn namespaces(&self) -> Namespaces {
+        partition(&self.states.lock())
     }
 
     fn advance(&self, mut namespace: &str, mut state: State) {
@@ -71,21 +80,24 @@ impl CleanupScope {
             return;
         }
         states.insert(namespace.to_owned(), state);
-        let was_included = previous.is_some_and(|previous| previous != State::Denied);
-        let is_included = state != State::Denied;
+        let was_denied = previous.map(|previous| previous == State::Denied);
         if let Some(listener) = &self.listener
-            && was_included != is_included
+            && was_denied != Some(state == State::Denied)
         {
-            listener(&included_names(&states));
+            listener(&partition(&states));
         }
     }
 }
 
-fn included_names(states: &BTreeMap<String, State>) -> BTreeSet<String> {
-    let included = states.iter().filter(|(_, state)| **state != State::Denied);
-    let mut names = BTreeSet::new();
-    names.extend(included.map(|(name, _)| name.clone()));
-    names
+fn partition(states: &BTreeMap<String, State>) -> Namespaces {
+    let mut namespaces = Namespaces::default();
+    for (name, state) in states {
+        match state {
+            State::Denied => namespaces.denied.insert(name.clone()),
+            State::Requested | State::Used => namespaces.included.insert(name.clone()),
+        };
+    }
+    namespaces
 }
 
 impl fmt::Debug for CleanupScope {
@@ -105,7 +117,7 @@ mod tests {
         let announced = Arc::new(Mutex::new(Vec::new()));
         let log = Arc::clone(&announced);
         let scope = CleanupScope::new(Box::new(move |namespaces| {
-            let names: Vec<_> = namespaces.iter().map(String::as_str).collect();
+            let names: Vec<_> = namespaces.included.iter().map(String::as_str).collect();
             log.lock().push(names.join(","));
         }));
         (scope, announced)
@@ -120,6 +132,7 @@ mod tests {
             scope.deny(namespace);
         }
         assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
+        assert_eq!(Vec::from_iter(scope.namespaces().denied), ["b"]);
         scope.add("b");
         scope.deny("b");
         assert_eq!(*announced.lock(), ["a", "a,b", "a", "a,b"]);
@@ -132,7 +145,7 @@ mod tests {
             scope.request(&format!("n{index}"));
         }
         scope.deny("n999");
-        assert!(scope.namespaces().contains(WHOLE_CLUSTER));
+        assert!(scope.namespaces().included.contains(WHOLE_CLUSTER));
         assert_eq!(announced.lock().len(), MAX_NAMESPACES + 1);
     }
 }

@@ -160,6 +160,10 @@ pub struct LoadObjects {
     pub runner_grants: Vec<Grant>,
     /// The runners' other grants, whose objects the user may neither create nor list.
     pub denied_runner_grants: Vec<Grant>,
+    /// The creations that runners have reported without a namespace, because the objects have none or too many.
+    pub unlocated_runner_grants: Vec<Grant>,
+    /// Number of runner groups of which a report is missing.
+    pub unreported_group_count: u32,
     /// Whether the objects are deleted at the end of the run.
     pub is_deletion_requested: bool,
     /// Whether the deletion omits the objects of the runner group that has sent the loads, which have the run label too.
@@ -208,6 +212,20 @@ impl LoadObjects {
             || recorded.is_some_and(|(_, namespaces)| {
                 namespaces.contains("") || namespaces.contains(namespace)
             })
+    }
+
+    /// Returns whether runners may have objects of this resource that only a cluster-wide search can find.
+    pub(crate) fn needs_cluster_search(&self, resource: &Resource) -> bool {
+        let grants = match self.unreported_group_count {
+            0 => &self.unlocated_runner_grants,
+            _ => &self.runner_grants,
+        };
+        grants.iter().flat_map(Grant::requests).any(|request| {
+            request.verb == Verb::Create
+                && request.subresource.is_empty()
+                && request.namespace.is_none()
+                && resource.is(request.group, request.resource)
+        })
     }
 
     /// Returns the namespaces in which this process or a runner creates objects. Empty stands for the whole cluster.

@@ -190,8 +190,8 @@ impl RunObjects {
         let mut requests = grants
             .filter(|grant| !grant.is_run_scoped())
             .flat_map(Grant::requests);
-        !namespaces.contains("")
-            && requests.any(|request| {
+        self.loads.needs_cluster_search(resource)
+            || requests.any(|request| {
                 resource.is(request.group, request.resource)
                     && request
                         .namespace

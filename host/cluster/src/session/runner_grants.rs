@@ -1,7 +1,8 @@
 //! Records where the runners of a run can create objects.
 //!
-//! The launcher does not see the responses to its runners, so it relies on their grants. It asks the server which of
-//! them the user cannot use, because a cleanup would otherwise report every forbidden search as a failure.
+//! The launcher does not see the responses to its runners, so it relies on their grants until it has their reports. It
+//! asks the server which grants the user cannot use, because a cleanup would otherwise report every forbidden search as
+//! a failure.
 
 use std::{mem, time::Duration};
 
@@ -24,6 +25,7 @@ impl Session {
     /// impersonate other users.
     pub async fn add_runner_grants(&self, grants: &[Grant], has_user_permissions: bool) {
         let deadline = Instant::now() + REVIEW_TIMEOUT;
+        self.gate.load_objects().unreported_group_count += 1;
         for grant in grants {
             let is_denied =
                 has_user_permissions && self.is_denied(grant, deadline).await == Some(true);
@@ -31,28 +33,29 @@ impl Session {
         }
     }
 
-    /// Call this before the cleanup, because the user may have gained a permission during the run.
+    /// Call this once the runners have finished. `used` has a grant for each collection that their reports name.
+    pub fn add_runner_reports(&self, used: Vec<Grant>, has_all_reports: bool) {
+        for grant in used {
+            if grant.namespace().is_none() {
+                let mut objects = self.gate.load_objects();
+                objects.unlocated_runner_grants.push(grant.clone());
+            }
+            self.record_runner_grant(grant, false);
+        }
+        if has_all_reports {
+            let count = &mut self.gate.load_objects().unreported_group_count;
+            *count = count.saturating_sub(1);
+        }
+    }
+
+    /// Call this before the cleanup if a report is missing, because the user may have gained a permission during the run.
     pub async fn review_denied_runner_grants(&self) {
         let deadline = Instant::now() + REVIEW_TIMEOUT;
         let grants = mem::take(&mut self.gate.load_objects().denied_runner_grants);
         for grant in grants {
-            let is_denied = self.is_denied(&grant, deadline).await != Some(false);
+            let is_denied = self.is_denied(&grant, deadline).await == Some(true);
             self.record_runner_grant(grant, is_denied);
         }
-    }
-
-    /// Returns a resource that runners may create in any namespace, but that the user may not list cluster-wide.
-    pub async fn find_unsearchable_runner_resource(&self) -> Option<String> {
-        let deadline = Instant::now() + REVIEW_TIMEOUT;
-        let grants = self.gate.load_objects().runner_grants.clone();
-        for request in grants.iter().filter_map(creation) {
-            if request.namespace.is_none()
-                && self.is_allowed(Verb::List, request, deadline).await == Some(false)
-            {
-                return Some(request.resource.to_owned());
-            }
-        }
-        None
     }
 
     fn record_runner_grant(&self, grant: Grant, is_denied: bool) {
@@ -60,8 +63,6 @@ impl Session {
         if let Some(request) = creation(&grant) {
             let namespace = request.namespace.unwrap_or(WHOLE_CLUSTER);
             if is_denied {
-                // `--resume` still tries to search a namespace that has left the scope.
-                scope.request(namespace);
                 scope.deny(namespace);
             } else {
                 scope.add(namespace);

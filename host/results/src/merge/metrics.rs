@@ -31,7 +31,10 @@ enum Aggregation {
 
 fn aggregation(name: &str) -> Aggregation {
     match &MetricName(name) {
-        metric::CPU | metric::OBJECTS_CREATED | metric::OBJECTS_UNTRACKED => Aggregation::Sum,
+        metric::COLLECTION_RUNNERS
+        | metric::CPU
+        | metric::OBJECTS_CREATED
+        | metric::OBJECTS_UNTRACKED => Aggregation::Sum,
         metric::SEND_LAG_P50
         | metric::SEND_LAG_P99
         | metric::SEND_LAG_MAX

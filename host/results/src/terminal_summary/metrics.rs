@@ -32,6 +32,7 @@ const DETAIL_METRICS: &[&str] = &[
     benchmark_metric::CHURN_START.as_str(),
     benchmark_metric::CHURN_END.as_str(),
     benchmark_metric::WATCH_EVENTS.as_str(),
+    metric::COLLECTION_RUNNERS.as_str(),
     metric::OBJECTS_REMAINING.as_str(),
     metric::OBJECTS_CREATED.as_str(),
     metric::OBJECTS_UNTRACKED.as_str(),

@@ -20,9 +20,10 @@ use crate::{
 };
 
 /// The metrics that the host adds to a benchmark's report, other than those of loads and servers.
-const HOST_RESULTS: [&str; 10] = [
+const HOST_RESULTS: [&str; 11] = [
     metric::API_RETRIES.as_str(),
     metric::BASELINE_LATENCY.as_str(),
+    metric::COLLECTION_RUNNERS.as_str(),
     metric::LATENCY_CAUSE.as_str(),
     metric::LONGEST_RUNNER.as_str(),
     metric::OBJECTS_CREATED.as_str(),

@@ -31,8 +31,8 @@ use crate::{
     },
     run::{
         LiveThresholds, Measured, Measurement, Period, Preflight, Run, Timeout, Workload,
-        cleanup::CleanupOutcome, format_grants, job::Job, preview::DryRun, signals,
-        target::RunTarget,
+        cleanup::CleanupOutcome, format_grants, job::Job, preview::DryRun,
+        record_group_collections, signals, target::RunTarget,
     },
     terminal,
     workload::load,
@@ -296,7 +296,10 @@ impl Measurement for GroupMeasurement {
                 .then_some(&collected.stream),
             requires_server_metrics: supervision == Supervision::Owned,
         };
+        let has_all_reports =
+            (collected.result.as_ref()).is_ok_and(|result| result.missing().next().is_none());
         let measured = report::build(collected.result, &results, run, live)?;
+        record_group_collections(run.session()?, &measured.report, has_all_reports);
         Ok(Some(Measured {
             has_all_requests: true,
             ..measured
@@ -323,17 +326,14 @@ impl Measurement for GroupMeasurement {
         let recorded = run
             .session()
             .map(|session| session.gate().load_objects().clone());
-        let recorded = recorded.unwrap_or_default();
         // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
         LoadObjects {
             may_create: true,
             is_partial: true,
-            runner_grants: recorded.runner_grants,
-            denied_runner_grants: recorded.denied_runner_grants,
             is_deletion_requested: group.cleanup,
             keeps_runner_group: self.has_unread_reports || !group.cleanup,
             containers: run.job.containers.clone(),
-            ..LoadObjects::default()
+            ..recorded.unwrap_or_default()
         }
     }
 

@@ -115,7 +115,13 @@ impl Cleaner {
                 Err(failure)
                     if failure.code == Code::Forbidden
                         && is_search_optional
-                        && namespace.is_empty() => {}
+                        && namespace.is_empty() =>
+                {
+                    let recorded = self.recorded.as_ref();
+                    if recorded.is_some_and(|run| run.loads().needs_cluster_search(resource)) {
+                        listing.denial = Some(failure);
+                    }
+                }
                 Ok(everywhere) if namespace.is_empty() => {
                     listing.extend(everywhere);
                     break;

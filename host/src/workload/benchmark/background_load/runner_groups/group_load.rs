@@ -26,6 +26,7 @@ use crate::{
     run::{
         Period,
         cleanup::{CleanupOptions, CleanupOutcome},
+        record_group_collections,
     },
     workload::{
         benchmark::{
@@ -179,6 +180,7 @@ impl GroupLoad {
             .collect();
         let report = group_outcome.into_report()?;
         let mut merged = report.report;
+        record_group_collections(&self.session, &merged, missing.is_empty());
         merged.findings.extend(stream.finding());
         if self.group.bundle.plan.streams_intervals && !stream.covers(&merged) {
             let message = format!("{}: {LOST_INTERVALS}", self.name);
