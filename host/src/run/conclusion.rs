@@ -1,6 +1,7 @@
 //! The last stages of a run: evaluates thresholds, determines the result, and writes the summary and the outputs.
 
 use kperf_cluster::access::authorization_gate::MissingGrants;
+use kperf_formats::report_names::FindingCode;
 use kperf_report::{Answer, Metric, Outcome, Report};
 use kperf_results::{
     names::code,
@@ -154,9 +155,12 @@ impl Run {
             {
                 live.warn(warning);
             }
-            // No summary is printed that would say how to delete the objects.
+            // No summary is printed that would name the remaining objects.
             for finding in &report.findings {
-                if finding.code == code::CLEANUP_KEPT {
+                if matches!(
+                    &FindingCode(&finding.code),
+                    code::CLEANUP_KEPT | code::CLEANUP_REMAINING | code::CLEANUP_UNTRACKED
+                ) {
                     live.print_message(&finding.message);
                 }
             }

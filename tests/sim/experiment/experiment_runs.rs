@@ -147,6 +147,39 @@ specs: [{total: 1, requests: [{request: {path: /api/v1/nodes/node-1, query: {id:
 }
 
 #[test]
+fn objects_that_a_run_leaves_behind_are_reported() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[OBJECTS]);
+    let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: $verb-$run-$index, namespace: default}}";
+    for (verb, flag, message) in [
+        ("apply", "--cleanup", "not tracked: up to 2 configmaps"),
+        ("create", "--keep", "the load left 2 configmaps behind"),
+    ] {
+        let request = format!(
+            "{{verb: {verb}, manifest: {}}}",
+            manifest.replace("$verb", verb)
+        );
+        let profile =
+            format!("{{version: 1, specs: [{{total: 2, requests: [{{request: {request}}}]}}]}}");
+        kperf.write("load.yaml", &profile);
+        let output = kperf.run(&[
+            "run",
+            "load.yaml",
+            "--repeat=2",
+            "--kubeconfig",
+            server.kubeconfig(),
+            flag,
+        ]);
+        assert_eq!(
+            output.stderr.matches(message).count(),
+            2,
+            "{}",
+            output.stderr
+        );
+    }
+}
+
+#[test]
 fn varied_flag_leaves_the_other_flags_unchanged() {
     let kperf = kperf!();
     write_profile(&kperf, "");
