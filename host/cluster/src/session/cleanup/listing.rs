@@ -110,6 +110,7 @@ impl Cleaner {
             let loads = recorded.loads();
             loads.is_partial && !(target.is_speculative && loads.covers(resource, ""))
         });
+        let named_count = target.labelled_in.len() - usize::from(target.labelled_in.contains(""));
         for namespace in &target.labelled_in {
             match self.list_labelled(resource, namespace).await {
                 Err(failure)
@@ -121,6 +122,14 @@ impl Cleaner {
                     if recorded.is_some_and(|run| run.loads().needs_cluster_search(resource)) {
                         listing.denial = Some(failure);
                     }
+                }
+                // The objects in the other namespaces can still be deleted.
+                Err(failure)
+                    if failure.code == Code::Forbidden
+                        && !namespace.is_empty()
+                        && named_count > 1 =>
+                {
+                    listing.denial = Some(failure);
                 }
                 Ok(everywhere) if namespace.is_empty() => {
                     listing.extend(everywhere);
