@@ -277,6 +277,54 @@ fn cleanup_of_runners_fails_only_if_objects_remain() {
     assert_eq!(run_ids(client, "second"), BTreeSet::new());
 }
 
+#[test]
+#[ignore = "needs a control plane"]
+fn inaccessible_namespace_affects_only_its_own_objects() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]}]);
+    bind_tenant(
+        client,
+        &format!("{RBAC}/namespaces/default"),
+        "Role",
+        &rules,
+    );
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    for namespace in NAMESPACES {
+        admit_tenant(client, &tenant, namespace);
+    }
+    let kperf = kperf!();
+    let specs = ["default", "second"].map(|namespace| {
+        let manifest = MAP.replace("second", namespace);
+        format!("{{total: 2, requests: [{{request: {{verb: create, manifest: {manifest}}}}}]}}")
+    });
+    kperf.write(
+        "test.yaml",
+        &format!("{{version: 1, specs: [{}]}}", specs.join(", ")),
+    );
+    let target = format!("--kubeconfig={}", kubeconfig.display());
+    let run = |flags: &[&str]| {
+        kperf.run(&[&["run", "test.yaml", "--yes", "--cleanup", &target], flags].concat())
+    };
+
+    let message = "--namespace mistyped: you may neither list nor create";
+    let output = run(&["--namespace=mistyped"]).assert_exit_code(4);
+    output.assert_stderr_contains(&[message]);
+    let output = run(&["--namespace=mistyped", "--repeat=2"]);
+    output.assert_stderr_contains(&[message]);
+    assert!(
+        ![Some(0), Some(7)].contains(&output.code),
+        "{}",
+        output.text()
+    );
+
+    // The tenant may not list the objects that it creates in `default`.
+    let _ = run(&["--namespace=first"]).assert_exit_code(7);
+    assert_eq!(run_ids(client, "default").len(), 1);
+    assert_eq!(run_ids(client, "second"), BTreeSet::new());
+}
+
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.
 fn bind_tenant(admin: &Client, path: &str, kind: &str, rules: &Value) {
     let metadata = json!({"name": "tenant"});

@@ -184,7 +184,7 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
         }
     }));
     if let Some(namespace) = job.setup.existing_namespace() {
-        scope.add(namespace);
+        scope.request(namespace);
     }
     scope
 }

@@ -45,6 +45,7 @@ use crate::{
 pub use crate::session::run_objects::RunObjects;
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
+pub use existing_namespace::is_inaccessible;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};

@@ -6,7 +6,10 @@ use anyhow::anyhow;
 use kperf_cluster::{
     Operation, OperationType, Session,
     api::{ApiFailure, Code, Resource},
-    session::bulk::{BulkOptions, BulkOutcome, perform_all},
+    session::{
+        bulk::{BulkOptions, BulkOutcome, perform_all},
+        cleanup::is_inaccessible,
+    },
 };
 use serde_json::Value;
 use tokio::time::Instant;
@@ -25,6 +28,8 @@ use crate::{
 const CRD_API_VERSION: &str = "apiextensions.k8s.io/v1";
 const MAX_IN_FLIGHT: u32 = 50;
 const CRD_TIMEOUT: Duration = Duration::from_secs(60);
+/// A new RoleBinding may need this time to reach every API server.
+const BINDING_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the cause of a delay is diagnosed, and the timeout of a diagnosis.
@@ -164,17 +169,13 @@ impl Setup {
         let Some(name) = self.existing_namespace() else {
             return Ok(());
         };
-        match session
-            .without_grant_checks()
-            .get("v1", "Namespace", "", name)
-            .await
-        {
-            // A tenant may be unable to get its own namespace.
-            Err(failure) if failure.code != Code::Forbidden => {
-                Err(at(&kperf_text::flag("--namespace", name))(failure))
-            }
-            _ => Ok(()),
+        let flag = kperf_text::flag("--namespace", name);
+        let scope = session.gate().cleanup_scope();
+        match has_access(session, name).await.map_err(at(&flag))? {
+            true => scope.add(name),
+            false => scope.deny(name),
         }
+        Ok(())
     }
 
     async fn create_namespace(&self, session: &Session, name: &str) -> Result<(), ExitError> {
@@ -196,6 +197,23 @@ impl Setup {
             at("cannot create the run's namespace")(failure)
         })
     }
+}
+
+/// Returns false if the user has no access to the namespace at all. Fails if it does not exist.
+async fn has_access(session: &Session, namespace: &str) -> Result<bool, ApiFailure> {
+    let session = session.without_grant_checks();
+    match session.get("v1", "Namespace", "", namespace).await {
+        // A tenant may be unable to get its own namespace.
+        Err(failure) if failure.code == Code::Forbidden => {}
+        result => return result.map(|_| true),
+    }
+    for delay in [Duration::ZERO, BINDING_DELAY] {
+        session.sleep(delay).await?;
+        if !is_inaccessible(session.cluster(), session.run(), namespace).await {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Creates the objects of a template, and returns their number. Existing namespaces and CRDs are used as they are.

@@ -1,9 +1,11 @@
 //! The set-up stage of a run.
 
+use anyhow::anyhow;
+
 use super::SetupListener;
 use crate::{
     output::live_progress::LiveView,
-    process::exit_code::ExitError,
+    process::exit_code::{Exit, ExitError},
     run::{
         Run, server_warnings,
         signals::{self, CleanupGuard},
@@ -29,6 +31,7 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
     }
     if has_setup {
         measurement.apply_setup(run, live)?;
+        run.confirm_existing_namespace()?;
         server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
@@ -38,6 +41,24 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
 }
 
 impl Run {
+    /// Fails if the set-up has found that the user cannot use the namespace, which the cleanup could not search either.
+    fn confirm_existing_namespace(&self) -> Result<(), ExitError> {
+        let (setup, scope) = (&self.job.setup, &self.cleanup_scope);
+        let Some(namespace) = setup.existing_namespace() else {
+            return Ok(());
+        };
+        // The objects of a set-up may grant the access.
+        let needs_access = setup.templates().next().is_none() && !self.job.cleanup.keep;
+        if needs_access && scope.namespaces().denied.contains(namespace) {
+            return Err(Exit::Target.with_error(anyhow!(
+                "{}: you may neither list nor create objects in this namespace; check its name and your roles, or pass --keep to run without a cleanup",
+                kperf_text::flag("--namespace", namespace)
+            )));
+        }
+        scope.add(namespace);
+        Ok(())
+    }
+
     /// Creates the run's namespace and the objects of the key `setup`.
     pub fn apply_setup(
         &self,

@@ -1,7 +1,7 @@
 //! Finds the kinds that the loads of a run created in an existing namespace. Loads bypass the session, so only the run
 //! label identifies their objects.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use serde_json::Value;
@@ -20,6 +20,7 @@ use crate::{
 };
 
 const MAX_KIND_NAMES_BYTES: usize = 200;
+const ACCESS_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 enum SearchResult {
     Clean,
@@ -64,6 +65,13 @@ pub(super) async fn add_labelled_kinds(
         }
     }
     unsearched
+}
+
+/// Returns whether the server confirms that the user may neither list nor create any kind in the namespace.
+pub async fn is_inaccessible(cluster: &Cluster, run: &RunId, namespace: &str) -> bool {
+    let scope = Scope::namespace(namespace).labels(run.selector());
+    let result = search_namespace(cluster, scope, Instant::now() + ACCESS_CHECK_TIMEOUT).await;
+    result.is_err_and(|failure| failure.code == Code::Forbidden)
 }
 
 fn add_results(
