@@ -384,7 +384,8 @@ fn phase_counters(shards: ShardCounters, series: &[Series]) -> Counters {
             .map(|series| series.counters.get(name).copied().unwrap_or_default())
             .sum()
     };
-    let mut counters = BTreeMap::from([
+    let mut counters = BTreeMap::new();
+    counters.extend([
         (counter::SCHEDULED, shards.scheduled),
         (counter::SENT, series.iter().map(|series| series.sent).sum()),
         (counter::LATE, sum(counter::LATE)),
