@@ -19,10 +19,8 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         run, measurement, ..
     } = active;
     let has_setup = run.job.setup.namespace().is_some();
-    if has_setup
-        || measurement.creates_objects()
-        || measurement.load_objects(run).is_deletion_requested
-    {
+    let deletes_load_objects = measurement.load_objects(run).is_deletion_requested;
+    if has_setup || measurement.creates_objects() || deletes_load_objects {
         active.cleanup_guard = Some(if run.target.in_process_server() {
             CleanupGuard::without_warning()
         } else {
@@ -35,6 +33,12 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
+    } else if deletes_load_objects {
+        // After a SIGKILL, the log is the only source of the ID.
+        live.print_message(&format!(
+            "run {}: the load's objects are deleted at the end",
+            run.id
+        ));
     }
     active.is_set_up = true;
     Ok(())
@@ -42,6 +46,7 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
 
 impl Run {
     /// Fails if the set-up has found that the user cannot use the namespace, which the cleanup could not search either.
+    /// Otherwise the namespace remains in the cleanup scope for the rest of the run.
     fn confirm_existing_namespace(&self) -> Result<(), ExitError> {
         let (setup, scope) = (&self.job.setup, &self.cleanup_scope);
         let Some(namespace) = setup.existing_namespace() else {
