@@ -419,12 +419,16 @@ impl<'a> Execution<'a> {
             return Ok(());
         };
         let verification = leftovers::delete(id, &state, request, self.live)?;
-        self.directory
-            .update(index, |state| state.pending_cleanup = None)?;
         match verification {
-            Verification::Complete => Ok(()),
-            // A retry would fail again, so the next `--resume` continues.
-            Verification::Forbidden => Err(leftovers::cleanup_unverified(id, request)),
+            Verification::Complete => self
+                .directory
+                .update(index, |state| state.pending_cleanup = None),
+            Verification::Forbidden => {
+                self.directory.update(index, |state| {
+                    leftovers::tolerate_forbidden_searches(state, request)
+                })?;
+                Err(leftovers::cleanup_unverified(id, request))
+            }
         }
     }
 }

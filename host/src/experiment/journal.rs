@@ -122,7 +122,7 @@ pub struct RunState {
     /// The namespaces of these objects. An empty name stands for the whole cluster. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_scope: Option<Vec<String>>,
-    /// The namespaces that left the scope after a 403. A later creation in them may have been in flight.
+    /// The namespaces that are searched if the user may do so. They have denied a creation, or an earlier search.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub denied_namespaces: Vec<String>,
     /// Whether the `after` commands have yet to succeed.

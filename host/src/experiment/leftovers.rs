@@ -67,6 +67,16 @@ pub(super) fn delete(
     }
 }
 
+/// Makes the next `--resume` repeat the searches, but continue if they are still forbidden.
+pub(super) fn tolerate_forbidden_searches(state: &mut RunState, request: &RunRequest) {
+    let scope = state.cleanup_scope.replace(Vec::new()).unwrap_or_else(|| {
+        let mut scope = vec![WHOLE_CLUSTER.to_owned()];
+        scope.extend(request.namespace.clone());
+        scope
+    });
+    state.denied_namespaces.extend(scope);
+}
+
 fn includes_cluster(scope: &[String]) -> bool {
     scope.iter().any(|name| name == WHOLE_CLUSTER)
 }
