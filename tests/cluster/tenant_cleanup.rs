@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const NAMESPACES: [&str; 2] = ["first", "second"];
+const DENIED_COLLECTION: &str = "namespaces/default/configmaps";
 const MAP: &str =
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, namespace: second}}";
 
@@ -28,7 +29,7 @@ fn runs() -> Vec<(String, &'static str)> {
     let benchmark = "{jobs: [{name: maps, jobIterations: 1, namespace: first, namespacedIterations: false, qps: 5, burst: 5, \
         waitWhenFinished: false, verifyObjects: false, jobPause: 10m, objects: [{objectTemplate: map.yaml, replicas: 1}]}]}";
     // The tenant may not create these objects, and could not search for them.
-    let denied = ["nodes", "namespaces/default/configmaps"].map(|collection| {
+    let denied = ["nodes", DENIED_COLLECTION].map(|collection| {
         let request = post.replace("namespaces/second/configmaps", collection);
         format!("{{total: 2, requests: [{{request: {request}}}]}}")
     });
@@ -78,6 +79,7 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
 
         let mut killed = kperf.start(&experiment);
         let run = wait_for_second_namespace(&mut killed, client);
+        killed.wait_for_stderr(&run);
         killed.kill();
         let mut resumed = kperf.start(&experiment);
         resumed.wait_for_stderr("run 1 of 2");
@@ -89,8 +91,11 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
         send_signal(server, "STOP");
         let stderr = resumed.force_exit().stderr;
         send_signal(server, "CONT");
-        let names_denied = stderr.contains("the server has forbidden creations in default");
-        assert!(names_denied || !file.contains("nodes"), "{stderr}");
+        let names_denied = stderr.contains("not allowed to create objects in default");
+        assert!(
+            names_denied || !file.contains(DENIED_COLLECTION),
+            "{stderr}"
+        );
         run_printed_command(&kperf, &stderr, &run);
         for namespace in NAMESPACES {
             assert_eq!(
@@ -146,6 +151,7 @@ fn resume_stops_once_if_the_tenant_may_not_search_for_all_objects() {
             .assert_stderr_contains(&[&advice]);
         assert!(!run_ids(client, "second").contains(&run), "{flags}");
         let mut resumed = kperf.start(&command);
+        resumed.wait_for_stderr(&format!("cleaning up the unfinished run {run}"));
         wait_for_second_namespace(&mut resumed, client);
         resumed.interrupt();
         let _ = resumed.wait().assert_exit_code(130);
@@ -311,13 +317,8 @@ fn inaccessible_namespace_affects_only_its_own_objects() {
     let message = "--namespace mistyped: you may neither list nor create";
     let output = run(&["--namespace=mistyped"]).assert_exit_code(4);
     output.assert_stderr_contains(&[message]);
-    let output = run(&["--namespace=mistyped", "--repeat=2"]);
+    let output = run(&["--namespace=mistyped", "--repeat=2"]).assert_exit_code(3);
     output.assert_stderr_contains(&[message]);
-    assert!(
-        ![Some(0), Some(7)].contains(&output.code),
-        "{}",
-        output.text()
-    );
 
     // The tenant may not list the objects that it creates in `default`.
     let _ = run(&["--namespace=first"]).assert_exit_code(7);

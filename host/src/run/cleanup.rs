@@ -150,6 +150,10 @@ impl Run {
     }
 
     pub(super) fn cleanup_command(&self, namespaces: Option<BTreeSet<String>>) -> String {
+        // The command for an existing namespace must name those of the set-up, the loads and the runners.
+        if self.job.setup.existing_namespace().is_some() {
+            return self.current_cleanup_command();
+        }
         cleanup_command(&self.id, namespaces, Some(&self.job.target))
     }
 
@@ -217,7 +221,7 @@ fn scope_command(
     if !denied.is_empty() {
         let names = Vec::from_iter(denied).join(", ");
         text += &format!(
-            " (the server has forbidden creations in {names}; if it has accepted later ones, clean up there too)"
+            " (you were not allowed to create objects in {names}; if that changed during the run, clean up there too)"
         );
     }
     text

@@ -151,16 +151,22 @@ fn printed_command_names_every_existing_namespace_of_the_run() {
             let metadata = json!({"name": "kept", "namespace": namespace});
             json!({"manifest": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}})
         });
-        let specs = json!([{"total": 1, "requests": [{"request": {"path": "/version"}}]}]);
+        let path = "/api/v1/namespaces/kube-public/configmaps";
+        let request = json!({"method": "POST", "path": path, "body": {"metadata": {"generateName": "load-"}}});
+        let specs = json!([{"total": 2, "requests": [{"request": request}]}]);
         let profile = json!({"version": 1, "setup": setup, "specs": specs});
         cli.kperf.write("p.yaml", &profile.to_string());
-        let report = cli.run_json("run p.yaml --namespace default --keep");
-        let id = report["run_id"].as_str().unwrap();
-        let command = format!("cleanup --run {id} --namespace default --namespace kube-system");
-        let advice = finding(&report, "cleanup/kept").unwrap();
-        assert!(advice.contains(&command), "{advice}");
-        cli.run(&command)
-            .assert_exit_code(0)
-            .assert_stderr_contains(&["deleted 2 configmaps"]);
+        for flags in ["", " --runners 2 --local"] {
+            let report = cli.run_json(&format!("run p.yaml --namespace default --keep{flags}"));
+            let id = report["run_id"].as_str().unwrap();
+            let command = format!(
+                "cleanup --run {id} --namespace default --namespace kube-public --namespace kube-system"
+            );
+            let advice = finding(&report, "cleanup/kept").unwrap();
+            assert!(advice.contains(&command), "{advice}");
+            cli.run(&command)
+                .assert_exit_code(0)
+                .assert_stderr_contains(&["deleted 4 configmaps"]);
+        }
     });
 }

@@ -22,7 +22,7 @@ type Listener = Box<dyn Fn(&Namespaces) + Send + Sync>;
 pub struct Namespaces {
     /// Where the run may have objects.
     pub included: BTreeSet<String>,
-    /// Where the server has forbidden a creation, and is not known to have accepted one.
+    /// Where the server has denied a creation or its access review, and is not known to have accepted a creation.
     pub denied: BTreeSet<String>,
 }
 
@@ -55,7 +55,7 @@ impl CleanupScope {
         self.advance(namespace, State::Requested);
     }
 
-    /// Removes a namespace in which the server has forbidden a creation, until an object may exist there. The user
+    /// Removes a namespace in which the user may not create objects, until an object may exist there. The user
     /// probably cannot search it.
     pub fn deny(&self, namespace: &str) {
         self.advance(namespace, State::Denied);

@@ -107,7 +107,7 @@ pub async fn find_missing(
     Ok(missing)
 }
 
-/// Returns whether the server confirms that the user may send this request.
+/// Returns whether the user may send this request.
 pub async fn review_request(cluster: &Cluster, request: Request<'_>) -> Result<bool, ApiFailure> {
     let attributes = ResourceAttributes {
         verb: Some(request.verb.as_str().to_owned()),

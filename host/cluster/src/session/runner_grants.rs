@@ -82,7 +82,8 @@ impl Session {
         let request =
             creation(grant).filter(|found| found.group != "*" && found.resource != "*")?;
         for verb in [Verb::Create, Verb::List] {
-            if self.is_allowed(verb, request, deadline).await? {
+            let review = review_request(&self.cluster, Request { verb, ..request });
+            if timeout_at(deadline, review).await.ok()?.ok()? {
                 return Some(false);
             }
         }
@@ -96,16 +97,6 @@ impl Session {
             .ok()?;
         let is_requested = |found: &&Resource| found.is(request.group, request.resource);
         Some(!resources.iter().find(is_requested)?.namespaced)
-    }
-
-    async fn is_allowed(
-        &self,
-        verb: Verb,
-        request: Request<'_>,
-        deadline: Instant,
-    ) -> Option<bool> {
-        let review = review_request(&self.cluster, Request { verb, ..request });
-        timeout_at(deadline, review).await.ok()?.ok()
     }
 }
 
