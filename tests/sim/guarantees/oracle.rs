@@ -213,8 +213,13 @@ fn nothing_lost(kind: Kind, observed: &Observed) -> Result<()> {
         "sent no load"
     );
     ensure!(created == 0 || !report.is_null(), "wrote no report");
+    // The server may still execute a request that the run has abandoned, and reported as failed.
+    let abandoned: u64 = items(&report["phases"])
+        .filter_map(|phase| phase["counters"]["given_up"].as_u64())
+        .sum();
     ensure!(
-        reported >= created.saturating_sub(max_unmeasured_requests(kind, report)),
+        reported + abandoned as usize
+            >= created.saturating_sub(max_unmeasured_requests(kind, report)),
         "reports {reported} creations of {created}"
     );
     if let (Kind::Operator, Some(signalled_at)) = (kind, signalled_at) {
