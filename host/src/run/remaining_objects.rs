@@ -114,7 +114,7 @@ fn runners_may_leave_objects(objects: &LoadObjects) -> bool {
         })
 }
 
-/// Tells the launcher where a runner has created objects.
+/// Reports the collections in which a runner has created objects, for the launcher's cleanup.
 fn add_collections(objects: &LoadObjects, report: &mut Report) {
     for (resource, (_, namespaces)) in &objects.labelled {
         for namespace in namespaces {

@@ -78,7 +78,7 @@ impl Session {
 
     /// Returns whether the user may neither create nor list the objects of a grant. `None` if that is unknown.
     async fn is_denied(&self, grant: &Grant, deadline: Instant) -> Option<bool> {
-        // The denial of a wildcard says nothing about the resources that it covers.
+        // Individual resources may be allowed even if the wildcard is denied.
         let request =
             creation(grant).filter(|found| found.group != "*" && found.resource != "*")?;
         for verb in [Verb::Create, Verb::List] {
@@ -90,7 +90,7 @@ impl Session {
         if request.namespace.is_some() {
             return Some(true);
         }
-        // Likewise, a cluster-wide denial says nothing about individual namespaces.
+        // Likewise, individual namespaces may be allowed despite a cluster-wide denial.
         let resources = timeout_at(deadline, self.cluster.resources())
             .await
             .ok()?
