@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use kperf_control_plane::{Client, Component, ControlPlane, Options};
-use kperf_tests::{ChildProcess, Kperf, eventually, kperf, send_signal};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, eventually, kperf, send_signal};
 use serde_json::{Value, json};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const NAMESPACES: [&str; 2] = ["first", "second"];
-const DENIED_COLLECTION: &str = "namespaces/default/configmaps";
 const MAP: &str =
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, namespace: second}}";
 
@@ -29,7 +28,7 @@ fn runs() -> Vec<(String, &'static str)> {
     let benchmark = "{jobs: [{name: maps, jobIterations: 1, namespace: first, namespacedIterations: false, qps: 5, burst: 5, \
         waitWhenFinished: false, verifyObjects: false, jobPause: 10m, objects: [{objectTemplate: map.yaml, replicas: 1}]}]}";
     // The tenant may not create these objects, and could not search for them.
-    let denied = ["nodes", DENIED_COLLECTION].map(|collection| {
+    let denied = ["nodes", "namespaces/default/configmaps"].map(|collection| {
         let request = post.replace("namespaces/second/configmaps", collection);
         format!("{{total: 2, requests: [{{request: {request}}}]}}")
     });
@@ -91,12 +90,7 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
         send_signal(server, "STOP");
         let stderr = resumed.force_exit().stderr;
         send_signal(server, "CONT");
-        let names_denied = stderr.contains("not allowed to create objects in default");
-        assert!(
-            names_denied || !file.contains(DENIED_COLLECTION),
-            "{stderr}"
-        );
-        run_printed_command(&kperf, &stderr, &run);
+        let _ = run_printed_command(&kperf, &stderr, &run).assert_exit_code(0);
         for namespace in NAMESPACES {
             assert_eq!(
                 run_ids(client, namespace),
@@ -105,6 +99,61 @@ fn resume_and_the_command_of_a_forced_exit_cover_every_namespace() {
             );
         }
     }
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn command_of_a_forced_exit_covers_permissions_gained_during_the_run() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "first");
+    let node = "{apiVersion: v1, kind: Node, metadata: {name: node-$index}}";
+    let requests =
+        [MAP, node].map(|item| format!("{{request: {{verb: create, manifest: {item}}}}}"));
+    let specs = format!(
+        "[{{rate: 20, total: 12000, requests: [{}]}}]",
+        requests.join(", ")
+    );
+    let kperf = kperf!();
+    kperf.write("test.yaml", &format!("{{version: 1, specs: {specs}}}"));
+    let command = format!(
+        "run test.yaml --yes --namespace=first --cleanup --runners=2 --local --kubeconfig={}",
+        kubeconfig.display()
+    );
+    let mut process = kperf.start(&command.split(' ').collect::<Vec<_>>());
+    process.wait_for_stderr("2 of 2 runners ready");
+
+    admit_tenant(client, &tenant, "second");
+    let rules = |verb| json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": [verb]}]);
+    bind_tenant(client, RBAC, "ClusterRole", &rules("create"));
+    let node_count = || {
+        let nodes = client.get("/api/v1/nodes").unwrap().json();
+        nodes["items"].as_array().unwrap().len()
+    };
+    let run = wait_for_second_namespace(&mut process, client);
+    process.wait_until("the run has a node", || {
+        (node_count() > 0).then_some(()).ok_or_else(String::new)
+    });
+    let server = plane.process_id(Component::ApiServer).unwrap();
+    send_signal(server, "STOP");
+    let stderr = process.force_exit().stderr;
+    send_signal(server, "CONT");
+
+    // The tenant may not list the nodes that it has created.
+    let _ = run_printed_command(&kperf, &stderr, &run).assert_exit_code(7);
+    assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{stderr}");
+
+    let role = json!({"rules": rules("*")});
+    let response = client.merge_patch(&format!("{RBAC}/clusterroles/tenant"), &role);
+    response.unwrap().error_for_status().unwrap();
+    eventually("the tenant may list nodes", || {
+        let response = tenant.get("/api/v1/nodes").unwrap().error_for_status();
+        response.map_err(|error| error.to_string())
+    });
+    let _ = run_printed_command(&kperf, &stderr, &run).assert_exit_code(0);
+    assert_eq!(node_count(), 0, "{stderr}");
 }
 
 #[test]
@@ -379,10 +428,10 @@ fn wait_for_second_namespace(process: &mut ChildProcess, client: &Client) -> Str
     })
 }
 
-fn run_printed_command(kperf: &Kperf, stderr: &str, run: &str) {
+fn run_printed_command(kperf: &Kperf, stderr: &str, run: &str) -> ProcessOutput {
     let advice = format!("run {run}: cleanup was interrupted");
     let line = stderr.lines().find(|line| line.contains(&advice));
     let command = line.and_then(|line| line.split('`').nth(1)).expect(stderr);
     let arguments: Vec<_> = command.split(' ').skip(1).collect();
-    let _ = kperf.run(&arguments).assert_exit_code(0);
+    kperf.run(&arguments)
 }

@@ -1,15 +1,16 @@
 //! `kperf-host cleanup`: deletes the leftover objects of a run that was killed, used `--keep`, or failed to clean up.
 
-use std::{slice, time::Duration};
+use std::{collections::BTreeSet, slice, time::Duration};
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::RunId;
+use kperf_cluster::{RunId, access::cleanup_scope::WHOLE_CLUSTER, session::cleanup::RunObjects};
 
 use crate::{
     cli::{
         TargetArgs,
         cluster_connection::{ClusterConnection, connect},
+        namespace_flag::parse_namespace,
         plugin::Format,
     },
     output::live_progress::LiveView,
@@ -17,7 +18,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::leftovers,
+    run::{cleanup::CLUSTER_SCOPE_VALUE, leftovers},
 };
 
 mod list;
@@ -41,19 +42,14 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let Some(id) = id else {
         return runtime.block_on(list::run(cluster, args, context_namespace, live));
     };
-    let delete = |namespaces: &[String]| {
-        runtime.block_on(leftovers::delete(
-            cluster,
-            &id,
-            namespaces,
-            args.timeout,
-            live,
-        ))
-    };
-    let outcome = delete(&args.namespace);
+    let delete =
+        |scope| runtime.block_on(leftovers::delete(cluster, &id, scope, args.timeout, live));
+    let outcome = delete(args.scope());
     if outcome.is_forbidden {
         if !outcome.found_any {
-            delete(slice::from_ref(context_namespace));
+            delete(Some(RunObjects::in_namespaces(slice::from_ref(
+                context_namespace,
+            ))));
             live.print_message(&format!(
                 "run {id}: searched only namespace {context_namespace}"
             ));
@@ -88,8 +84,14 @@ pub struct CleanupArgs {
     ///
     /// This needs no permission outside the namespace. With --run, repeat the flag for each namespace of the run. If the
     /// cluster-wide search is forbidden, the namespace of the context is used, and --run exits with 7.
-    #[arg(long, short, value_name = "NAME", value_parser = super::namespace_flag::parse_namespace)]
+    #[arg(long, short, value_name = "NAME", value_parser = parse_namespace)]
     pub namespace: Vec<String>,
+    /// Like --namespace, but skip the namespace if you may neither list nor create objects in it.
+    ///
+    /// `_cluster` stands for the cluster-scoped objects. The command that a run prints has this flag for each namespace
+    /// in which the server has denied the run's creations.
+    #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = parse_scope)]
+    pub if_permitted: Vec<String>,
     /// List the runs that have leftover objects, without deleting anything.
     ///
     /// Each line shows the run ID, the age, and the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`),
@@ -113,4 +115,26 @@ pub struct CleanupArgs {
     pub timeout: Duration,
     #[command(flatten)]
     pub target: TargetArgs,
+}
+
+impl CleanupArgs {
+    /// Returns `None` for the whole cluster.
+    fn scope(&self) -> Option<RunObjects> {
+        let (mut namespaces, mut denied) = (self.namespace.clone(), BTreeSet::new());
+        for name in &self.if_permitted {
+            if !self.namespace.contains(name) {
+                namespaces.push(name.clone());
+                denied.insert(name.clone());
+            }
+        }
+        (!namespaces.is_empty())
+            .then(|| RunObjects::in_namespaces(&namespaces).with_denied_namespaces(denied))
+    }
+}
+
+fn parse_scope(text: &str) -> Result<String, &'static str> {
+    match text {
+        CLUSTER_SCOPE_VALUE => Ok(WHOLE_CLUSTER.to_owned()),
+        name => parse_namespace(name),
+    }
 }

@@ -1,9 +1,12 @@
 //! Deletes the objects of a run that was killed, or whose cleanup failed.
 
 use anyhow::anyhow;
-use kperf_cluster::access::{
-    cleanup_scope::WHOLE_CLUSTER,
-    rbac_preflight::{Permission, find_missing},
+use kperf_cluster::{
+    access::{
+        cleanup_scope::WHOLE_CLUSTER,
+        rbac_preflight::{Permission, find_missing},
+    },
+    session::cleanup::RunObjects,
 };
 
 use super::{journal::RunState, readiness};
@@ -43,8 +46,9 @@ pub(super) fn delete(
     let namespaces = named_namespaces(scope.unwrap_or(request.namespace.as_slice()));
     let denied = named_namespaces(&state.denied_namespaces);
     let delete = |namespaces: &[String]| {
+        let scope = (!namespaces.is_empty()).then(|| RunObjects::in_namespaces(namespaces));
         let timeout = request.cleanup.timeout;
-        runtime.block_on(leftovers::delete(cluster, &run, namespaces, timeout, live))
+        runtime.block_on(leftovers::delete(cluster, &run, scope, timeout, live))
     };
     let (mut needs_retry, mut is_unverified) = (false, false);
     // A cluster-wide search also finds objects that a generator or a controller has labelled.

@@ -27,6 +27,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 /// Each kind of object may have the same error.
 const MAX_PRINTED_ERRORS: usize = 5;
 const MAX_REASON_BYTES: usize = 600;
+/// The value of `cleanup --if-permitted` for cluster-scoped objects. No namespace can have this name.
+pub const CLUSTER_SCOPE_VALUE: &str = "_cluster";
 
 #[derive(Clone, Copy, Debug)]
 pub struct CleanupOptions {
@@ -197,34 +199,20 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
 /// search the whole cluster.
 fn scope_command(
     run_id: &str,
-    scope: Namespaces,
+    mut scope: Namespaces,
     target: &TargetChoice,
     may_be_tenant: bool,
 ) -> String {
-    let command = |namespaces| cleanup_command(run_id, namespaces, Some(target));
-    let Namespaces {
-        mut included,
-        mut denied,
-    } = scope;
-    let mut text = match (included.remove(WHOLE_CLUSTER), may_be_tenant) {
-        (false, _) => command(Some(included)),
-        (true, false) => return command(None),
+    let needs_cluster = scope.included.remove(WHOLE_CLUSTER);
+    let in_namespaces = format_command(run_id, &scope, Some(target));
+    let everywhere = cleanup_command(run_id, None, Some(target));
+    match (needs_cluster, may_be_tenant) {
+        (false, _) => in_namespaces,
+        (true, false) => everywhere,
         (true, true) => format!(
-            "{} (this needs access to the whole cluster; without it, delete at least those in the known namespaces with {})",
-            command(None),
-            command(Some(included))
+            "{everywhere} (this needs access to the whole cluster; without it, delete at least those in the known namespaces with {in_namespaces})"
         ),
-    };
-    if denied.remove(WHOLE_CLUSTER) {
-        denied.insert("the cluster scope".to_owned());
     }
-    if !denied.is_empty() {
-        let names = Vec::from_iter(denied).join(", ");
-        text += &format!(
-            " (you were not allowed to create objects in {names}; if that changed during the run, clean up there too)"
-        );
-    }
-    text
 }
 
 /// Deletes the objects of the run's session and, if requested, those of the loads.
@@ -236,7 +224,10 @@ fn delete_objects(
     let (session, runtime, options) = (run.session()?, run.runtime()?, run.job.cleanup);
     // The server has rejected the whole set-up, and would probably reject the cleanup too.
     let is_rejected = loads.is_none() && !session.objects().may_exist();
-    let objects = session.objects().with_loads(loads.unwrap_or_default());
+    let objects = session
+        .objects()
+        .with_loads(loads.unwrap_or_default())
+        .with_denied_namespaces(run.cleanup_scope.namespaces().denied);
     if objects.is_empty() || is_rejected {
         return Ok(CleanupOutcome::default());
     }
@@ -321,9 +312,25 @@ pub fn cleanup_command(
     namespaces: Option<BTreeSet<String>>,
     target: Option<&TargetChoice>,
 ) -> String {
-    let mut flags = vec![kperf_text::flag("--run", run)];
-    for namespace in &namespaces.unwrap_or_default() {
+    let scope = Namespaces {
+        included: namespaces.unwrap_or_default(),
+        denied: BTreeSet::new(),
+    };
+    format_command(&run.to_string(), &scope, target)
+}
+
+fn format_command(run_id: &str, scope: &Namespaces, target: Option<&TargetChoice>) -> String {
+    let mut flags = vec![kperf_text::flag("--run", run_id)];
+    for namespace in &scope.included {
         flags.push(kperf_text::flag("--namespace", namespace.as_str()));
+    }
+    // The user may have gained access since the denial.
+    for namespace in &scope.denied {
+        let value = match namespace.as_str() {
+            WHOLE_CLUSTER => CLUSTER_SCOPE_VALUE,
+            name => name,
+        };
+        flags.push(kperf_text::flag("--if-permitted", value));
     }
     flags.extend(target.into_iter().flat_map(TargetChoice::kubeconfig_flags));
     format!("`kperf-host cleanup {}`", flags.join(" "))

@@ -14,15 +14,14 @@ use kperf_pods::runner_group::delete_namespace;
 use super::cleanup::{print_cleanup_report, with_progress};
 use crate::output::{live_progress::LiveView, node_pool_progress};
 
-/// With `namespaces`, only the objects in them are deleted.
+/// Without a `scope`, the whole cluster is searched.
 pub async fn delete(
     cluster: &Cluster,
     run: &RunId,
-    namespaces: &[String],
+    scope: Option<RunObjects>,
     timeout: Duration,
     live: &LiveView,
 ) -> DeletionOutcome {
-    let scope = (!namespaces.is_empty()).then(|| RunObjects::in_namespaces(namespaces));
     // Delete runner groups first, because they generate load, and node pools last, because pods run on them.
     let groups = match scope {
         Some(_) => DeletionOutcome::default(),

@@ -35,6 +35,8 @@ pub struct RunObjects {
     created: Option<Arc<RequestTimings>>,
     /// The namespaces that the run uses but did not create. In them, the run also owns the labelled objects of its loads.
     existing_namespaces: BTreeSet<String>,
+    /// Where the server has only denied the run's creations, so that a user without any access has no objects there.
+    denied_namespaces: BTreeSet<String>,
     /// Whether nothing is known about the run except `existing_namespaces`.
     has_unknown_kinds: bool,
     /// Whether an update by a load may have removed the run label from an object in `created`.
@@ -93,7 +95,8 @@ impl RunObjects {
         }
     }
 
-    /// For a run without a record: the objects with the run label in these namespaces.
+    /// For a run without a record: the objects with the run label in these namespaces. An empty name stands for the
+    /// cluster-scoped objects.
     pub fn in_namespaces(namespaces: &[String]) -> Self {
         let mut existing_namespaces = BTreeSet::new();
         existing_namespaces.extend(namespaces.iter().cloned());
@@ -112,6 +115,19 @@ impl RunObjects {
     #[must_use]
     pub fn with_loads(self, loads: LoadObjects) -> Self {
         Self { loads, ..self }
+    }
+
+    /// Lets the cleanup skip those of the existing namespaces in which the user may neither list nor create any kind.
+    #[must_use]
+    pub fn with_denied_namespaces(self, denied_namespaces: BTreeSet<String>) -> Self {
+        Self {
+            denied_namespaces,
+            ..self
+        }
+    }
+
+    pub(crate) fn was_denied_in(&self, namespace: &str) -> bool {
+        self.denied_namespaces.contains(namespace)
     }
 
     pub(crate) fn loads(&self) -> &LoadObjects {

@@ -14,7 +14,7 @@ use super::{
     },
 };
 use crate::{
-    access::{rbac_preflight::review_access, run_id::RunId},
+    access::{cleanup_scope::WHOLE_CLUSTER, rbac_preflight::review_access, run_id::RunId},
     api::{ApiFailure, Cluster, Code, Resource, Scope, retry_idempotent},
     server_metrics::is_extension_group,
 };
@@ -52,9 +52,16 @@ pub(super) async fn add_labelled_kinds(
         let scope = Scope::namespace(namespace).labels(run.selector());
         match search_namespace(cluster, scope, deadline).await {
             Ok(results) => add_results(results, namespace, objects, &mut unsearched),
+            Err(failure) if failure.code == Code::Forbidden && objects.was_denied_in(namespace) => {
+                unsearched.notes.insert(format!(
+                    "did not search {}, where you may neither list nor create objects",
+                    describe(namespace)
+                ));
+            }
             Err(failure) => {
                 let error = format!(
-                    "cannot search namespace {namespace} for objects of the run: {failure}"
+                    "cannot search {} for objects of the run: {failure}",
+                    describe(namespace)
                 );
                 if failure.code == Code::Forbidden {
                     unsearched.denials.insert(error);
@@ -74,6 +81,13 @@ pub async fn is_inaccessible(cluster: &Cluster, run: &RunId, namespace: &str) ->
     result.is_err_and(|failure| failure.code == Code::Forbidden)
 }
 
+fn describe(namespace: &str) -> String {
+    match namespace {
+        WHOLE_CLUSTER => "the cluster scope".to_owned(),
+        name => format!("namespace {name}"),
+    }
+}
+
 fn add_results(
     results: Vec<(Resource, SearchResult)>,
     namespace: &str,
@@ -81,6 +95,7 @@ fn add_results(
     unsearched: &mut Unsearched,
 ) {
     let is_kind_unknown = objects.has_unknown_kinds();
+    let place = describe(namespace);
     let (mut forbidden_count, mut custom_kinds) = (0, String::new());
     for (resource, result) in results {
         match result {
@@ -94,7 +109,7 @@ fn add_results(
                     &mut unsearched.notes
                 };
                 messages.insert(format!(
-                    "{resource}: cannot check for objects of the run without the permission to list them in {namespace}"
+                    "{resource}: cannot check for objects of the run without the permission to list them in {place}"
                 ));
             }
             SearchResult::Forbidden(_) => {
@@ -113,7 +128,7 @@ fn add_results(
     }
     if is_kind_unknown && forbidden_count > 0 {
         unsearched.notes.insert(format!(
-            "did not search {} in {namespace} that you may neither list nor create{custom_kinds}",
+            "did not search {} in {place} that you may neither list nor create{custom_kinds}",
             kperf_text::count(forbidden_count, "kind"),
         ));
     }
@@ -127,7 +142,7 @@ async fn search_namespace(
     let stop = kperf_engine::StopSignal::new();
     let discovery = retry_idempotent(&stop, || deletable_resources(cluster, deadline));
     let mut resources = with_deadline(deadline, discovery).await?;
-    resources.retain(|resource| resource.namespaced);
+    resources.retain(|resource| resource.namespaced == (scope.namespace != WHOLE_CLUSTER));
     let searches = map_concurrently(resources, |resource| {
         let (cluster, scope) = (cluster.clone(), scope.clone());
         async move {
