@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const NAMESPACES: [&str; 2] = ["first", "second"];
+/// This account may create ConfigMaps in every namespace.
+const PUBLISHER: &str = "system:serviceaccount:kube-system:root-ca-cert-publisher";
 const MAP: &str =
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, namespace: second}}";
 
@@ -265,9 +267,7 @@ fn resume_searches_a_namespace_that_has_denied_a_creation() {
 fn cleanup_of_runners_fails_only_if_objects_remain() {
     let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let client = plane.client().unwrap();
-    let rules =
-        json!([{"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["impersonate"]}]);
-    bind_tenant(client, RBAC, "ClusterRole", &rules);
+    allow_impersonation(client);
     let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
     let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
     for namespace in ["first", "team-0", "team-1"] {
@@ -286,8 +286,7 @@ fn cleanup_of_runners_fails_only_if_objects_remain() {
     };
     let map_in = |namespace| MAP.replace("second", namespace);
     let node = "{apiVersion: v1, kind: Node, metadata: {name: node-$index}}";
-    // This account may create ConfigMaps in every namespace.
-    let impersonation = "total: 4, as: system:serviceaccount:kube-system:root-ca-cert-publisher";
+    let impersonation = &format!("total: 4, as: {PUBLISHER}");
     let broad_grants = "--grant=create:configmaps --grant=create:secrets";
     // Exit code 3 means that the server has denied all requests.
     for (manifest, keys, flags, code, remains_in) in [
@@ -334,7 +333,55 @@ fn cleanup_of_runners_fails_only_if_objects_remain() {
 
 #[test]
 #[ignore = "needs a control plane"]
-fn inaccessible_namespace_affects_only_its_own_objects() {
+fn inaccessible_namespace_fails_the_cleanup_only_if_objects_remain() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    allow_impersonation(client);
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "second");
+    let kperf = kperf!();
+    let setup = format!("{{manifest: {}}}", MAP.replace("map-$index", "own"));
+    let in_default = MAP.replace("second", "default");
+    let impersonation = format!("as: {PUBLISHER},");
+    // Exit code 3 means that the server has denied all requests.
+    let rows = [
+        ("", MAP, "", 0),
+        (&setup, MAP, "", 0),
+        ("", &in_default, "", 3),
+        ("", &in_default, &impersonation, 7),
+    ];
+    for (setup, manifest, keys, code) in rows {
+        for flags in ["", "--runners=2 --local --grant=impersonate:users"] {
+            let manifest = manifest.replace("map-$index", "map-$run-$index");
+            let request = format!("{{request: {{verb: create, manifest: {manifest}}}}}");
+            let specs = format!("[{{total: 2, {keys} requests: [{request}]}}]");
+            let file = format!("{{version: 1, setup: [{setup}], specs: {specs}}}");
+            kperf.write("test.yaml", &file);
+            let command = format!(
+                "run test.yaml --yes --cleanup --namespace=default --kubeconfig={} {flags}",
+                kubeconfig.display()
+            );
+            let earlier_runs = run_ids(client, "default");
+            let output = kperf.run(&command.split_whitespace().collect::<Vec<_>>());
+            let details = format!("{file} {flags}\n{}", output.text());
+            assert_eq!(output.code, Some(code), "{details}");
+            let has_leftovers = run_ids(client, "default") != earlier_runs;
+            assert_eq!(has_leftovers, code == 7, "{details}");
+            assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{details}");
+            let warning = "--namespace default: you may neither list nor create";
+            assert_eq!(
+                output.stderr.contains(warning),
+                setup.is_empty(),
+                "{details}"
+            );
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn unlistable_namespace_affects_only_its_own_objects() {
     let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let client = plane.client().unwrap();
     let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]}]);
@@ -359,18 +406,17 @@ fn inaccessible_namespace_affects_only_its_own_objects() {
         &format!("{{version: 1, specs: [{}]}}", specs.join(", ")),
     );
     let target = format!("--kubeconfig={}", kubeconfig.display());
-    let run = |flags: &[&str]| {
-        kperf.run(&[&["run", "test.yaml", "--yes", "--cleanup", &target], flags].concat())
-    };
-
-    let message = "--namespace mistyped: you may neither list nor create";
-    let output = run(&["--namespace=mistyped"]).assert_exit_code(4);
-    output.assert_stderr_contains(&[message]);
-    let output = run(&["--namespace=mistyped", "--repeat=2"]).assert_exit_code(3);
-    output.assert_stderr_contains(&[message]);
+    let command = [
+        "run",
+        "test.yaml",
+        "--yes",
+        "--cleanup",
+        "--namespace=first",
+        &target,
+    ];
 
     // The tenant may not list the objects that it creates in `default`.
-    let _ = run(&["--namespace=first"]).assert_exit_code(7);
+    let _ = kperf.run(&command).assert_exit_code(7);
     assert_eq!(run_ids(client, "default").len(), 1);
     assert_eq!(run_ids(client, "second"), BTreeSet::new());
 }
@@ -388,6 +434,12 @@ fn bind_tenant(admin: &Client, path: &str, kind: &str, rules: &Value) {
         let response = admin.post(&collection, &object).unwrap();
         response.error_for_status().unwrap();
     }
+}
+
+fn allow_impersonation(admin: &Client) {
+    let rules =
+        json!([{"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["impersonate"]}]);
+    bind_tenant(admin, RBAC, "ClusterRole", &rules);
 }
 
 fn admit_tenant(admin: &Client, tenant: &Client, namespace: &str) {

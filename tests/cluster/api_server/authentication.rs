@@ -88,8 +88,6 @@ fn warns_if_an_expected_403_comes_from_rbac() {
             arguments.extend([
                 "load.yaml",
                 "--namespace=default",
-                // A user without any access to the namespace cannot run a cleanup there.
-                "--keep",
                 "--output=json=report.json",
                 "--kubeconfig",
                 path_str(&kubeconfig),

@@ -1,11 +1,9 @@
 //! The set-up stage of a run.
 
-use anyhow::anyhow;
-
 use super::SetupListener;
 use crate::{
     output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError},
+    process::exit_code::ExitError,
     run::{
         Run, server_warnings,
         signals::{self, CleanupGuard},
@@ -29,7 +27,7 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
     }
     if has_setup {
         measurement.apply_setup(run, live)?;
-        run.confirm_existing_namespace()?;
+        run.warn_about_inaccessible_namespace(live);
         server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
@@ -45,23 +43,19 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
 }
 
 impl Run {
-    /// Fails if the set-up has found that the user cannot use the namespace, which the cleanup could not search either.
-    /// Otherwise the namespace remains in the cleanup scope for the rest of the run.
-    fn confirm_existing_namespace(&self) -> Result<(), ExitError> {
-        let (setup, scope) = (&self.job.setup, &self.cleanup_scope);
-        let Some(namespace) = setup.existing_namespace() else {
-            return Ok(());
-        };
+    /// Warns if the set-up has found that the user cannot use the namespace. The load may be a test of denials.
+    fn warn_about_inaccessible_namespace(&self, live: &LiveView) {
+        let setup = &self.job.setup;
         // The objects of a set-up may grant the access.
-        let needs_access = setup.templates().next().is_none() && !self.job.cleanup.keep;
-        if needs_access && scope.namespaces().denied.contains(namespace) {
-            return Err(Exit::Target.with_error(anyhow!(
-                "{}: you may neither list nor create objects in this namespace; check its name and your roles, or pass --keep to run without a cleanup",
+        if let Some(namespace) = setup.existing_namespace()
+            && setup.templates().next().is_none()
+            && self.cleanup_scope.namespaces().denied.contains(namespace)
+        {
+            live.warn(format!(
+                "{}: you may neither list nor create objects in this namespace; check its name and your roles",
                 kperf_text::flag("--namespace", namespace)
-            )));
+            ));
         }
-        scope.add(namespace);
-        Ok(())
     }
 
     /// Creates the run's namespace and the objects of the key `setup`.
