@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::{
     RunId, Session,
-    access::{grant::Verb, load_objects::LoadObjects},
+    access::{
+        grant::{Grant, Verb},
+        load_objects::LoadObjects,
+    },
     api::{Cluster, count_objects},
     session::cleanup,
 };
@@ -133,8 +136,14 @@ fn add_collections(objects: &LoadObjects, report: &mut Report) {
 }
 
 /// Passes the collections in the merged report of a group to the run's cleanup.
-pub fn record_group_collections(session: &Session, report: &Report, mut has_all_reports: bool) {
-    let mut used = Vec::new();
+pub fn record_group_collections(session: &Session, report: &Report, has_all_reports: bool) {
+    let (used, is_complete) = reported_collections(report);
+    session.add_runner_reports(used, has_all_reports && is_complete);
+}
+
+/// Returns a grant for each collection in a group's report, and whether these cover all objects that the report counts.
+fn reported_collections(report: &Report) -> (Vec<Grant>, bool) {
+    let (mut used, mut is_complete) = (Vec::new(), true);
     for found in &report.metrics {
         if found.name == metric::COLLECTION_RUNNERS.as_str()
             && let Some(resource) = found.labels.get("resource")
@@ -145,11 +154,13 @@ pub fn record_group_collections(session: &Session, report: &Report, mut has_all_
             };
             match grant.parse() {
                 Ok(grant) => used.push(grant),
-                Err(_) => has_all_reports = false,
+                Err(_) => is_complete = false,
             }
         }
     }
-    session.add_runner_reports(used, has_all_reports);
+    // The runners of an earlier build count their objects, but name no collections.
+    is_complete &= !used.is_empty() || report.metric(metric::OBJECTS_CREATED).is_none();
+    (used, is_complete)
 }
 
 /// Adds the sums of the runners' objects to the findings of a group's merged report.
@@ -305,5 +316,31 @@ fn join<'a>(mut parts: impl Iterator<Item = &'a String>) -> String {
     match parts.count() {
         0 => text,
         more => format!("{text} and {}", kperf_text::count(more, "more resource")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kperf_cluster::access::load_objects::Effect;
+
+    use super::*;
+
+    #[test]
+    fn report_is_incomplete_if_it_counts_objects_without_their_collections() {
+        let mut report = Report::default();
+        assert_eq!(reported_collections(&report), (Vec::new(), true));
+
+        let path = "/api/v1/namespaces/team-1/configmaps";
+        let Effect::Create(collection) = Effect::from_request("POST", path) else {
+            panic!("{path} is a collection");
+        };
+        let mut objects = LoadObjects::default();
+        objects.add_labelled(&collection, true);
+        add_created("", &objects, Subject::Runner, &mut report);
+        assert_eq!(reported_collections(&report), (Vec::new(), false));
+
+        add_collections(&objects, &mut report);
+        let grant = "create:configmaps@team-1".parse().unwrap();
+        assert_eq!(reported_collections(&report), (vec![grant], true));
     }
 }
