@@ -186,7 +186,9 @@ impl Scraper {
             results.extend(result.ok());
         }
         // Addresses of the URL come first, so that they name an instance that is also in the EndpointSlice.
-        results.sort_by_key(|result| endpoints.iter().position(|known| *known == result.endpoint));
+        results.sort_unstable_by_key(|result| {
+            endpoints.iter().position(|known| *known == result.endpoint)
+        });
 
         let mut registry = self.registry.lock();
         // A former address stays while it responds, because open connections of the load may still use it.
