@@ -344,11 +344,13 @@ fn inaccessible_namespace_fails_the_cleanup_only_if_objects_remain() {
     let setup = format!("{{manifest: {}}}", MAP.replace("map-$index", "own"));
     let in_default = MAP.replace("second", "default");
     let impersonation = format!("as: {PUBLISHER},");
+    let denied_impersonation = "as: system:serviceaccount:default:nobody,";
     // Exit code 3 means that the server has denied all requests.
     let rows = [
         ("", MAP, "", 0),
         (&setup, MAP, "", 0),
         ("", &in_default, "", 3),
+        ("", &in_default, denied_impersonation, 3),
         ("", &in_default, &impersonation, 7),
     ];
     for (setup, manifest, keys, code) in rows {
@@ -376,6 +378,80 @@ fn inaccessible_namespace_fails_the_cleanup_only_if_objects_remain() {
                 "{details}"
             );
         }
+    }
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn permission_to_get_a_namespace_does_not_fail_the_cleanup() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let rules = json!([{"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}]);
+    bind_tenant(client, RBAC, "ClusterRole", &rules);
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "second");
+    let kperf = kperf!();
+    kperf.write("test.yaml", &map_load(2));
+    let target = format!("--kubeconfig={}", kubeconfig.display());
+    let command = [
+        "run",
+        "test.yaml",
+        "--yes",
+        "--cleanup",
+        "--namespace=default",
+        &target,
+    ];
+    let _ = kperf.run(&command).assert_exit_code(0);
+    assert_eq!(run_ids(client, "second"), BTreeSet::new());
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    for namespace in NAMESPACES {
+        admit_tenant(client, &tenant, namespace);
+    }
+    let allow_only = |resource: &str| {
+        let rules = json!([{"apiGroups": [""], "resources": [resource], "verbs": ["*"]}]);
+        let role = format!("{RBAC}/namespaces/second/roles/tenant");
+        let response = client.merge_patch(&role, &json!({"rules": rules}));
+        response.unwrap().error_for_status().unwrap();
+        eventually("the role takes effect", || {
+            let response = tenant.get(&format!("/api/v1/namespaces/second/{resource}"));
+            let response = response.unwrap().error_for_status();
+            response.map_err(|error| error.to_string())
+        });
+    };
+    for flags in ["", "--runners=2 --local", "--repeat=2 --resume"] {
+        let kperf = kperf!();
+        kperf.write("test.yaml", &map_load(12000));
+        let command = format!(
+            "run test.yaml --yes --namespace=first --cleanup --kubeconfig={} {flags}",
+            kubeconfig.display()
+        );
+        let command: Vec<_> = command.split_whitespace().collect();
+        let mut process = kperf.start(&command);
+        let run = wait_for_second_namespace(&mut process, client);
+        allow_only("secrets");
+        process.interrupt();
+        let output = process.wait().assert_exit_code(130);
+
+        let retry = match command.contains(&"--resume") {
+            true => kperf.run(&command),
+            false => run_command_after(&kperf, &output.text(), "objects of the run may remain;"),
+        };
+        let _ = retry.assert_exit_code(7);
+        assert!(run_ids(client, "second").contains(&run), "{flags}");
+
+        allow_only("configmaps");
+        let target = format!("--kubeconfig={}", kubeconfig.display());
+        let cleanup = ["cleanup", "--run", &run, "--namespace=second", &target];
+        let _ = kperf.run(&cleanup).assert_exit_code(0);
     }
 }
 
@@ -419,6 +495,12 @@ fn unlistable_namespace_affects_only_its_own_objects() {
     let _ = kperf.run(&command).assert_exit_code(7);
     assert_eq!(run_ids(client, "default").len(), 1);
     assert_eq!(run_ids(client, "second"), BTreeSet::new());
+}
+
+/// Returns a profile that creates ConfigMaps in the second namespace.
+fn map_load(total: u32) -> String {
+    let request = format!("{{request: {{verb: create, manifest: {MAP}}}}}");
+    format!("{{version: 1, specs: [{{rate: 20, total: {total}, requests: [{request}]}}]}}")
 }
 
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.
@@ -482,8 +564,14 @@ fn wait_for_second_namespace(process: &mut ChildProcess, client: &Client) -> Str
 
 fn run_printed_command(kperf: &Kperf, stderr: &str, run: &str) -> ProcessOutput {
     let advice = format!("run {run}: cleanup was interrupted");
-    let line = stderr.lines().find(|line| line.contains(&advice));
-    let command = line.and_then(|line| line.split('`').nth(1)).expect(stderr);
+    run_command_after(kperf, stderr, &advice)
+}
+
+/// Runs the first command that follows `advice`. A summary may wrap its lines.
+fn run_command_after(kperf: &Kperf, text: &str, advice: &str) -> ProcessOutput {
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let (_, rest) = words.split_once(advice).expect(text);
+    let command = rest.split('`').nth(1).expect(text);
     let arguments: Vec<_> = command.split(' ').skip(1).collect();
     kperf.run(&arguments)
 }

@@ -7,6 +7,7 @@
 
 pub mod bulk;
 pub mod cleanup;
+mod collection_access;
 pub(crate) mod object_operation;
 mod owned_namespaces;
 pub mod pending_operations;

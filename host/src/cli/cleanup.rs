@@ -1,6 +1,6 @@
 //! `kperf-host cleanup`: deletes the leftover objects of a run that was killed, used `--keep`, or failed to clean up.
 
-use std::{collections::BTreeSet, slice, time::Duration};
+use std::{slice, time::Duration};
 
 use anyhow::anyhow;
 use clap::Args;
@@ -89,7 +89,7 @@ pub struct CleanupArgs {
     /// Like --namespace, but skip the namespace if you may neither list nor create objects in it.
     ///
     /// `_cluster` stands for the cluster-scoped objects. The command that a run prints has this flag for each namespace
-    /// in which the server has denied the run's creations.
+    /// that has only denied the run's creations.
     #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = parse_scope)]
     pub if_permitted: Vec<String>,
     /// List the runs that have leftover objects, without deleting anything.
@@ -120,15 +120,10 @@ pub struct CleanupArgs {
 impl CleanupArgs {
     /// Returns `None` for the whole cluster.
     fn scope(&self) -> Option<RunObjects> {
-        let (mut namespaces, mut denied) = (self.namespace.clone(), BTreeSet::new());
-        for name in &self.if_permitted {
-            if !self.namespace.contains(name) {
-                namespaces.push(name.clone());
-                denied.insert(name.clone());
-            }
-        }
+        let namespaces = [&self.namespace[..], &self.if_permitted].concat();
+        let is_optional = |name: &str| self.namespace.iter().all(|required| required != name);
         (!namespaces.is_empty())
-            .then(|| RunObjects::in_namespaces(&namespaces).with_denied_namespaces(denied))
+            .then(|| RunObjects::in_namespaces(&namespaces).with_optional_namespaces(&is_optional))
     }
 }
 

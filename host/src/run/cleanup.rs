@@ -100,7 +100,10 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     let guard = active.cleanup_guard.take();
     let is_interrupted = matches!(&active.measured, Err(error) if error.exit == Exit::Interrupted);
     let report = match &mut active.measured {
-        Ok(Some(measured)) => Some(&mut measured.report),
+        Ok(Some(measured)) => {
+            run.add_target_to_runner_advice(&mut measured.report);
+            Some(&mut measured.report)
+        }
         _ => None,
     };
     if let (Some(_), Some(report)) = (&guard, &report) {
@@ -227,12 +230,11 @@ fn delete_objects(
     let objects = session
         .objects()
         .with_loads(loads.unwrap_or_default())
-        .with_denied_namespaces(run.cleanup_scope.namespaces().denied);
+        .with_optional_namespaces(&|name| run.cleanup_scope.is_unused(name));
     if objects.is_empty() || is_rejected {
         return Ok(CleanupOutcome::default());
     }
-    let cleanup_command = run.cleanup_command(objects.confining_namespaces());
-    let run = session.run();
+    let mut cleanup_command = run.cleanup_command(objects.confining_namespaces());
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return Ok(CleanupOutcome::kept(message));
@@ -240,16 +242,21 @@ fn delete_objects(
     let deletion = with_progress(options.timeout, live.is_plain(), |on_progress| {
         cleanup::clean_up(
             session.cluster(),
-            run,
+            session.run(),
             Some(&objects),
             options.timeout,
             on_progress,
         )
     });
     let report = runtime.block_on(deletion);
+    if !report.errors.is_empty() && runtime.block_on(session.has_hidden_objects(&objects)) {
+        // A search of only the run's namespaces would skip these objects, and succeed.
+        run.cleanup_scope.add(WHOLE_CLUSTER);
+        cleanup_command = run.current_cleanup_command();
+    }
     Ok(conclude_cleanup(
         &report,
-        run,
+        session.run(),
         &cleanup_command,
         options.timeout,
         live,

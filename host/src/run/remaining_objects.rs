@@ -100,6 +100,19 @@ impl Run {
         }
     }
 
+    /// Completes the commands in the findings of runners, which do not know how the user selected the target.
+    pub(super) fn add_target_to_runner_advice(&self, report: &mut Report) {
+        for finding in &mut report.findings {
+            if finding.code == code::CLEANUP_REMAINING
+                && let Some(command_end) = finding.message.rfind('`')
+            {
+                let flags = self.job.target.kubeconfig_flags().into_iter();
+                let flags: String = flags.map(|flag| format!(" {flag}")).collect();
+                finding.message.insert_str(command_end, &flags);
+            }
+        }
+    }
+
     /// Returns `None` if the target is a simulator of the run, whose objects end with it.
     fn label_value(&self) -> Option<RunId> {
         self.id.parse().ok().filter(|_| !self.has_own_simulator())

@@ -28,6 +28,8 @@ fn note_counts_the_objects_of_all_runners() {
     let note = finding(&report, "cleanup/remaining").unwrap();
     assert!(note.starts_with("the load created configmaps,"), "{note}");
     assert!(note.ends_with("; 7 objects in total"), "{note}");
+    let command = note.split('`').nth(1).unwrap();
+    assert!(command.ends_with(sim.kubeconfig()), "{note}");
 }
 
 #[test]

@@ -31,6 +31,8 @@ pub struct Namespaces {
 enum State {
     Requested,
     Denied,
+    /// Runners may create objects with the permissions of another user.
+    Delegated,
     Used,
 }
 
@@ -55,10 +57,15 @@ impl CleanupScope {
         self.advance(namespace, State::Requested);
     }
 
-    /// Removes a namespace in which the user may not create objects, until an object may exist there. The user
+    /// Marks a namespace in which the user may not create objects, until an object may exist there. The user
     /// probably cannot search it.
     pub fn deny(&self, namespace: &str) {
         self.advance(namespace, State::Denied);
+    }
+
+    /// Adds a namespace in which only the reports of runners can show whether objects exist.
+    pub(crate) fn delegate(&self, namespace: &str) {
+        self.advance(namespace, State::Delegated);
     }
 
     /// Adds a namespace for the rest of the run.
@@ -68,6 +75,14 @@ impl CleanupScope {
 
     pub fn namespaces(&self) -> Namespaces {
         partition(&self.states.lock())
+    }
+
+    /// Returns whether the run has no objects in a namespace. Call this once all requests and runners have finished.
+    pub fn is_unused(&self, namespace: &str) -> bool {
+        let states = self.states.lock();
+        states
+            .get(namespace)
+            .is_some_and(|state| *state != State::Used)
     }
 
     fn advance(&self, mut namespace: &str, mut state: State) {
@@ -94,7 +109,9 @@ fn partition(states: &BTreeMap<String, State>) -> Namespaces {
     for (name, state) in states {
         match state {
             State::Denied => namespaces.denied.insert(name.clone()),
-            State::Requested | State::Used => namespaces.included.insert(name.clone()),
+            State::Requested | State::Delegated | State::Used => {
+                namespaces.included.insert(name.clone())
+            }
         };
     }
     namespaces

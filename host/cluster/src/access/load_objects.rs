@@ -160,6 +160,8 @@ pub struct LoadObjects {
     pub runner_grants: Vec<Grant>,
     /// The runners' other grants, whose objects the user may neither create nor list.
     pub denied_runner_grants: Vec<Grant>,
+    /// Likewise, for runners that have the permissions of another user.
+    pub delegated_runner_grants: Vec<Grant>,
     /// The creations that runners have reported without a namespace, because the objects have none or too many.
     pub unlocated_runner_grants: Vec<Grant>,
     /// Number of runner groups of which a report is missing.

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::{
     access::{
-        grant::Grant,
+        grant::{Grant, Request, Verb},
         load_objects::LoadObjects,
         run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
     },
@@ -34,9 +34,10 @@ pub struct RunObjects {
     /// Objects that the server has created. If `None`, the run owns every new object with its label.
     created: Option<Arc<RequestTimings>>,
     /// The namespaces that the run uses but did not create. In them, the run also owns the labelled objects of its loads.
+    /// An empty name stands for the cluster-scoped objects.
     existing_namespaces: BTreeSet<String>,
-    /// Where the server has only denied the run's creations, so that a user without any access has no objects there.
-    denied_namespaces: BTreeSet<String>,
+    /// The existing namespaces in which the run is not known to have objects.
+    optional_namespaces: BTreeSet<String>,
     /// Whether nothing is known about the run except `existing_namespaces`.
     has_unknown_kinds: bool,
     /// Whether an update by a load may have removed the run label from an object in `created`.
@@ -117,17 +118,53 @@ impl RunObjects {
         Self { loads, ..self }
     }
 
-    /// Lets the cleanup skip those of the existing namespaces in which the user may neither list nor create any kind.
+    /// Lets the cleanup skip the selected existing namespaces if the user may neither list nor create any kind in them.
     #[must_use]
-    pub fn with_denied_namespaces(self, denied_namespaces: BTreeSet<String>) -> Self {
-        Self {
-            denied_namespaces,
-            ..self
+    pub fn with_optional_namespaces(mut self, is_optional: &dyn Fn(&str) -> bool) -> Self {
+        for name in &self.existing_namespaces {
+            if is_optional(name) {
+                self.optional_namespaces.insert(name.clone());
+            }
         }
+        self
     }
 
-    pub(crate) fn was_denied_in(&self, namespace: &str) -> bool {
-        self.denied_namespaces.contains(namespace)
+    pub(crate) fn is_optional(&self, namespace: &str) -> bool {
+        self.optional_namespaces.contains(namespace)
+    }
+
+    /// Returns a request for each collection in which the session, a load or a runner may have created objects, in a
+    /// namespace that the run did not create.
+    pub(crate) fn creations_in_existing_namespaces(&self) -> Vec<Request<'_>> {
+        let of_loads = self.loads.labelled.values();
+        let mut requests = Vec::new();
+        for (resource, namespaces) in self.kinds.iter().chain(of_loads) {
+            for namespace in namespaces {
+                if !self.was_rejected(resource, namespace) {
+                    requests.push(Request {
+                        verb: Verb::Create,
+                        group: &resource.group,
+                        resource: &resource.plural,
+                        subresource: "",
+                        namespace: Some(namespace),
+                        name: None,
+                    });
+                }
+            }
+        }
+        for grant in &self.loads.runner_grants {
+            if !grant.is_run_scoped() {
+                requests.extend(grant.requests());
+            }
+        }
+        requests.retain(|request| {
+            let namespace = request.namespace.unwrap_or_default();
+            request.verb == Verb::Create
+                && request.subresource.is_empty()
+                && !namespace.is_empty()
+                && !self.created_namespace(namespace)
+        });
+        requests
     }
 
     pub(crate) fn loads(&self) -> &LoadObjects {

@@ -4,21 +4,20 @@
 //! asks the server which grants the user cannot use, because a cleanup would otherwise report every forbidden search as
 //! a failure.
 
-use std::{mem, time::Duration};
+use std::mem;
 
 use tokio::time::{Instant, timeout_at};
 
-use super::Session;
+use super::{
+    Session,
+    collection_access::{REVIEW_TIMEOUT, may_create_or_list},
+};
 use crate::access::{
     authorization_gate::is_review,
     cleanup_scope::WHOLE_CLUSTER,
     grant::{Grant, Request, Verb},
-    rbac_preflight::review_request,
 };
 use crate::api::Resource;
-
-/// Time limit for the reviews of all grants.
-const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Session {
     /// Call this before the runners start. Runners lack the user's permissions if they have a service account, or
@@ -27,9 +26,15 @@ impl Session {
         let deadline = Instant::now() + REVIEW_TIMEOUT;
         self.gate.load_objects().unreported_group_count += 1;
         for grant in grants {
-            let is_denied =
-                has_user_permissions && self.is_denied(grant, deadline).await == Some(true);
-            self.record_runner_grant(grant.clone(), is_denied);
+            let is_denied = self.is_denied(grant, deadline).await == Some(true);
+            if is_denied && !has_user_permissions {
+                let namespace = grant.namespace().unwrap_or(WHOLE_CLUSTER);
+                self.gate.cleanup_scope().delegate(namespace);
+                let mut objects = self.gate.load_objects();
+                objects.delegated_runner_grants.push(grant.clone());
+            } else {
+                self.record_runner_grant(grant.clone(), is_denied);
+            }
         }
     }
 
@@ -48,9 +53,14 @@ impl Session {
         }
     }
 
-    /// Call this before the cleanup if a report is missing, because the user may have gained a permission during the run.
+    /// Call this before the cleanup if a report is missing. The runners may have used the permissions of another user, or
+    /// one that the user has gained during the run.
     pub async fn review_denied_runner_grants(&self) {
         let deadline = Instant::now() + REVIEW_TIMEOUT;
+        let delegated = mem::take(&mut self.gate.load_objects().delegated_runner_grants);
+        for grant in delegated {
+            self.record_runner_grant(grant, false);
+        }
         let grants = mem::take(&mut self.gate.load_objects().denied_runner_grants);
         for grant in grants {
             let is_denied = self.is_denied(&grant, deadline).await == Some(true);
@@ -81,11 +91,8 @@ impl Session {
         // Individual resources may be allowed even if the wildcard is denied.
         let request =
             creation(grant).filter(|found| found.group != "*" && found.resource != "*")?;
-        for verb in [Verb::Create, Verb::List] {
-            let review = review_request(&self.cluster, Request { verb, ..request });
-            if timeout_at(deadline, review).await.ok()?.ok()? {
-                return Some(false);
-            }
+        if may_create_or_list(&self.cluster, request, deadline).await? {
+            return Some(false);
         }
         if request.namespace.is_some() {
             return Some(true);

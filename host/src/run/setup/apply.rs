@@ -170,10 +170,8 @@ impl Setup {
             return Ok(());
         };
         let flag = kperf_text::flag("--namespace", name);
-        let scope = session.gate().cleanup_scope();
-        match has_access(session, name).await.map_err(at(&flag))? {
-            true => scope.add(name),
-            false => scope.deny(name),
+        if !has_access(session, name).await.map_err(at(&flag))? {
+            session.gate().cleanup_scope().deny(name);
         }
         Ok(())
     }
@@ -199,7 +197,7 @@ impl Setup {
     }
 }
 
-/// Returns false if the user has no access to the namespace at all. Fails if it does not exist.
+/// Returns false if the user may neither get the namespace nor use any kind in it. Fails if it does not exist.
 async fn has_access(session: &Session, namespace: &str) -> Result<bool, ApiFailure> {
     let session = session.without_grant_checks();
     match session.get("v1", "Namespace", "", namespace).await {

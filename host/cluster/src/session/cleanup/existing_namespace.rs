@@ -28,7 +28,7 @@ enum SearchResult {
     /// The user may create objects of the kind, but may not list them.
     Unlistable,
     /// The user may neither create nor list objects of the kind.
-    Forbidden(ApiFailure),
+    Forbidden,
 }
 
 /// The kinds that could not be searched, as messages for the report.
@@ -51,10 +51,19 @@ pub(super) async fn add_labelled_kinds(
     for namespace in &objects.existing_namespaces().clone() {
         let scope = Scope::namespace(namespace).labels(run.selector());
         match search_namespace(cluster, scope, deadline).await {
-            Ok(results) => add_results(results, namespace, objects, &mut unsearched),
-            Err(failure) if failure.code == Code::Forbidden && objects.was_denied_in(namespace) => {
+            Ok(results) if !is_all_forbidden(&results) => {
+                add_results(results, namespace, objects, &mut unsearched);
+            }
+            Ok(_) if objects.is_optional(namespace) => {
                 unsearched.notes.insert(format!(
                     "did not search {}, where you may neither list nor create objects",
+                    describe(namespace)
+                ));
+            }
+            // A user without any access cannot know whether objects remain.
+            Ok(_) => {
+                unsearched.denials.insert(format!(
+                    "cannot search {} for objects of the run: listing is forbidden for every kind; check the name, or ask an administrator",
                     describe(namespace)
                 ));
             }
@@ -78,7 +87,7 @@ pub(super) async fn add_labelled_kinds(
 pub async fn is_inaccessible(cluster: &Cluster, run: &RunId, namespace: &str) -> bool {
     let scope = Scope::namespace(namespace).labels(run.selector());
     let result = search_namespace(cluster, scope, Instant::now() + ACCESS_CHECK_TIMEOUT).await;
-    result.is_err_and(|failure| failure.code == Code::Forbidden)
+    result.is_ok_and(|results| is_all_forbidden(&results))
 }
 
 fn describe(namespace: &str) -> String {
@@ -96,7 +105,8 @@ fn add_results(
 ) {
     let is_kind_unknown = objects.has_unknown_kinds();
     let place = describe(namespace);
-    let (mut forbidden_count, mut custom_kinds) = (0, String::new());
+    // Custom resources come first, because the list may be cut.
+    let mut forbidden_kinds = Vec::new();
     for (resource, result) in results {
         match result {
             SearchResult::Clean => {}
@@ -112,24 +122,17 @@ fn add_results(
                     "{resource}: cannot check for objects of the run without the permission to list them in {place}"
                 ));
             }
-            SearchResult::Forbidden(_) => {
-                forbidden_count += 1;
-                if is_extension_group(&resource.group) && custom_kinds.len() < MAX_KIND_NAMES_BYTES
-                {
-                    custom_kinds += if custom_kinds.is_empty() {
-                        ", including "
-                    } else {
-                        ", "
-                    };
-                    custom_kinds += &resource.to_string();
-                }
+            SearchResult::Forbidden if is_extension_group(&resource.group) => {
+                forbidden_kinds.insert(0, resource.to_string());
             }
+            SearchResult::Forbidden => forbidden_kinds.push(resource.to_string()),
         }
     }
-    if is_kind_unknown && forbidden_count > 0 {
+    if is_kind_unknown && !forbidden_kinds.is_empty() {
         unsearched.notes.insert(format!(
-            "did not search {} in {place} that you may neither list nor create{custom_kinds}",
-            kperf_text::count(forbidden_count, "kind"),
+            "did not search {} in {place} that you may neither list nor create: {}",
+            kperf_text::count(forbidden_kinds.len(), "kind"),
+            kperf_text::one_line(&forbidden_kinds.join(", "), MAX_KIND_NAMES_BYTES),
         ));
     }
 }
@@ -150,18 +153,15 @@ async fn search_namespace(
             (resource, result)
         }
     });
-    let mut results = searches.await;
-    // A user without any access cannot know whether objects remain.
-    if results
-        .iter()
-        .all(|(_, result)| matches!(result, SearchResult::Forbidden(_)))
-        && let Some((_, SearchResult::Forbidden(failure))) = results.pop()
-    {
-        return Err(failure);
-    }
-    Ok(results)
+    Ok(searches.await)
 }
 
+fn is_all_forbidden(results: &[(Resource, SearchResult)]) -> bool {
+    let mut results = results.iter().peekable();
+    results.peek().is_some() && results.all(|(_, result)| matches!(result, SearchResult::Forbidden))
+}
+
+/// Assumes the permission if the review fails temporarily, so that the kind is not skipped.
 async fn may_create(
     cluster: &Cluster,
     resource: &Resource,
@@ -176,7 +176,9 @@ async fn may_create(
         ..ResourceAttributes::default()
     };
     let review = with_deadline(deadline, review_access(cluster, attributes));
-    review.await.unwrap_or_default()
+    review
+        .await
+        .unwrap_or_else(|failure| is_transient(&failure))
 }
 
 async fn search(
@@ -194,7 +196,7 @@ async fn search(
             if may_create(cluster, resource, &scope.namespace, deadline).await {
                 SearchResult::Unlistable
             } else {
-                SearchResult::Forbidden(failure)
+                SearchResult::Forbidden
             }
         }
         _ => SearchResult::Clean,
