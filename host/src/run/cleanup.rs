@@ -100,10 +100,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     let guard = active.cleanup_guard.take();
     let is_interrupted = matches!(&active.measured, Err(error) if error.exit == Exit::Interrupted);
     let report = match &mut active.measured {
-        Ok(Some(measured)) => {
-            run.add_target_to_runner_advice(&mut measured.report);
-            Some(&mut measured.report)
-        }
+        Ok(Some(measured)) => Some(&mut measured.report),
         _ => None,
     };
     if let (Some(_), Some(report)) = (&guard, &report) {

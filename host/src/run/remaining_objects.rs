@@ -101,7 +101,7 @@ impl Run {
     }
 
     /// Completes the commands in the findings of runners, which do not know how the user selected the target.
-    pub(super) fn add_target_to_runner_advice(&self, report: &mut Report) {
+    pub fn add_target_to_runner_advice(&self, report: &mut Report) {
         for finding in &mut report.findings {
             if finding.code == code::CLEANUP_REMAINING
                 && let Some(command_end) = finding.message.rfind('`')

@@ -30,6 +30,9 @@ fn note_counts_the_objects_of_all_runners() {
     assert!(note.ends_with("; 7 objects in total"), "{note}");
     let command = note.split('`').nth(1).unwrap();
     assert!(command.ends_with(sim.kubeconfig()), "{note}");
+    let arguments: Vec<_> = command.split(' ').skip(1).collect();
+    let output = kperf.run(&arguments).assert_exit_code(0);
+    output.assert_stderr_contains(&["deleted 7 configmaps"]);
 }
 
 #[test]

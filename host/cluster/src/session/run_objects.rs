@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::{
     access::{
+        authorization_gate::is_review,
         grant::{Grant, Request, Verb},
         load_objects::LoadObjects,
         run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
@@ -161,6 +162,9 @@ impl RunObjects {
             let namespace = request.namespace.unwrap_or_default();
             request.verb == Verb::Create
                 && request.subresource.is_empty()
+                && !is_review(request)
+                // Individual resources may be allowed even if the wildcard is denied.
+                && ![request.group, request.resource].contains(&"*")
                 && !namespace.is_empty()
                 && !self.created_namespace(namespace)
         });

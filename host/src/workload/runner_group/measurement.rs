@@ -298,7 +298,8 @@ impl Measurement for GroupMeasurement {
         };
         let has_all_reports =
             (collected.result.as_ref()).is_ok_and(|result| result.missing().next().is_none());
-        let measured = report::build(collected.result, &results, run, live)?;
+        let mut measured = report::build(collected.result, &results, run, live)?;
+        run.add_target_to_runner_advice(&mut measured.report);
         record_group_collections(run.session()?, &measured.report, has_all_reports);
         Ok(Some(Measured {
             has_all_requests: true,
