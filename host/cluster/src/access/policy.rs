@@ -83,16 +83,18 @@ impl Policy {
         if let Some(ownership) = &mut predicted.ownership {
             ownership.namespaces.insert(RUN_SCOPE.to_owned());
         }
-        let requests = declared.iter().flat_map(Grant::requests);
-        let missing = requests.filter_map(|mut request| {
+        let mut missing = BTreeSet::new();
+        for mut request in declared.iter().flat_map(Grant::requests) {
             if request.namespace.is_some_and(|namespace| {
                 self.is_named_after_run(namespace) && !targets_namespaces(&request)
             }) {
                 request.namespace = Some(RUN_SCOPE);
             }
-            (!predicted.allows(&request)).then(|| self.suggest_grant(&request))
-        });
-        missing.collect()
+            if !predicted.allows(&request) {
+                missing.insert(self.suggest_grant(&request));
+            }
+        }
+        missing
     }
 
     fn allows(&self, request: &Request<'_>) -> bool {
