@@ -86,7 +86,7 @@ pub struct CleanupArgs {
     /// cluster-wide search is forbidden, the namespace of the context is used, and --run exits with 7.
     #[arg(long, short, value_name = "NAME", value_parser = parse_namespace)]
     pub namespace: Vec<String>,
-    /// Like --namespace, but skip the namespace if you may neither list nor create objects in it.
+    /// Like --namespace, but skip a namespace to which you have no access.
     ///
     /// `_cluster` stands for the cluster-scoped objects. The command that a run prints has this flag for each namespace
     /// that has only denied the run's creations.
