@@ -406,6 +406,15 @@ fn permission_to_get_a_namespace_does_not_fail_the_cleanup() {
     assert_eq!(run_ids(client, "second"), BTreeSet::new());
 }
 
+/// How a run ends before the tenant retries its cleanup.
+enum Ending {
+    FailedCleanup,
+    /// The run leaves its objects, and prints the command after this text.
+    Interrupt(&'static str),
+    ForcedExit,
+    Kill,
+}
+
 #[test]
 #[ignore = "needs a control plane"]
 fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
@@ -427,32 +436,143 @@ fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
             response.map_err(|error| error.to_string())
         });
     };
-    for flags in ["", "--runners=2 --local", "--repeat=2 --resume"] {
+    let server = plane.process_id(Component::ApiServer).unwrap();
+    let target = format!("--kubeconfig={}", kubeconfig.display());
+    for (ending, flags) in [
+        (Ending::FailedCleanup, "--cleanup"),
+        (Ending::FailedCleanup, "--cleanup --runners=2 --local"),
+        (Ending::FailedCleanup, "--cleanup --repeat=2 --resume"),
+        (Ending::Interrupt("cleanup skipped;"), "--keep"),
+        (Ending::Interrupt("the load left"), ""),
+        (
+            Ending::Interrupt("unless it deleted them;"),
+            "--runners=2 --local",
+        ),
+        (Ending::ForcedExit, "--cleanup"),
+        (Ending::ForcedExit, "--cleanup --runners=2 --local"),
+        (Ending::Kill, "--cleanup --repeat=2 --resume"),
+    ] {
         let kperf = kperf!();
         kperf.write("test.yaml", &map_load(12000));
-        let command = format!(
-            "run test.yaml --yes --namespace=first --cleanup --kubeconfig={} {flags}",
-            kubeconfig.display()
-        );
+        let command = format!("run test.yaml --yes --namespace=first {target} {flags}");
         let command: Vec<_> = command.split_whitespace().collect();
         let mut process = kperf.start(&command);
         let run = wait_for_second_namespace(&mut process, client);
+        let (text, advice) = match ending {
+            Ending::FailedCleanup => {
+                allow_only("secrets");
+                process.interrupt();
+                (
+                    process.wait().assert_exit_code(130).text(),
+                    "objects of the run may remain;",
+                )
+            }
+            Ending::Interrupt(advice) => {
+                process.interrupt();
+                (process.wait().assert_exit_code(130).text(), advice)
+            }
+            Ending::ForcedExit => {
+                send_signal(server, "STOP");
+                let stderr = process.force_exit().stderr;
+                send_signal(server, "CONT");
+                (stderr, "cleanup was interrupted")
+            }
+            Ending::Kill => {
+                process.kill();
+                (String::new(), "")
+            }
+        };
         allow_only("secrets");
-        process.interrupt();
-        let output = process.wait().assert_exit_code(130);
 
         let retry = match command.contains(&"--resume") {
             true => kperf.run(&command),
-            false => run_command_after(&kperf, &output.text(), "objects of the run may remain;"),
+            false => run_command_after(&kperf, &text, advice),
         };
-        let _ = retry.assert_exit_code(7);
+        assert_eq!(retry.code, Some(7), "{flags}\n{text}\n{}", retry.text());
         assert!(run_ids(client, "second").contains(&run), "{flags}");
 
         allow_only("configmaps");
-        let target = format!("--kubeconfig={}", kubeconfig.display());
-        let cleanup = ["cleanup", "--run", &run, "--namespace=second", &target];
+        let cleanup = [
+            "cleanup",
+            "--run",
+            &run,
+            "--collection=second/configmaps",
+            &target,
+        ];
         let _ = kperf.run(&cleanup).assert_exit_code(0);
+        assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{flags}");
     }
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn resume_stops_once_for_an_unlistable_kind_in_a_denied_namespace() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}]);
+    bind_tenant(
+        client,
+        &format!("{RBAC}/namespaces/default"),
+        "Role",
+        &rules,
+    );
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "second");
+    let kperf = kperf!();
+    let denied = format!("specs: [{}, ", denied_spec("total: 2"));
+    kperf.write("test.yaml", &map_load(12000).replace("specs: [", &denied));
+    let command = format!(
+        "run test.yaml --yes --namespace=second --cleanup --repeat=2 --resume --kubeconfig={}",
+        kubeconfig.display()
+    );
+    let command: Vec<_> = command.split(' ').collect();
+    let mut killed = kperf.start(&command);
+    let run = wait_for_second_namespace(&mut killed, client);
+    killed.kill();
+
+    kperf
+        .run(&command)
+        .assert_exit_code(7)
+        .assert_stderr_contains(&["secrets: cannot check for objects of the run"]);
+    assert!(!run_ids(client, "second").contains(&run));
+    kperf.start(&command).wait_for_stderr("run 1 of 2");
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn creation_without_a_response_does_not_count_in_a_denied_collection() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "second");
+    let kperf = kperf!();
+    let marker =
+        format!("{{total: 1, requests: [{{request: {{verb: create, manifest: {MAP}}}}}]}}");
+    let specs = [
+        denied_spec("total: 2"),
+        marker,
+        denied_spec("rate: 20, total: 12000"),
+    ];
+    kperf.write(
+        "test.yaml",
+        &format!("{{version: 1, specs: [{}]}}", specs.join(", ")),
+    );
+    let command = format!(
+        "run test.yaml --yes --namespace=second --cleanup --timeout=3s --kubeconfig={}",
+        kubeconfig.display()
+    );
+    let mut process = kperf.start(&command.split(' ').collect::<Vec<_>>());
+    let run = wait_for_second_namespace(&mut process, client);
+    let server = plane.process_id(Component::ApiServer).unwrap();
+    send_signal(server, "STOP");
+    process.wait_for_stderr("timeout");
+    let stderr = process.force_exit().stderr;
+    send_signal(server, "CONT");
+
+    let _ = run_printed_command(&kperf, &stderr, &run).assert_exit_code(0);
+    assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{stderr}");
 }
 
 #[test]
@@ -501,6 +621,12 @@ fn unlistable_namespace_affects_only_its_own_objects() {
 fn map_load(total: u32) -> String {
     let request = format!("{{request: {{verb: create, manifest: {MAP}}}}}");
     format!("{{version: 1, specs: [{{rate: 20, total: {total}, requests: [{request}]}}]}}")
+}
+
+/// Returns a spec that creates ConfigMaps in the default namespace, which the tenant may not do.
+fn denied_spec(keys: &str) -> String {
+    let manifest = MAP.replace("second", "default");
+    format!("{{{keys}, requests: [{{request: {{verb: create, manifest: {manifest}}}}}]}}")
 }
 
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.

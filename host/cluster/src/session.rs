@@ -7,7 +7,6 @@
 
 pub mod bulk;
 pub mod cleanup;
-mod collection_access;
 pub(crate) mod object_operation;
 mod owned_namespaces;
 pub mod pending_operations;
@@ -33,6 +32,7 @@ use tokio::sync::{OnceCell, Semaphore};
 use crate::{
     access::{
         authorization_gate::{Access, Gate},
+        cleanup_scope::Location,
         grant::{Grant, Request, Verb},
         run_id::RunId,
     },
@@ -242,7 +242,8 @@ impl Session {
 
     /// Records an object before its creation is requested. `name` is empty if the server generates it.
     pub(crate) fn record_creation(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
-        self.gate.cleanup_scope().request(namespace);
+        let location = Location::collection(resource, namespace);
+        self.gate.cleanup_scope().request(&location);
         let mut objects = self.objects.lock();
         objects.add(resource, namespace);
         objects.start_creation(resource, namespace, name);

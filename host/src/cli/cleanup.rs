@@ -4,7 +4,11 @@ use std::{slice, time::Duration};
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::{RunId, access::cleanup_scope::WHOLE_CLUSTER, session::cleanup::RunObjects};
+use kperf_cluster::{
+    RunId,
+    access::cleanup_scope::{Namespaces, WHOLE_CLUSTER},
+    session::cleanup::RunObjects,
+};
 
 use crate::{
     cli::{
@@ -92,6 +96,12 @@ pub struct CleanupArgs {
     /// that has only denied the run's creations.
     #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = parse_scope)]
     pub if_permitted: Vec<String>,
+    /// Exit with 7 if you may not list this collection of the run.
+    ///
+    /// Write it as `NAMESPACE/RESOURCE` or `NAMESPACE/RESOURCE.GROUP`, with the plural name. The flag implies
+    /// --if-permitted for the namespace. The command that a run prints has it for each collection that the run has used.
+    #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = parse_collection)]
+    pub collection: Vec<String>,
     /// List the runs that have leftover objects, without deleting anything.
     ///
     /// Each line shows the run ID, the age, and the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`),
@@ -120,10 +130,17 @@ pub struct CleanupArgs {
 impl CleanupArgs {
     /// Returns `None` for the whole cluster.
     fn scope(&self) -> Option<RunObjects> {
-        let namespaces = [&self.namespace[..], &self.if_permitted].concat();
-        let is_optional = |name: &str| self.namespace.iter().all(|required| required != name);
-        (!namespaces.is_empty())
-            .then(|| RunObjects::in_namespaces(&namespaces).with_optional_namespaces(&is_optional))
+        let scope = Namespaces::from_lists(&self.namespace, &self.if_permitted, &self.collection);
+        (!scope.is_empty()).then(|| RunObjects::in_scope(&scope))
+    }
+}
+
+fn parse_collection(text: &str) -> Result<String, &'static str> {
+    match text.split_once('/') {
+        Some((namespace, resource)) if !resource.is_empty() => {
+            parse_namespace(namespace).map(|_| text.to_owned())
+        }
+        _ => Err("expected NAMESPACE/RESOURCE, such as team-a/deployments.apps"),
     }
 }
 

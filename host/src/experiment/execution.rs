@@ -425,7 +425,7 @@ impl<'a> Execution<'a> {
                 .update(index, |state| state.pending_cleanup = None),
             Verification::Forbidden => {
                 self.directory.update(index, |state| {
-                    leftovers::tolerate_forbidden_searches(state, request)
+                    state.has_reported_forbidden_search = true;
                 })?;
                 Err(leftovers::cleanup_unverified(id, request))
             }
@@ -474,6 +474,8 @@ impl Supervisor for RunRecorder {
             state.pending_cleanup = self.needs_cleanup.then(|| id.to_owned());
             state.cleanup_scope = self.needs_cleanup.then(Vec::new);
             state.denied_namespaces.clear();
+            state.cleanup_collections.clear();
+            state.has_reported_forbidden_search = false;
         })
     }
 
@@ -481,6 +483,7 @@ impl Supervisor for RunRecorder {
         let record = |state: &mut RunState| {
             state.cleanup_scope = Some(namespaces.included.iter().cloned().collect());
             state.denied_namespaces = namespaces.denied.iter().cloned().collect();
+            state.cleanup_collections = namespaces.collections.iter().cloned().collect();
         };
         if self.needs_cleanup
             && let Err(error) = self.directory.update_without_sync(self.index, record)

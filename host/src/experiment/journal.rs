@@ -122,9 +122,15 @@ pub struct RunState {
     /// The namespaces of these objects. An empty name stands for the whole cluster. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_scope: Option<Vec<String>>,
-    /// The namespaces that are searched if the user may do so. They have denied a creation, or an earlier search.
+    /// The namespaces that are searched if the user may do so. They have denied a creation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub denied_namespaces: Vec<String>,
+    /// The collections of these objects, as `NAMESPACE/RESOURCE`. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cleanup_collections: Vec<String>,
+    /// Whether a `--resume` has reported a forbidden search. The next one repeats it, but continues if it is still forbidden.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_reported_forbidden_search: bool,
     /// Whether the `after` commands have yet to succeed.
     pub pending_after: bool,
     /// Whether an output has yet to receive the run.

@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use kperf_cluster::{
     access::{
-        cleanup_scope::WHOLE_CLUSTER,
+        cleanup_scope::{Namespaces, WHOLE_CLUSTER},
         rbac_preflight::{Permission, find_missing},
     },
     session::cleanup::RunObjects,
@@ -22,6 +22,7 @@ const CLUSTER_ACCESS: &[Permission] = &[Permission::new(&["list"], "", "namespac
 
 /// The outcome of a cleanup that has deleted all the objects that it found.
 pub(super) enum Verification {
+    /// No objects remain, or an earlier `--resume` has reported that they may.
     Complete,
     /// The run may have objects where the user may not search.
     Forbidden,
@@ -38,60 +39,43 @@ pub(super) fn delete(
     let (cluster, runtime) = (&connection.cluster, &connection.runtime);
     let missing = runtime.block_on(find_missing(cluster, CLUSTER_ACCESS, ""));
     let is_tenant = missing.is_ok_and(|missing| !missing.is_empty());
-    let needs_cluster = match &state.cleanup_scope {
-        Some(scope) => includes_cluster(scope),
+    let included = state.cleanup_scope.as_deref();
+    let mut scope = Namespaces::from_lists(
+        included.unwrap_or(request.namespace.as_slice()),
+        &state.denied_namespaces,
+        &state.cleanup_collections,
+    );
+    let needs_cluster = match included {
+        Some(_) => scope.included.remove(WHOLE_CLUSTER),
         None => request.namespace.is_none() || !is_tenant,
     };
-    let scope = state.cleanup_scope.as_deref();
-    let namespaces = named_namespaces(scope.unwrap_or(request.namespace.as_slice()));
-    let denied = named_namespaces(&state.denied_namespaces);
-    let delete = |namespaces: &[String]| {
-        let scope = (!namespaces.is_empty()).then(|| RunObjects::in_namespaces(namespaces));
+    let delete = |objects| {
         let timeout = request.cleanup.timeout;
-        runtime.block_on(leftovers::delete(cluster, &run, scope, timeout, live))
+        runtime.block_on(leftovers::delete(cluster, &run, objects, timeout, live))
     };
     let (mut needs_retry, mut is_unverified) = (false, false);
     // A cluster-wide search also finds objects that a generator or a controller has labelled.
-    if needs_cluster || !is_tenant || includes_cluster(&state.denied_namespaces) {
-        let outcome = delete(&[]);
+    if needs_cluster || !is_tenant || scope.denied.contains(WHOLE_CLUSTER) {
+        let outcome = delete(None);
         needs_retry |= outcome.needs_retry;
         is_unverified |= outcome.has_leftovers && needs_cluster;
     }
-    // A forbidden search is expected where the creation was forbidden too.
-    needs_retry |= !denied.is_empty() && delete(&denied).needs_retry;
-    if !namespaces.is_empty() {
-        let outcome = delete(&namespaces);
+    if !scope.is_empty() {
+        let outcome = delete(Some(RunObjects::in_scope(&scope)));
         needs_retry |= outcome.needs_retry;
         is_unverified |= outcome.has_leftovers;
     }
-    match (needs_retry, is_unverified) {
-        (true, _) => Err(cleanup_failed(id)),
-        (false, true) => Ok(Verification::Forbidden),
-        (false, false) => Ok(Verification::Complete),
+    if needs_retry {
+        Err(cleanup_failed(id))
+    } else if is_unverified && !state.has_reported_forbidden_search {
+        Ok(Verification::Forbidden)
+    } else {
+        Ok(Verification::Complete)
     }
 }
 
-/// Makes the next `--resume` repeat the searches, but continue if they are still forbidden.
-pub(super) fn tolerate_forbidden_searches(state: &mut RunState, request: &RunRequest) {
-    let scope = state.cleanup_scope.replace(Vec::new()).unwrap_or_else(|| {
-        let mut scope = vec![WHOLE_CLUSTER.to_owned()];
-        scope.extend(request.namespace.clone());
-        scope
-    });
-    state.denied_namespaces.extend(scope);
-}
-
-fn includes_cluster(scope: &[String]) -> bool {
-    scope.iter().any(|name| name == WHOLE_CLUSTER)
-}
-
-fn named_namespaces(scope: &[String]) -> Vec<String> {
-    let named = scope.iter().filter(|name| *name != WHOLE_CLUSTER);
-    named.cloned().collect()
-}
-
 pub(super) fn cleanup_unverified(run_id: &str, request: &RunRequest) -> ExitError {
-    let command = cleanup_command(run_id, None, request.target.choice.as_ref().ok());
+    let command = cleanup_command(run_id, request.target.choice.as_ref().ok());
     Exit::Leftovers.with_error(anyhow!("run {run_id} may have objects where you may not search; ask an administrator to run {command}, and then continue with --resume"))
 }
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use kperf_cluster::{
     RunId,
     access::{
-        cleanup_scope::{CleanupScope, Namespaces, WHOLE_CLUSTER},
+        cleanup_scope::{CleanupScope, Location, Namespaces, WHOLE_CLUSTER},
         load_objects::LoadObjects,
     },
     session::cleanup::{self, CleanupProgress, CleanupReport},
@@ -156,7 +156,35 @@ impl Run {
         if self.job.setup.existing_namespace().is_some() {
             return self.current_cleanup_command();
         }
-        cleanup_command(&self.id, namespaces, Some(&self.job.target))
+        format_command(
+            &self.id,
+            &self.scope_within(namespaces),
+            Some(&self.job.target),
+        )
+    }
+
+    /// Like [`Self::cleanup_command`], for a runner, which does not know how the user selected the target.
+    pub(super) fn group_cleanup_command(
+        &self,
+        run_id: &str,
+        namespaces: Option<BTreeSet<String>>,
+    ) -> String {
+        format_command(run_id, &self.scope_within(namespaces), None)
+    }
+
+    /// Returns the namespaces with their collections, or an empty scope if they are unknown.
+    fn scope_within(&self, namespaces: Option<BTreeSet<String>>) -> Namespaces {
+        let included = namespaces.unwrap_or_default();
+        let mut collections = self.cleanup_scope.namespaces().collections;
+        collections.retain(|key| {
+            key.split_once('/')
+                .is_some_and(|(namespace, _)| included.contains(namespace))
+        });
+        Namespaces {
+            included,
+            denied: BTreeSet::new(),
+            collections,
+        }
     }
 
     /// Like [`Self::cleanup_command`], for all objects that the run may have requested so far.
@@ -190,7 +218,7 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
         }
     }));
     if let Some(namespace) = job.setup.existing_namespace() {
-        scope.request(namespace);
+        scope.request(&Location::namespace(namespace));
     }
     scope
 }
@@ -205,7 +233,7 @@ fn scope_command(
 ) -> String {
     let needs_cluster = scope.included.remove(WHOLE_CLUSTER);
     let in_namespaces = format_command(run_id, &scope, Some(target));
-    let everywhere = cleanup_command(run_id, None, Some(target));
+    let everywhere = cleanup_command(run_id, Some(target));
     match (needs_cluster, may_be_tenant) {
         (false, _) => in_namespaces,
         (true, false) => everywhere,
@@ -231,7 +259,7 @@ fn delete_objects(
     if objects.is_empty() || is_rejected {
         return Ok(CleanupOutcome::default());
     }
-    let mut cleanup_command = run.cleanup_command(objects.confining_namespaces());
+    let cleanup_command = run.cleanup_command(objects.confining_namespaces());
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return Ok(CleanupOutcome::kept(message));
@@ -246,11 +274,6 @@ fn delete_objects(
         )
     });
     let report = runtime.block_on(deletion);
-    if !report.errors.is_empty() && runtime.block_on(session.has_hidden_objects(&objects)) {
-        // A search of only the run's namespaces would skip these objects, and succeed.
-        run.cleanup_scope.add(WHOLE_CLUSTER);
-        cleanup_command = run.current_cleanup_command();
-    }
     Ok(conclude_cleanup(
         &report,
         session.run(),
@@ -309,18 +332,9 @@ fn format_progress(progress: &CleanupProgress) -> String {
     }
 }
 
-/// Formats the command that deletes the objects of a run, which are all in `namespaces` if those are known.
-/// A runner does not know how the user selected the target.
-pub fn cleanup_command(
-    run: impl fmt::Display,
-    namespaces: Option<BTreeSet<String>>,
-    target: Option<&TargetChoice>,
-) -> String {
-    let scope = Namespaces {
-        included: namespaces.unwrap_or_default(),
-        denied: BTreeSet::new(),
-    };
-    format_command(&run.to_string(), &scope, target)
+/// Formats the command that searches the whole cluster for the objects of a run.
+pub fn cleanup_command(run: impl fmt::Display, target: Option<&TargetChoice>) -> String {
+    format_command(&run.to_string(), &Namespaces::default(), target)
 }
 
 fn format_command(run_id: &str, scope: &Namespaces, target: Option<&TargetChoice>) -> String {
@@ -335,6 +349,9 @@ fn format_command(run_id: &str, scope: &Namespaces, target: Option<&TargetChoice
             name => name,
         };
         flags.push(kperf_text::flag("--if-permitted", value));
+    }
+    for collection in &scope.collections {
+        flags.push(kperf_text::flag("--collection", collection.as_str()));
     }
     flags.extend(target.into_iter().flat_map(TargetChoice::kubeconfig_flags));
     format!("`kperf-host cleanup {}`", flags.join(" "))

@@ -14,10 +14,7 @@ use kperf_cluster::{
 use kperf_report::{Finding, Metric, Report};
 use kperf_results::names::{code, metric};
 
-use super::{
-    Run,
-    cleanup::{CleanupOutcome, cleanup_command},
-};
+use super::{Run, cleanup::CleanupOutcome};
 use crate::output::live_progress::LiveView;
 
 /// Counting must not delay the report for long.
@@ -87,14 +84,14 @@ impl Run {
     /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
-        if let Some(run) = self.label_value().and(run.parse::<RunId>().ok()) {
+        if self.label_value().is_some() && run.parse::<RunId>().is_ok() {
             add_untracked(objects, Subject::Runner, report);
             add_collections(objects, report);
             if objects.may_outlive_setup
                 && !objects.labelled.is_empty()
                 && !objects.is_deletion_requested
             {
-                let command = cleanup_command(run, objects.confining_namespaces(), None);
+                let command = self.group_cleanup_command(run, objects.confining_namespaces());
                 add_created(&command, objects, Subject::Runner, report);
             }
         }

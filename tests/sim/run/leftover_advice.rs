@@ -89,7 +89,7 @@ specs: [{rate: 50, total: 1000000, requests: [{request: {path: /api/v1/nodes/nod
     let advice = finding(&report, "cleanup/left").unwrap();
     assert!(
         advice.contains(&format!(
-            "cleanup --run {id} --namespace default --kubeconfig"
+            "cleanup --run {id} --namespace default --collection default/secrets --kubeconfig"
         )),
         "{advice}"
     );

@@ -1,7 +1,7 @@
-//! The namespaces that a cleanup must search if the run is killed.
+//! The namespaces and collections that a cleanup must search if the run is killed.
 //!
-//! A user who may not search the whole cluster cannot discover the namespaces of a run. So the run announces each
-//! namespace before it requests the first object there.
+//! A user who may not search the whole cluster cannot discover the namespaces of a run, or tell whether a forbidden kind
+//! has objects of the run. So the run announces each collection before it requests the first object there.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,10 +10,11 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Stands for a namespace in the scope of a run that has cluster-scoped objects, or too many namespaces.
+/// Stands for a namespace in the scope of a run that has cluster-scoped objects, or too many namespaces or collections.
 pub const WHOLE_CLUSTER: &str = "";
-/// Bounds the memory of a scope, and the calls of its listener.
+/// These limits bound the memory of a scope, and the calls of its listener.
 const MAX_NAMESPACES: usize = 64;
+const MAX_COLLECTIONS: usize = 128;
 
 type Listener = Box<dyn Fn(&Namespaces) + Send + Sync>;
 
@@ -24,9 +25,55 @@ pub struct Namespaces {
     pub included: BTreeSet<String>,
     /// Where the server has denied a creation or its access review, and is not known to have accepted a creation.
     pub denied: BTreeSet<String>,
+    /// The collections in these namespaces in which the run may have objects, as in [`collection_key`].
+    pub collections: BTreeSet<String>,
 }
 
-/// What is known about the run's objects in a namespace. It only advances, so each namespace has few announcements.
+impl Namespaces {
+    pub fn from_lists(included: &[String], denied: &[String], collections: &[String]) -> Self {
+        let mut scope = Self::default();
+        scope.included.extend(included.iter().cloned());
+        scope.denied.extend(denied.iter().cloned());
+        scope.collections.extend(collections.iter().cloned());
+        scope
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.included.is_empty() && self.denied.is_empty() && self.collections.is_empty()
+    }
+}
+
+/// Returns `NAMESPACE/RESOURCE`, or `NAMESPACE/RESOURCE.GROUP` outside the core group.
+pub(crate) fn collection_key(resource: &dyn fmt::Display, namespace: &str) -> String {
+    format!("{namespace}/{resource}")
+}
+
+/// A namespace, and optionally one of its collections.
+pub struct Location<'a> {
+    namespace: &'a str,
+    collection: Option<String>,
+}
+
+impl<'a> Location<'a> {
+    /// `resource` is `RESOURCE` or `RESOURCE.GROUP`.
+    pub fn collection(resource: &dyn fmt::Display, namespace: &'a str) -> Self {
+        Self {
+            namespace,
+            // A cluster-wide search fails for any forbidden kind, so it needs no record.
+            collection: (namespace != WHOLE_CLUSTER).then(|| collection_key(resource, namespace)),
+        }
+    }
+
+    pub fn namespace(namespace: &'a str) -> Self {
+        Self {
+            namespace,
+            collection: None,
+        }
+    }
+}
+
+/// What is known about the run's objects in a location. It only advances while requests are sent, so each location has
+/// few announcements.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Requested,
@@ -36,10 +83,16 @@ enum State {
     Used,
 }
 
-/// The namespaces in which a run may have objects.
+#[derive(Default)]
+struct States {
+    namespaces: BTreeMap<String, State>,
+    collections: BTreeMap<String, State>,
+}
+
+/// The locations in which a run may have objects.
 #[derive(Default)]
 pub struct CleanupScope {
-    states: Mutex<BTreeMap<String, State>>,
+    states: Mutex<States>,
     listener: Option<Listener>,
 }
 
@@ -52,69 +105,126 @@ impl CleanupScope {
         }
     }
 
-    /// Call this before requesting an object, and [`Self::add`] or [`Self::deny`] afterwards.
-    pub fn request(&self, namespace: &str) {
-        self.advance(namespace, State::Requested);
+    /// Call this before requesting an object, and [`Self::add`], [`Self::add_unconfirmed`] or [`Self::deny`] afterwards.
+    pub fn request(&self, location: &Location<'_>) {
+        self.advance(location, State::Requested);
     }
 
-    /// Marks a namespace in which the user may not create objects, until an object may exist there. The user
+    /// Marks a location in which the user may not create objects, until an object may exist there. The user
     /// probably cannot search it.
-    pub fn deny(&self, namespace: &str) {
-        self.advance(namespace, State::Denied);
+    pub fn deny(&self, location: &Location<'_>) {
+        self.advance(location, State::Denied);
     }
 
-    /// Adds a namespace in which only the reports of runners can show whether objects exist.
-    pub(crate) fn delegate(&self, namespace: &str) {
-        self.advance(namespace, State::Delegated);
+    /// Adds a location in which only the reports of runners can show whether objects exist.
+    pub(crate) fn delegate(&self, location: &Location<'_>) {
+        self.advance(location, State::Delegated);
     }
 
-    /// Adds a namespace for the rest of the run.
-    pub fn add(&self, namespace: &str) {
-        self.advance(namespace, State::Used);
+    /// Adds a location for the rest of the run.
+    pub fn add(&self, location: &Location<'_>) {
+        self.advance(location, State::Used);
+    }
+
+    /// Adds the location of a creation without a response, unless it has denied all other creations.
+    pub fn add_unconfirmed(&self, location: &Location<'_>) {
+        let is_denied = {
+            let states = self.states.lock();
+            let state = match &location.collection {
+                Some(key) => states.collections.get(key),
+                None => states.namespaces.get(location.namespace),
+            };
+            state == Some(&State::Denied)
+        };
+        if !is_denied {
+            self.add(location);
+        }
+    }
+
+    /// Call this once the reports of all runners have been added. They have no objects in the other delegated locations.
+    pub(crate) fn end_delegations(&self) {
+        let states = &mut *self.states.lock();
+        let all = (states.namespaces.values_mut()).chain(states.collections.values_mut());
+        let mut has_changed = false;
+        for state in all.filter(|state| **state == State::Delegated) {
+            *state = State::Denied;
+            has_changed = true;
+        }
+        if has_changed {
+            self.announce(states);
+        }
     }
 
     pub fn namespaces(&self) -> Namespaces {
-        partition(&self.states.lock())
+        self.states.lock().partition()
     }
 
     /// Returns whether the run has no objects in a namespace. Call this once all requests and runners have finished.
     pub fn is_unused(&self, namespace: &str) -> bool {
         let states = self.states.lock();
-        states
-            .get(namespace)
-            .is_some_and(|state| *state != State::Used)
+        let state = states.namespaces.get(namespace);
+        state.is_some_and(|state| *state != State::Used)
     }
 
-    fn advance(&self, mut namespace: &str, mut state: State) {
-        let mut states = self.states.lock();
-        if states.len() >= MAX_NAMESPACES && !states.contains_key(namespace) {
-            (namespace, state) = (WHOLE_CLUSTER, State::Used);
+    fn advance(&self, location: &Location<'_>, state: State) {
+        let states = &mut *self.states.lock();
+        let (namespaces, collections) = (&mut states.namespaces, &mut states.collections);
+        let mut has_changed = false;
+        let mut is_recorded = has_room(namespaces, location.namespace, MAX_NAMESPACES);
+        if is_recorded {
+            has_changed |= raise(namespaces, location.namespace, state);
         }
-        let previous = states.get(namespace).copied();
-        if previous >= Some(state) {
-            return;
+        if let Some(key) = &location.collection {
+            is_recorded &= has_room(collections, key, MAX_COLLECTIONS);
+            has_changed |= is_recorded && raise(collections, key, state);
         }
-        states.insert(namespace.to_owned(), state);
-        let was_denied = previous.map(|previous| previous == State::Denied);
-        if let Some(listener) = &self.listener
-            && was_denied != Some(state == State::Denied)
-        {
-            listener(&partition(&states));
+        if !is_recorded {
+            has_changed |= raise(namespaces, WHOLE_CLUSTER, State::Used);
+        }
+        if has_changed {
+            self.announce(states);
+        }
+    }
+
+    fn announce(&self, states: &States) {
+        if let Some(listener) = &self.listener {
+            listener(&states.partition());
         }
     }
 }
 
-fn partition(states: &BTreeMap<String, State>) -> Namespaces {
-    let mut namespaces = Namespaces::default();
-    for (name, state) in states {
-        match state {
-            State::Denied => namespaces.denied.insert(name.clone()),
-            State::Requested | State::Delegated | State::Used => {
-                namespaces.included.insert(name.clone())
-            }
-        };
+fn has_room(states: &BTreeMap<String, State>, key: &str, limit: usize) -> bool {
+    states.len() < limit || states.contains_key(key)
+}
+
+/// Advances an entry to `state`. Returns whether that changes the [`Namespaces`].
+fn raise(states: &mut BTreeMap<String, State>, key: &str, state: State) -> bool {
+    let previous = states.get(key).copied();
+    if previous >= Some(state) {
+        return false;
     }
-    namespaces
+    states.insert(key.to_owned(), state);
+    previous.map(|previous| previous == State::Denied) != Some(state == State::Denied)
+}
+
+impl States {
+    fn partition(&self) -> Namespaces {
+        let mut namespaces = Namespaces::default();
+        for (name, state) in &self.namespaces {
+            match state {
+                State::Denied => namespaces.denied.insert(name.clone()),
+                State::Requested | State::Delegated | State::Used => {
+                    namespaces.included.insert(name.clone())
+                }
+            };
+        }
+        for (key, state) in &self.collections {
+            if *state != State::Denied {
+                namespaces.collections.insert(key.clone());
+            }
+        }
+        namespaces
+    }
 }
 
 impl fmt::Debug for CleanupScope {
@@ -143,15 +253,15 @@ mod tests {
     #[test]
     fn denied_namespace_is_removed_until_it_is_used() {
         let (scope, announced) = observed_scope();
-        scope.add("a");
+        scope.add(&Location::namespace("a"));
         for namespace in ["a", "b", "b", "b"] {
-            scope.request(namespace);
-            scope.deny(namespace);
+            scope.request(&Location::namespace(namespace));
+            scope.deny(&Location::namespace(namespace));
         }
         assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
         assert_eq!(Vec::from_iter(scope.namespaces().denied), ["b"]);
-        scope.add("b");
-        scope.deny("b");
+        scope.add(&Location::namespace("b"));
+        scope.deny(&Location::namespace("b"));
         assert_eq!(*announced.lock(), ["a", "a,b", "a", "a,b"]);
     }
 
@@ -159,10 +269,52 @@ mod tests {
     fn too_many_namespaces_become_the_whole_cluster() {
         let (scope, announced) = observed_scope();
         for index in 0..1000 {
-            scope.request(&format!("n{index}"));
+            scope.request(&Location::namespace(&format!("n{index}")));
         }
-        scope.deny("n999");
+        scope.deny(&Location::namespace("n999"));
         assert!(scope.namespaces().included.contains(WHOLE_CLUSTER));
         assert_eq!(announced.lock().len(), MAX_NAMESPACES + 1);
+    }
+
+    fn collections(scope: &CleanupScope) -> Vec<String> {
+        Vec::from_iter(scope.namespaces().collections)
+    }
+
+    #[test]
+    fn creation_without_a_response_counts_unless_its_collection_is_denied() {
+        let scope = CleanupScope::default();
+        let [secrets, pods] = ["secrets", "pods"].map(|name| Location::collection(&name, "a"));
+        scope.request(&secrets);
+        assert_eq!(collections(&scope), ["a/secrets"]);
+        scope.deny(&secrets);
+        scope.add_unconfirmed(&secrets);
+        assert!(scope.namespaces().included.is_empty() && collections(&scope).is_empty());
+
+        scope.add_unconfirmed(&pods);
+        scope.deny(&pods);
+        assert_eq!(Vec::from_iter(scope.namespaces().included), ["a"]);
+        assert_eq!(collections(&scope), ["a/pods"]);
+    }
+
+    #[test]
+    fn delegated_location_is_removed_if_no_runner_has_used_it() {
+        let (scope, announced) = observed_scope();
+        let [used, unused] = ["a", "b"].map(|name| Location::collection(&"pods", name));
+        scope.delegate(&used);
+        scope.delegate(&unused);
+        scope.add(&used);
+        scope.end_delegations();
+        assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
+        assert_eq!(collections(&scope), ["a/pods"]);
+    }
+
+    #[test]
+    fn too_many_collections_become_the_whole_cluster() {
+        let (scope, announced) = observed_scope();
+        for index in 0..1000 {
+            scope.request(&Location::collection(&index, "a"));
+        }
+        assert!(scope.namespaces().included.contains(WHOLE_CLUSTER));
+        assert_eq!(announced.lock().len(), MAX_COLLECTIONS + 1);
     }
 }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     authorization_gate::is_review,
+    cleanup_scope::Location,
     grant::{Grant, Request, RequestClass, Verb},
 };
 use crate::api::{Resource, is_namespace_name, is_resource_name};
@@ -33,6 +34,12 @@ pub struct Collection {
     pub resource: Arc<Resource>,
     /// Empty for a cluster-scoped resource.
     pub namespace: String,
+}
+
+impl Collection {
+    pub fn location(&self) -> Location<'_> {
+        Location::collection(&self.resource, &self.namespace)
+    }
 }
 
 /// The effect that a successful request has on the set of stored objects.

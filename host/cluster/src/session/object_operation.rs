@@ -18,6 +18,7 @@ use kperf_engine::StopSignal;
 use serde::Deserialize;
 
 use crate::{
+    access::cleanup_scope::Location,
     api::{
         ApiFailure, Code, PatchType, PreparedRequest, Resource,
         retry::{Idempotent, RetryOutcome, with_retries},
@@ -290,11 +291,11 @@ impl Session {
                 result.as_ref().err(),
             );
             let scope = self.gate.cleanup_scope();
+            let location = Location::collection(&prepared.resource, &prepared.namespace);
             match &result {
-                Err(failure) if is_outcome_known && failure.code == Code::Forbidden => {
-                    scope.deny(&prepared.namespace);
-                }
-                _ => scope.add(&prepared.namespace),
+                Err(_) if !is_outcome_known => scope.add_unconfirmed(&location),
+                Err(failure) if failure.code == Code::Forbidden => scope.deny(&location),
+                _ => scope.add(&location),
             }
         }
         if is_recorded && is_outcome_known {

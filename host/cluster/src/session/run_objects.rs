@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::{
     access::{
-        authorization_gate::is_review,
-        grant::{Grant, Request, Verb},
+        cleanup_scope::{Namespaces, collection_key},
+        grant::Grant,
         load_objects::LoadObjects,
         run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
     },
@@ -39,7 +39,9 @@ pub struct RunObjects {
     existing_namespaces: BTreeSet<String>,
     /// The existing namespaces in which the run is not known to have objects.
     optional_namespaces: BTreeSet<String>,
-    /// Whether nothing is known about the run except `existing_namespaces`.
+    /// The collections that the cleanup must be able to list, as in [`collection_key`].
+    expected_collections: BTreeSet<String>,
+    /// Whether nothing is known about the run except `existing_namespaces` and `expected_collections`.
     has_unknown_kinds: bool,
     /// Whether an update by a load may have removed the run label from an object in `created`.
     may_lose_label: bool,
@@ -54,10 +56,6 @@ type CreationKey = (String, String, String);
 
 fn creation_key(resource: &Resource, namespace: &str, name: &str) -> CreationKey {
     (resource.to_string(), namespace.to_owned(), name.to_owned())
-}
-
-fn collection_key(resource: &Resource, namespace: &str) -> String {
-    format!("{namespace}/{resource}")
 }
 
 impl RunObjects {
@@ -114,6 +112,23 @@ impl RunObjects {
         }
     }
 
+    /// Like [`Self::in_namespaces`], for the scope that the run has announced.
+    pub fn in_scope(scope: &Namespaces) -> Self {
+        let mut objects = Self::in_namespaces(&[]);
+        let of_collections =
+            (scope.collections.iter()).filter_map(|key| Some(key.split_once('/')?.0));
+        let named = scope
+            .included
+            .iter()
+            .chain(&scope.denied)
+            .map(String::as_str);
+        for namespace in named.chain(of_collections) {
+            objects.existing_namespaces.insert(namespace.to_owned());
+        }
+        objects.expected_collections.clone_from(&scope.collections);
+        objects.with_optional_namespaces(&|name| !scope.included.contains(name))
+    }
+
     #[must_use]
     pub fn with_loads(self, loads: LoadObjects) -> Self {
         Self { loads, ..self }
@@ -134,41 +149,9 @@ impl RunObjects {
         self.optional_namespaces.contains(namespace)
     }
 
-    /// Returns a request for each collection in which the session, a load or a runner may have created objects, in a
-    /// namespace that the run did not create.
-    pub(crate) fn creations_in_existing_namespaces(&self) -> Vec<Request<'_>> {
-        let of_loads = self.loads.labelled.values();
-        let mut requests = Vec::new();
-        for (resource, namespaces) in self.kinds.iter().chain(of_loads) {
-            for namespace in namespaces {
-                if !self.was_rejected(resource, namespace) {
-                    requests.push(Request {
-                        verb: Verb::Create,
-                        group: &resource.group,
-                        resource: &resource.plural,
-                        subresource: "",
-                        namespace: Some(namespace),
-                        name: None,
-                    });
-                }
-            }
-        }
-        for grant in &self.loads.runner_grants {
-            if !grant.is_run_scoped() {
-                requests.extend(grant.requests());
-            }
-        }
-        requests.retain(|request| {
-            let namespace = request.namespace.unwrap_or_default();
-            request.verb == Verb::Create
-                && request.subresource.is_empty()
-                && !is_review(request)
-                // Individual resources may be allowed even if the wildcard is denied.
-                && ![request.group, request.resource].contains(&"*")
-                && !namespace.is_empty()
-                && !self.created_namespace(namespace)
-        });
-        requests
+    /// Returns whether a run without a record is known to have requested objects in this collection.
+    pub(crate) fn expects(&self, resource: &Resource, namespace: &str) -> bool {
+        (self.expected_collections).contains(&collection_key(resource, namespace))
     }
 
     pub(crate) fn loads(&self) -> &LoadObjects {

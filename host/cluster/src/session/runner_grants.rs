@@ -4,20 +4,21 @@
 //! asks the server which grants the user cannot use, because a cleanup would otherwise report every forbidden search as
 //! a failure.
 
-use std::mem;
+use std::{mem, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
 
-use super::{
-    Session,
-    collection_access::{REVIEW_TIMEOUT, may_create_or_list},
-};
+use super::Session;
 use crate::access::{
     authorization_gate::is_review,
-    cleanup_scope::WHOLE_CLUSTER,
+    cleanup_scope::{Location, WHOLE_CLUSTER},
     grant::{Grant, Request, Verb},
+    rbac_preflight::review_request,
 };
-use crate::api::Resource;
+use crate::api::{Cluster, Resource};
+
+/// Time limit for the reviews of all grants.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Session {
     /// Call this before the runners start. Runners lack the user's permissions if they have a service account, or
@@ -27,9 +28,11 @@ impl Session {
         self.gate.load_objects().unreported_group_count += 1;
         for grant in grants {
             let is_denied = self.is_denied(grant, deadline).await == Some(true);
-            if is_denied && !has_user_permissions {
-                let namespace = grant.namespace().unwrap_or(WHOLE_CLUSTER);
-                self.gate.cleanup_scope().delegate(namespace);
+            if is_denied
+                && !has_user_permissions
+                && let Some(request) = creation(grant)
+            {
+                self.gate.cleanup_scope().delegate(&location(request));
                 let mut objects = self.gate.load_objects();
                 objects.delegated_runner_grants.push(grant.clone());
             } else {
@@ -48,8 +51,12 @@ impl Session {
             self.record_runner_grant(grant, false);
         }
         if has_all_reports {
-            let count = &mut self.gate.load_objects().unreported_group_count;
-            *count = count.saturating_sub(1);
+            let mut objects = self.gate.load_objects();
+            objects.unreported_group_count = objects.unreported_group_count.saturating_sub(1);
+            if objects.unreported_group_count == 0 {
+                drop(objects);
+                self.gate.cleanup_scope().end_delegations();
+            }
         }
     }
 
@@ -71,11 +78,10 @@ impl Session {
     fn record_runner_grant(&self, grant: Grant, is_denied: bool) {
         let scope = self.gate.cleanup_scope();
         if let Some(request) = creation(&grant) {
-            let namespace = request.namespace.unwrap_or(WHOLE_CLUSTER);
             if is_denied {
-                scope.deny(namespace);
+                scope.deny(&location(request));
             } else {
-                scope.add(namespace);
+                scope.add(&location(request));
             }
         }
         let mut objects = self.gate.load_objects();
@@ -89,8 +95,7 @@ impl Session {
     /// Returns whether the user may neither create nor list the objects of a grant. `None` if that is unknown.
     async fn is_denied(&self, grant: &Grant, deadline: Instant) -> Option<bool> {
         // Individual resources may be allowed even if the wildcard is denied.
-        let request =
-            creation(grant).filter(|found| found.group != "*" && found.resource != "*")?;
+        let request = creation(grant).filter(|found| !has_wildcard(found))?;
         if may_create_or_list(&self.cluster, request, deadline).await? {
             return Some(false);
         }
@@ -107,6 +112,34 @@ impl Session {
     }
 }
 
+/// Returns `None` if a review fails.
+async fn may_create_or_list(
+    cluster: &Cluster,
+    creation: Request<'_>,
+    deadline: Instant,
+) -> Option<bool> {
+    for verb in [Verb::Create, Verb::List] {
+        let review = review_request(cluster, Request { verb, ..creation });
+        if timeout_at(deadline, review).await.ok()?.ok()? {
+            return Some(true);
+        }
+    }
+    Some(false)
+}
+
+fn has_wildcard(request: &Request<'_>) -> bool {
+    request.group == "*" || request.resource == "*"
+}
+
+fn location(creation: Request<'_>) -> Location<'_> {
+    let namespace = creation.namespace.unwrap_or(WHOLE_CLUSTER);
+    match creation.group {
+        _ if has_wildcard(&creation) => Location::namespace(namespace),
+        "" => Location::collection(&creation.resource, namespace),
+        group => Location::collection(&format!("{}.{group}", creation.resource), namespace),
+    }
+}
+
 /// Returns the request by which a grant creates objects, unless they are in the run's namespace.
 fn creation(grant: &Grant) -> Option<Request<'_>> {
     let is_creation = |request: &Request<'_>| {
@@ -119,6 +152,28 @@ fn creation(grant: &Grant) -> Option<Request<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn grant_names_its_collection_unless_it_has_a_wildcard() {
+        let scope = crate::access::cleanup_scope::CleanupScope::default();
+        for text in [
+            "create:pods@a",
+            "create:deployments.apps@b",
+            "create:*@c",
+            "create:nodes",
+        ] {
+            scope.add(&location(creation(&text.parse().unwrap()).unwrap()));
+        }
+        let found = scope.namespaces();
+        assert_eq!(
+            Vec::from_iter(found.included),
+            [WHOLE_CLUSTER, "a", "b", "c"]
+        );
+        assert_eq!(
+            Vec::from_iter(found.collections),
+            ["a/pods", "b/deployments.apps"]
+        );
+    }
 
     #[test]
     fn only_grants_to_create_objects_have_a_creation() {

@@ -95,8 +95,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .with_worker_image(&spec.worker_image);
     let stop = signals::new_stop();
     spec.credentials = generate_credentials()?;
-    let cleanup_command =
-        cleanup_command(&id, None, Some(&args.target.choice().or_exit(Exit::Usage)?));
+    let cleanup_command = cleanup_command(&id, Some(&args.target.choice().or_exit(Exit::Usage)?));
     let cleanup_guard = CleanupGuard::for_run(&id, cleanup_command.clone());
     let launched = runtime.block_on(launch(cluster, &spec, &stop, &|event| {
         live.print_message(&progress_and_results::format_event(&event, &spec));

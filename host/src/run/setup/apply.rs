@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use anyhow::anyhow;
 use kperf_cluster::{
     Operation, OperationType, Session,
+    access::cleanup_scope::Location,
     api::{ApiFailure, Code, Resource},
     session::{
         bulk::{BulkOptions, BulkOutcome, perform_all},
@@ -171,7 +172,10 @@ impl Setup {
         };
         let flag = kperf_text::flag("--namespace", name);
         if !has_access(session, name).await.map_err(at(&flag))? {
-            session.gate().cleanup_scope().deny(name);
+            session
+                .gate()
+                .cleanup_scope()
+                .deny(&Location::namespace(name));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ pub(super) mod eks;
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_cluster::{
-    access::cleanup_scope::WHOLE_CLUSTER,
+    access::cleanup_scope::{Location, WHOLE_CLUSTER},
     access::grant::{Request, Verb},
     provisioning::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
@@ -115,7 +115,10 @@ impl NodesHost for Host {
             removed.map_err(to_plugin_failure)?;
         }
         self.start_node_pool_work().await;
-        self.session.gate().cleanup_scope().add(WHOLE_CLUSTER);
+        self.session
+            .gate()
+            .cleanup_scope()
+            .add(&Location::namespace(WHOLE_CLUSTER));
         // Claim the name first. `add` would adopt an existing pool of the same name and size, which may belong to
         // another user, and the cleanup would delete it.
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;

@@ -91,8 +91,8 @@ struct TemplateState {
     recorded: Option<Collection>,
     /// The path of the latest request that created a labelled object, so that most responses are not parsed.
     created_path: Option<String>,
-    /// The latest namespace that was added to the cleanup scope, so that most requests take no lock.
-    scope_namespace: Option<String>,
+    /// The latest collection that was added to the cleanup scope, so that most requests take no lock.
+    scope_collection: Option<Collection>,
     /// Whether any request had the run label, and whether the host added the label to any request.
     has_label: bool,
     has_added_label: bool,
@@ -156,7 +156,7 @@ impl TemplateState {
             latest: None,
             recorded: None,
             created_path: None,
-            scope_namespace: None,
+            scope_collection: None,
             has_label: false,
             has_added_label: false,
             labelled: 0,
@@ -253,17 +253,22 @@ impl Tracker {
         }
     }
 
-    /// Adds the namespace of a request to the cleanup scope. A prefetched request may never be sent, so this happens later
+    /// Adds the collection of a request to the cleanup scope. A prefetched request may never be sent, so this happens later
     /// than [`Self::inspect`].
     fn record_pending(&self, state: &mut TemplateState, path: &str) {
-        let namespace = || ApiPath::parse(path).map(|path| path.namespace.unwrap_or_default());
+        let has_path = |latest: &Collection| {
+            ApiPath::parse(path).is_some_and(|path| {
+                latest.namespace == path.namespace.unwrap_or_default()
+                    && latest.resource.is(path.group, path.resource)
+            })
+        };
         if state.has_label
-            && state.scope_namespace.as_deref() != namespace()
+            && !state.scope_collection.as_ref().is_some_and(has_path)
             && let Effect::Create(collection) | Effect::Upsert(collection) =
                 self.effect(&state.method, path)
         {
-            self.gate.cleanup_scope().request(&collection.namespace);
-            state.scope_namespace = Some(collection.namespace);
+            self.gate.cleanup_scope().request(&collection.location());
+            state.scope_collection = Some(collection);
         }
     }
 
@@ -272,7 +277,7 @@ impl Tracker {
             && let Effect::Create(collection) | Effect::Upsert(collection) =
                 self.effect(&state.method, path)
         {
-            self.gate.cleanup_scope().deny(&collection.namespace);
+            self.gate.cleanup_scope().deny(&collection.location());
         }
     }
 
@@ -286,7 +291,12 @@ impl Tracker {
         else {
             return false;
         };
-        self.gate.cleanup_scope().add(&collection.namespace);
+        let scope = self.gate.cleanup_scope();
+        if is_certain {
+            scope.add(&collection.location());
+        } else {
+            scope.add_unconfirmed(&collection.location());
+        }
         let mut objects = self.gate.load_objects();
         objects.add_labelled(&collection, is_certain);
         let ends_with_setup =

@@ -4,7 +4,10 @@ use std::{rc::Rc, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
-    access::{cleanup_scope::WHOLE_CLUSTER, load_objects::LoadObjects},
+    access::{
+        cleanup_scope::{Location, WHOLE_CLUSTER},
+        load_objects::LoadObjects,
+    },
     api::Cluster,
     run_preview::Intents,
 };
@@ -227,8 +230,8 @@ impl Measurement for GroupMeasurement {
 
     fn start(&mut self, run: &Run) -> Result<(), ExitError> {
         if let Site::Cluster { namespace } = &self.workload.launcher.site {
-            run.cleanup_scope.add(namespace);
-            run.cleanup_scope.add(WHOLE_CLUSTER);
+            run.cleanup_scope.add(&Location::namespace(namespace));
+            run.cleanup_scope.add(&Location::namespace(WHOLE_CLUSTER));
         }
         let launch = Launch {
             group: self.workload.group.clone(),

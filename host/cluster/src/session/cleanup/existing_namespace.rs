@@ -25,7 +25,7 @@ const ACCESS_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 enum SearchResult {
     Clean,
     NeedsCleanup,
-    /// The user may create objects of the kind, but may not list them.
+    /// The user may not list the kind, but may create it, or the run has requested it.
     Unlistable,
     /// The user may neither create nor list objects of the kind.
     Forbidden,
@@ -50,7 +50,14 @@ pub(super) async fn add_labelled_kinds(
     let mut unsearched = Unsearched::default();
     for namespace in &objects.existing_namespaces().clone() {
         let scope = Scope::namespace(namespace).labels(run.selector());
-        match search_namespace(cluster, scope, deadline).await {
+        let mut results = search_namespace(cluster, scope, deadline).await;
+        for (resource, result) in results.iter_mut().flatten() {
+            // The user has lost the permission, or the run has impersonated another user.
+            if matches!(result, SearchResult::Forbidden) && objects.expects(resource, namespace) {
+                *result = SearchResult::Unlistable;
+            }
+        }
+        match results {
             Ok(results) if !is_all_forbidden(&results) => {
                 add_results(results, namespace, objects, &mut unsearched);
             }

@@ -11,7 +11,10 @@ mod group_load;
 
 use std::sync::Arc;
 
-use kperf_cluster::{OUTER_RUN_LABEL, access::cleanup_scope::WHOLE_CLUSTER};
+use kperf_cluster::{
+    OUTER_RUN_LABEL,
+    access::cleanup_scope::{Location, WHOLE_CLUSTER},
+};
 use kperf_engine::StopSignal;
 use kperf_formats::report_names::MetricName;
 use kperf_report::Severity;
@@ -283,7 +286,10 @@ impl Host {
             .add_runner_grants(&group.grants, has_user_permissions)
             .await;
         if !is_local {
-            self.session.gate().cleanup_scope().add(WHOLE_CLUSTER);
+            self.session
+                .gate()
+                .cleanup_scope()
+                .add(&Location::namespace(WHOLE_CLUSTER));
         }
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");
