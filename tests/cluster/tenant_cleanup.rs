@@ -21,12 +21,6 @@ fn map_load(total: u32) -> String {
     format!("{{version: 1, specs: [{{rate: 20, total: {total}, requests: [{request}]}}]}}")
 }
 
-/// Returns a spec that creates ConfigMaps in the default namespace, which the tenant may not do.
-fn denied_spec(keys: &str) -> String {
-    let manifest = MAP.replace("second", "default");
-    format!("{{{keys}, requests: [{{request: {{verb: create, manifest: {manifest}}}}}]}}")
-}
-
 /// Creates a Role or ClusterRole below `path`, and binds it to the tenant.
 fn bind_tenant(admin: &Client, path: &str, kind: &str, rules: &Value) {
     let metadata = json!({"name": "tenant"});

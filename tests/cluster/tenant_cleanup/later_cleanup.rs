@@ -7,8 +7,7 @@ use kperf_tests::{Kperf, ProcessOutput, eventually, kperf, send_signal};
 use serde_json::json;
 
 use super::{
-    MAP, NAMESPACES, RBAC, admit_tenant, bind_tenant, denied_spec, map_load, run_ids,
-    wait_for_second_namespace,
+    MAP, NAMESPACES, RBAC, admit_tenant, bind_tenant, map_load, run_ids, wait_for_second_namespace,
 };
 
 /// Returns the files and flags of runs that create ConfigMaps in the second namespace, and then last for minutes.
@@ -252,42 +251,6 @@ fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
         let _ = kperf.run(&cleanup).assert_exit_code(0);
         assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{flags}");
     }
-}
-
-#[test]
-#[ignore = "needs a control plane"]
-fn creation_without_a_response_does_not_count_in_a_denied_collection() {
-    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
-    let client = plane.client().unwrap();
-    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
-    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
-    admit_tenant(client, &tenant, "second");
-    let kperf = kperf!();
-    let marker =
-        format!("{{total: 1, requests: [{{request: {{verb: create, manifest: {MAP}}}}}]}}");
-    let specs = [
-        denied_spec("total: 2"),
-        marker,
-        denied_spec("rate: 20, total: 12000"),
-    ];
-    kperf.write(
-        "test.yaml",
-        &format!("{{version: 1, specs: [{}]}}", specs.join(", ")),
-    );
-    let command = format!(
-        "run test.yaml --yes --namespace=second --cleanup --timeout=3s --kubeconfig={}",
-        kubeconfig.display()
-    );
-    let mut process = kperf.start(&command.split(' ').collect::<Vec<_>>());
-    let run = wait_for_second_namespace(&mut process, client);
-    let server = plane.process_id(Component::ApiServer).unwrap();
-    send_signal(server, "STOP");
-    process.wait_for_stderr("timeout");
-    let stderr = process.force_exit().stderr;
-    send_signal(server, "CONT");
-
-    let _ = run_printed_command(&kperf, &stderr, &run).assert_exit_code(0);
-    assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{stderr}");
 }
 
 fn run_printed_command(kperf: &Kperf, stderr: &str, run: &str) -> ProcessOutput {

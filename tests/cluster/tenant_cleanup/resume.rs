@@ -5,8 +5,7 @@ use kperf_tests::{eventually, kperf};
 use serde_json::json;
 
 use super::{
-    MAP, NAMESPACES, RBAC, admit_tenant, bind_tenant, denied_spec, map_load, run_ids,
-    wait_for_second_namespace,
+    MAP, NAMESPACES, RBAC, admit_tenant, bind_tenant, map_load, run_ids, wait_for_second_namespace,
 };
 
 #[test]
@@ -129,7 +128,11 @@ fn resume_stops_once_for_an_unlistable_kind_in_a_denied_namespace() {
     let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
     admit_tenant(client, &tenant, "second");
     let kperf = kperf!();
-    let denied = format!("specs: [{}, ", denied_spec("total: 2"));
+    // The tenant may not create ConfigMaps in `default`.
+    let manifest = MAP.replace("second", "default");
+    let denied = format!(
+        "specs: [{{total: 2, requests: [{{request: {{verb: create, manifest: {manifest}}}}}]}}, "
+    );
     kperf.write("test.yaml", &map_load(12000).replace("specs: [", &denied));
     let command = format!(
         "run test.yaml --yes --namespace=second --cleanup --repeat=2 --resume --kubeconfig={}",

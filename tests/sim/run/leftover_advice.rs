@@ -169,9 +169,16 @@ fn printed_command_names_every_existing_namespace_of_the_run() {
             );
             let advice = finding(&report, "cleanup/kept").unwrap();
             assert!(advice.contains(&command), "{advice}");
-            cli.run(&command)
+            assert!(
+                advice.contains("--collection kube-public/configmaps"),
+                "{advice}"
+            );
+            cli.run(&format!("{command} --collection default/widgets"))
                 .assert_exit_code(0)
-                .assert_stderr_contains(&["deleted 4 configmaps"]);
+                .assert_stderr_contains(&[
+                    "deleted 4 configmaps",
+                    "skipped widgets in namespace default",
+                ]);
         }
     });
 }

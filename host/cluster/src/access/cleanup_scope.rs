@@ -105,7 +105,7 @@ impl CleanupScope {
         }
     }
 
-    /// Call this before requesting an object, and [`Self::add`], [`Self::add_unconfirmed`] or [`Self::deny`] afterwards.
+    /// Call this before requesting an object, and [`Self::add`] or [`Self::deny`] afterwards.
     pub fn request(&self, location: &Location<'_>) {
         self.advance(location, State::Requested);
     }
@@ -121,24 +121,10 @@ impl CleanupScope {
         self.advance(location, State::Delegated);
     }
 
-    /// Adds a location for the rest of the run.
+    /// Adds a location for the rest of the run. A creation without a response counts too, even after a denial: the user
+    /// may have gained the permission, or a quota may have been freed.
     pub fn add(&self, location: &Location<'_>) {
         self.advance(location, State::Used);
-    }
-
-    /// Adds the location of a creation without a response, unless it has denied all other creations.
-    pub fn add_unconfirmed(&self, location: &Location<'_>) {
-        let is_denied = {
-            let states = self.states.lock();
-            let state = match &location.collection {
-                Some(key) => states.collections.get(key),
-                None => states.namespaces.get(location.namespace),
-            };
-            state == Some(&State::Denied)
-        };
-        if !is_denied {
-            self.add(location);
-        }
     }
 
     /// Call this once the reports of all runners have been added. They have no objects in the other delegated locations.
@@ -281,16 +267,15 @@ mod tests {
     }
 
     #[test]
-    fn creation_without_a_response_counts_unless_its_collection_is_denied() {
+    fn denial_removes_only_its_own_collection() {
         let scope = CleanupScope::default();
         let [secrets, pods] = ["secrets", "pods"].map(|name| Location::collection(&name, "a"));
         scope.request(&secrets);
         assert_eq!(collections(&scope), ["a/secrets"]);
         scope.deny(&secrets);
-        scope.add_unconfirmed(&secrets);
         assert!(scope.namespaces().included.is_empty() && collections(&scope).is_empty());
 
-        scope.add_unconfirmed(&pods);
+        scope.add(&pods);
         scope.deny(&pods);
         assert_eq!(Vec::from_iter(scope.namespaces().included), ["a"]);
         assert_eq!(collections(&scope), ["a/pods"]);

@@ -293,8 +293,9 @@ impl Session {
             let scope = self.gate.cleanup_scope();
             let location = Location::collection(&prepared.resource, &prepared.namespace);
             match &result {
-                Err(_) if !is_outcome_known => scope.add_unconfirmed(&location),
-                Err(failure) if failure.code == Code::Forbidden => scope.deny(&location),
+                Err(failure) if is_outcome_known && failure.code == Code::Forbidden => {
+                    scope.deny(&location);
+                }
                 _ => scope.add(&location),
             }
         }

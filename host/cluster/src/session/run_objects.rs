@@ -149,9 +149,10 @@ impl RunObjects {
         self.optional_namespaces.contains(namespace)
     }
 
-    /// Returns whether a run without a record is known to have requested objects in this collection.
-    pub(crate) fn expects(&self, resource: &Resource, namespace: &str) -> bool {
-        (self.expected_collections).contains(&collection_key(resource, namespace))
+    /// Returns the resources that a run without a record is known to have requested in a namespace.
+    pub(crate) fn expected_resources(&self, namespace: &str) -> impl Iterator<Item = &str> {
+        let keys = self.expected_collections.iter();
+        keys.filter_map(move |key| key.strip_prefix(namespace)?.strip_prefix('/'))
     }
 
     pub(crate) fn loads(&self) -> &LoadObjects {

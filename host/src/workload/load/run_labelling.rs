@@ -291,12 +291,7 @@ impl Tracker {
         else {
             return false;
         };
-        let scope = self.gate.cleanup_scope();
-        if is_certain {
-            scope.add(&collection.location());
-        } else {
-            scope.add_unconfirmed(&collection.location());
-        }
+        self.gate.cleanup_scope().add(&collection.location());
         let mut objects = self.gate.load_objects();
         objects.add_labelled(&collection, is_certain);
         let ends_with_setup =

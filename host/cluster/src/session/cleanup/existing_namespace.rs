@@ -51,10 +51,14 @@ pub(super) async fn add_labelled_kinds(
     for namespace in &objects.existing_namespaces().clone() {
         let scope = Scope::namespace(namespace).labels(run.selector());
         let mut results = search_namespace(cluster, scope, deadline).await;
-        for (resource, result) in results.iter_mut().flatten() {
-            // The user has lost the permission, or the run has impersonated another user.
-            if matches!(result, SearchResult::Forbidden) && objects.expects(resource, namespace) {
-                *result = SearchResult::Unlistable;
+        if let Ok(results) = &mut results {
+            for name in objects.expected_resources(namespace) {
+                if !require_listing(name, results) {
+                    unsearched.notes.insert(format!(
+                        "skipped {name} in {}: the server has no kind of this name that a cleanup deletes",
+                        describe(namespace)
+                    ));
+                }
             }
         }
         match results {
@@ -90,6 +94,19 @@ pub(super) async fn add_labelled_kinds(
     unsearched
 }
 
+/// Makes a forbidden search for a resource of the run an error. The user has lost the permission, or the run has
+/// impersonated another user. Returns false if the resource was not searched.
+fn require_listing(name: &str, results: &mut [(Resource, SearchResult)]) -> bool {
+    let mut results = results.iter_mut();
+    let Some((_, result)) = results.find(|(resource, _)| resource.to_string() == name) else {
+        return false;
+    };
+    if matches!(result, SearchResult::Forbidden) {
+        *result = SearchResult::Unlistable;
+    }
+    true
+}
+
 /// Returns whether the server confirms that the user may neither list nor create any kind in the namespace.
 pub async fn is_inaccessible(cluster: &Cluster, run: &RunId, namespace: &str) -> bool {
     let scope = Scope::namespace(namespace).labels(run.selector());
@@ -119,8 +136,7 @@ fn add_results(
             SearchResult::Clean => {}
             SearchResult::NeedsCleanup => objects.add(&Arc::new(resource), namespace),
             SearchResult::Unlistable => {
-                // The Events of a load have no run label, so a list would not find them either.
-                let messages = if is_kind_unknown && resource.plural != "events" {
+                let messages = if is_kind_unknown {
                     &mut unsearched.denials
                 } else {
                     &mut unsearched.notes
