@@ -6,7 +6,7 @@ use anyhow::anyhow;
 use clap::Args;
 use kperf_cluster::{
     RunId,
-    access::cleanup_scope::{Namespaces, WHOLE_CLUSTER},
+    access::cleanup_scope::{ScopeSnapshot, WHOLE_CLUSTER},
     session::cleanup::RunObjects,
 };
 
@@ -130,7 +130,8 @@ pub struct CleanupArgs {
 impl CleanupArgs {
     /// Returns `None` for the whole cluster.
     fn scope(&self) -> Option<RunObjects> {
-        let scope = Namespaces::from_lists(&self.namespace, &self.if_permitted, &self.collection);
+        let scope =
+            ScopeSnapshot::from_lists(&self.namespace, &self.if_permitted, &self.collection);
         (!scope.is_empty()).then(|| RunObjects::in_scope(&scope))
     }
 }

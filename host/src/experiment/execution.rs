@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-use kperf_cluster::access::cleanup_scope::Namespaces;
+use kperf_cluster::access::cleanup_scope::ScopeSnapshot;
 use kperf_engine::request::redaction::redact_output;
 use kperf_report::Report;
 use kperf_results::compare::VARIABLE_PREFIX;
@@ -479,11 +479,11 @@ impl Supervisor for RunRecorder {
         })
     }
 
-    fn on_cleanup_scope(&self, namespaces: &Namespaces) {
+    fn on_cleanup_scope(&self, scope: &ScopeSnapshot) {
         let record = |state: &mut RunState| {
-            state.cleanup_scope = Some(namespaces.included.iter().cloned().collect());
-            state.denied_namespaces = namespaces.denied.iter().cloned().collect();
-            state.cleanup_collections = namespaces.collections.iter().cloned().collect();
+            state.cleanup_scope = Some(scope.included.iter().cloned().collect());
+            state.denied_namespaces = scope.denied.iter().cloned().collect();
+            state.cleanup_collections = scope.collections.iter().cloned().collect();
         };
         if self.needs_cleanup
             && let Err(error) = self.directory.update_without_sync(self.index, record)

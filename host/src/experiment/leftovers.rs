@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use kperf_cluster::{
     access::{
-        cleanup_scope::{Namespaces, WHOLE_CLUSTER},
+        cleanup_scope::{ScopeSnapshot, WHOLE_CLUSTER},
         rbac_preflight::{Permission, find_missing},
     },
     session::cleanup::RunObjects,
@@ -40,7 +40,7 @@ pub(super) fn delete(
     let missing = runtime.block_on(find_missing(cluster, CLUSTER_ACCESS, ""));
     let is_tenant = missing.is_ok_and(|missing| !missing.is_empty());
     let included = state.cleanup_scope.as_deref();
-    let mut scope = Namespaces::from_lists(
+    let mut scope = ScopeSnapshot::from_lists(
         included.unwrap_or(request.namespace.as_slice()),
         &state.denied_namespaces,
         &state.cleanup_collections,

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use kperf_cluster::{
     RunId,
     access::{
-        cleanup_scope::{CleanupScope, Location, Namespaces, WHOLE_CLUSTER},
+        cleanup_scope::{CleanupScope, Location, ScopeSnapshot, WHOLE_CLUSTER},
         load_objects::LoadObjects,
     },
     session::cleanup::{self, CleanupProgress, CleanupReport},
@@ -173,14 +173,14 @@ impl Run {
     }
 
     /// Returns the namespaces with their collections, or an empty scope if they are unknown.
-    fn scope_within(&self, namespaces: Option<BTreeSet<String>>) -> Namespaces {
+    fn scope_within(&self, namespaces: Option<BTreeSet<String>>) -> ScopeSnapshot {
         let included = namespaces.unwrap_or_default();
-        let mut collections = self.cleanup_scope.namespaces().collections;
+        let mut collections = self.cleanup_scope.snapshot().collections;
         collections.retain(|key| {
             key.split_once('/')
                 .is_some_and(|(namespace, _)| included.contains(namespace))
         });
-        Namespaces {
+        ScopeSnapshot {
             included,
             denied: BTreeSet::new(),
             collections,
@@ -192,7 +192,7 @@ impl Run {
         let may_be_tenant = self.job.setup.existing_namespace().is_some();
         scope_command(
             &self.id,
-            self.cleanup_scope.namespaces(),
+            self.cleanup_scope.snapshot(),
             &self.job.target,
             may_be_tenant,
         )
@@ -210,11 +210,11 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
     let (run_id, target) = (run_id.to_owned(), job.target.clone());
     let supervisor = job.supervisor.clone();
     let may_be_tenant = job.setup.existing_namespace().is_some();
-    let scope = CleanupScope::new(Box::new(move |namespaces| {
-        let command = scope_command(&run_id, namespaces.clone(), &target, may_be_tenant);
+    let scope = CleanupScope::new(Box::new(move |snapshot| {
+        let command = scope_command(&run_id, snapshot.clone(), &target, may_be_tenant);
         signals::set_cleanup_command(&run_id, &command);
         if let Some(supervisor) = &supervisor {
-            supervisor.on_cleanup_scope(namespaces);
+            supervisor.on_cleanup_scope(snapshot);
         }
     }));
     if let Some(namespace) = job.setup.existing_namespace() {
@@ -227,7 +227,7 @@ pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
 /// search the whole cluster.
 fn scope_command(
     run_id: &str,
-    mut scope: Namespaces,
+    mut scope: ScopeSnapshot,
     target: &TargetChoice,
     may_be_tenant: bool,
 ) -> String {
@@ -334,10 +334,10 @@ fn format_progress(progress: &CleanupProgress) -> String {
 
 /// Formats the command that searches the whole cluster for the objects of a run.
 pub fn cleanup_command(run: impl fmt::Display, target: Option<&TargetChoice>) -> String {
-    format_command(&run.to_string(), &Namespaces::default(), target)
+    format_command(&run.to_string(), &ScopeSnapshot::default(), target)
 }
 
-fn format_command(run_id: &str, scope: &Namespaces, target: Option<&TargetChoice>) -> String {
+fn format_command(run_id: &str, scope: &ScopeSnapshot, target: Option<&TargetChoice>) -> String {
     let mut flags = vec![kperf_text::flag("--run", run_id)];
     for namespace in &scope.included {
         flags.push(kperf_text::flag("--namespace", namespace.as_str()));

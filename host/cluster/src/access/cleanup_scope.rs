@@ -16,11 +16,11 @@ pub const WHOLE_CLUSTER: &str = "";
 const MAX_NAMESPACES: usize = 64;
 const MAX_COLLECTIONS: usize = 128;
 
-type Listener = Box<dyn Fn(&Namespaces) + Send + Sync>;
+type Listener = Box<dyn Fn(&ScopeSnapshot) + Send + Sync>;
 
 /// The current state of a [`CleanupScope`].
 #[derive(Clone, Debug, Default)]
-pub struct Namespaces {
+pub struct ScopeSnapshot {
     /// Where the run may have objects.
     pub included: BTreeSet<String>,
     /// Where the server has denied a creation or its access review, and is not known to have accepted a creation.
@@ -29,7 +29,7 @@ pub struct Namespaces {
     pub collections: BTreeSet<String>,
 }
 
-impl Namespaces {
+impl ScopeSnapshot {
     pub fn from_lists(included: &[String], denied: &[String], collections: &[String]) -> Self {
         let mut scope = Self::default();
         scope.included.extend(included.iter().cloned());
@@ -97,7 +97,7 @@ pub struct CleanupScope {
 }
 
 impl CleanupScope {
-    /// `listener` receives the namespaces after each change. No creation proceeds until it returns.
+    /// `listener` receives a snapshot after each change. No creation proceeds until it returns.
     pub fn new(listener: Listener) -> Self {
         Self {
             states: Mutex::default(),
@@ -141,8 +141,8 @@ impl CleanupScope {
         }
     }
 
-    pub fn namespaces(&self) -> Namespaces {
-        self.states.lock().partition()
+    pub fn snapshot(&self) -> ScopeSnapshot {
+        self.states.lock().snapshot()
     }
 
     /// Returns whether the run has no objects in a namespace. Call this once all requests and runners have finished.
@@ -156,12 +156,12 @@ impl CleanupScope {
         let states = &mut *self.states.lock();
         let (namespaces, collections) = (&mut states.namespaces, &mut states.collections);
         let mut has_changed = false;
-        let mut is_recorded = has_room(namespaces, location.namespace, MAX_NAMESPACES);
+        let mut is_recorded = has_capacity(namespaces, location.namespace, MAX_NAMESPACES);
         if is_recorded {
             has_changed |= raise(namespaces, location.namespace, state);
         }
         if let Some(key) = &location.collection {
-            is_recorded &= has_room(collections, key, MAX_COLLECTIONS);
+            is_recorded &= has_capacity(collections, key, MAX_COLLECTIONS);
             has_changed |= is_recorded && raise(collections, key, state);
         }
         if !is_recorded {
@@ -174,16 +174,16 @@ impl CleanupScope {
 
     fn announce(&self, states: &States) {
         if let Some(listener) = &self.listener {
-            listener(&states.partition());
+            listener(&states.snapshot());
         }
     }
 }
 
-fn has_room(states: &BTreeMap<String, State>, key: &str, limit: usize) -> bool {
+fn has_capacity(states: &BTreeMap<String, State>, key: &str, limit: usize) -> bool {
     states.len() < limit || states.contains_key(key)
 }
 
-/// Advances an entry to `state`. Returns whether that changes the [`Namespaces`].
+/// Advances an entry to `state`. Returns whether that changes the [`ScopeSnapshot`].
 fn raise(states: &mut BTreeMap<String, State>, key: &str, state: State) -> bool {
     let previous = states.get(key).copied();
     if previous >= Some(state) {
@@ -194,22 +194,22 @@ fn raise(states: &mut BTreeMap<String, State>, key: &str, state: State) -> bool 
 }
 
 impl States {
-    fn partition(&self) -> Namespaces {
-        let mut namespaces = Namespaces::default();
+    fn snapshot(&self) -> ScopeSnapshot {
+        let mut snapshot = ScopeSnapshot::default();
         for (name, state) in &self.namespaces {
             match state {
-                State::Denied => namespaces.denied.insert(name.clone()),
+                State::Denied => snapshot.denied.insert(name.clone()),
                 State::Requested | State::Delegated | State::Used => {
-                    namespaces.included.insert(name.clone())
+                    snapshot.included.insert(name.clone())
                 }
             };
         }
         for (key, state) in &self.collections {
             if *state != State::Denied {
-                namespaces.collections.insert(key.clone());
+                snapshot.collections.insert(key.clone());
             }
         }
-        namespaces
+        snapshot
     }
 }
 
@@ -229,8 +229,8 @@ mod tests {
     fn observed_scope() -> (CleanupScope, Arc<Mutex<Vec<String>>>) {
         let announced = Arc::new(Mutex::new(Vec::new()));
         let log = Arc::clone(&announced);
-        let scope = CleanupScope::new(Box::new(move |namespaces| {
-            let names: Vec<_> = namespaces.included.iter().map(String::as_str).collect();
+        let scope = CleanupScope::new(Box::new(move |snapshot| {
+            let names: Vec<_> = snapshot.included.iter().map(String::as_str).collect();
             log.lock().push(names.join(","));
         }));
         (scope, announced)
@@ -245,7 +245,7 @@ mod tests {
             scope.deny(&Location::namespace(namespace));
         }
         assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
-        assert_eq!(Vec::from_iter(scope.namespaces().denied), ["b"]);
+        assert_eq!(Vec::from_iter(scope.snapshot().denied), ["b"]);
         scope.add(&Location::namespace("b"));
         scope.deny(&Location::namespace("b"));
         assert_eq!(*announced.lock(), ["a", "a,b", "a", "a,b"]);
@@ -258,12 +258,12 @@ mod tests {
             scope.request(&Location::namespace(&format!("n{index}")));
         }
         scope.deny(&Location::namespace("n999"));
-        assert!(scope.namespaces().included.contains(WHOLE_CLUSTER));
+        assert!(scope.snapshot().included.contains(WHOLE_CLUSTER));
         assert_eq!(announced.lock().len(), MAX_NAMESPACES + 1);
     }
 
     fn collections(scope: &CleanupScope) -> Vec<String> {
-        Vec::from_iter(scope.namespaces().collections)
+        Vec::from_iter(scope.snapshot().collections)
     }
 
     #[test]
@@ -273,11 +273,11 @@ mod tests {
         scope.request(&secrets);
         assert_eq!(collections(&scope), ["a/secrets"]);
         scope.deny(&secrets);
-        assert!(scope.namespaces().included.is_empty() && collections(&scope).is_empty());
+        assert!(scope.snapshot().included.is_empty() && collections(&scope).is_empty());
 
         scope.add(&pods);
         scope.deny(&pods);
-        assert_eq!(Vec::from_iter(scope.namespaces().included), ["a"]);
+        assert_eq!(Vec::from_iter(scope.snapshot().included), ["a"]);
         assert_eq!(collections(&scope), ["a/pods"]);
     }
 
@@ -299,7 +299,7 @@ mod tests {
         for index in 0..1000 {
             scope.request(&Location::collection(&index, "a"));
         }
-        assert!(scope.namespaces().included.contains(WHOLE_CLUSTER));
+        assert!(scope.snapshot().included.contains(WHOLE_CLUSTER));
         assert_eq!(announced.lock().len(), MAX_COLLECTIONS + 1);
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::{
     access::{
-        cleanup_scope::{Namespaces, collection_key},
+        cleanup_scope::{ScopeSnapshot, collection_key},
         grant::Grant,
         load_objects::LoadObjects,
         run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
@@ -113,7 +113,7 @@ impl RunObjects {
     }
 
     /// Like [`Self::in_namespaces`], for the scope that the run has announced.
-    pub fn in_scope(scope: &Namespaces) -> Self {
+    pub fn in_scope(scope: &ScopeSnapshot) -> Self {
         let mut objects = Self::in_namespaces(&[]);
         let of_collections =
             (scope.collections.iter()).filter_map(|key| Some(key.split_once('/')?.0));

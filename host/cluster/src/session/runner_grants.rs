@@ -164,7 +164,7 @@ mod tests {
         ] {
             scope.add(&location(creation(&text.parse().unwrap()).unwrap()));
         }
-        let found = scope.namespaces();
+        let found = scope.snapshot();
         assert_eq!(
             Vec::from_iter(found.included),
             [WHOLE_CLUSTER, "a", "b", "c"]

@@ -49,7 +49,7 @@ impl Run {
         // The objects of a set-up may grant the access.
         if let Some(namespace) = setup.existing_namespace()
             && setup.templates().next().is_none()
-            && self.cleanup_scope.namespaces().denied.contains(namespace)
+            && self.cleanup_scope.snapshot().denied.contains(namespace)
         {
             live.warn(format!(
                 "{}: you may neither list nor create objects in this namespace; check its name and your roles",
