@@ -158,13 +158,13 @@ pub(super) fn exit_code(event: Event) -> Exit {
 }
 
 fn expected_exit(scenario: &Scenario, outcome: &Outcome) -> Exit {
-    let (kind, is_degraded) = (scenario.kind, outcome.has_degraded_load());
+    let kind = scenario.kind;
     let mut codes: Vec<Exit> = scenario
         .events
         .iter()
         // Scripts run `cleanup` on exit code 7, so a signal during the cleanup does not replace it.
         .filter(|event| !(**event == SignalInCleanup && scenario.has(FailedCleanup)))
-        .map(|event| differences::exit_code(kind, *event, is_degraded).unwrap_or(exit_code(*event)))
+        .map(|event| differences::exit_code(kind, *event).unwrap_or(exit_code(*event)))
         .collect();
     // A saturated load generator voids no threshold if it has still delivered the load.
     let is_voided =

@@ -379,10 +379,4 @@ impl Outcome {
     pub(super) fn is_saturated(&self) -> bool {
         self.report["verdict"] == "invalid"
     }
-
-    /// A busy machine may slow the simulator down while an incident is running.
-    pub(super) fn has_degraded_load(&self) -> bool {
-        let mut metrics = self.report["metrics"].as_array().into_iter().flatten();
-        metrics.any(|metric| metric["name"] == "incident_degraded" && metric["value"] == 1.0)
-    }
 }

@@ -103,8 +103,14 @@ pub(crate) fn conclude(
         }
         Some(uncertainty) => return Ok(inconclusive(&format!("{uncertainty}. {sentences}"))),
     };
-    results.iter().for_each(report_thresholds);
     let passed = unmet.clone().next().is_none();
+    // The thresholds might have failed in the configured incident.
+    if passed && has_thresholds && !timeline.incomplete.is_empty() {
+        return Ok(inconclusive(&format!(
+            "thresholds cannot pass in an incomplete incident; fix the disruptions, and repeat the run. {sentences}"
+        )));
+    }
+    results.iter().for_each(report_thresholds);
     if !passed && !unmet.any(|(_, _, has_failed)| *has_failed) {
         findings::info(code::INCONCLUSIVE, "a threshold was not evaluated");
     }

@@ -105,9 +105,38 @@ fn disruption_that_is_mostly_unsent_is_reported() {
         conclusion.contains("requests were never sent"),
         "{output:?}"
     );
-    // A busy machine can degrade the measured load, which is a result even of a weaker disruption.
-    if metric(&report, "incident_degraded", &[]) == Some(0.0) {
-        assert_eq!(report["answer"]["outcome"], "no-answer");
+    assert_eq!(report["answer"]["outcome"], "no-answer");
+}
+
+#[test]
+fn thresholds_do_not_pass_if_one_disruption_degrades_a_load_and_another_fails() {
+    let list = json!({"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}});
+    let storm = json!({"name": "storm", "client": 200, "conns": 2, "requests": [list]});
+    let get =
+        json!({"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "missing"}});
+    let typo = json!({"name": "typo", "rate": 1, "client": 10, "requests": [get]});
+    for (disruptions, code) in [(json!([storm]), 0), (json!([storm, typo]), 3)] {
+        let kperf = kperf!();
+        let incident = json!({
+            "incident": "storm", "loads": measured_load(&["response p99 < 1m"]), "disruptions": disruptions,
+            "periods": {"before": "8s", "during": "8s", "after": "8s"},
+        });
+        kperf.write("incident.yaml", &incident.to_string());
+        let command = "run incident.yaml --sim --sim-faults capacity=200 -o r.json";
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let report = kperf.json("r.json");
+        assert_eq!(
+            metric(&report, "incident_degraded", &[]),
+            Some(1.0),
+            "{output:?}"
+        );
+        let conclusion = report["answer"]["message"].as_str().unwrap();
+        assert_eq!(
+            conclusion.contains("thresholds cannot pass"),
+            code == 3,
+            "{output:?}"
+        );
+        let _ = output.assert_exit_code(code);
     }
 }
 
