@@ -167,13 +167,13 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     let has_failed = matches!(unmet, Some((Outcome::Failed, _)));
     if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
         // A benchmark can only pass or fail, so a finding marks an inconclusive result.
-        let is_inconclusive = has_finding(report, code::INCONCLUSIVE) && !has_failed;
-        let outcome = if is_inconclusive {
-            Outcome::Inconclusive
-        } else {
-            Outcome::Failed
+        return match (has_finding(report, code::INCONCLUSIVE), unmet) {
+            (true, Some((Outcome::Failed, failure))) => {
+                (Outcome::Failed, format!("{failure}; {message}"))
+            }
+            (true, _) => (Outcome::Inconclusive, message),
+            (false, _) => (Outcome::Failed, message),
         };
-        return (outcome, message);
     }
     abort
         .or_else(|| load_failure(report))

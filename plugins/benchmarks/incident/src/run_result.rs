@@ -104,10 +104,13 @@ pub(crate) fn conclude(
         Some(uncertainty) => return Ok(inconclusive(&format!("{uncertainty}. {sentences}"))),
     };
     let passed = unmet.clone().next().is_none();
+    let has_disruption_thresholds = incident.disruptions.iter().any(|disruption| {
+        matches!(&disruption.kind, DisruptionKind::Load(spec) if spec.contains_key("thresholds"))
+    });
     // The thresholds might have failed in the configured incident.
-    if passed && has_thresholds && !timeline.incomplete.is_empty() {
+    if passed && (has_thresholds || has_disruption_thresholds) && !timeline.incomplete.is_empty() {
         return Ok(inconclusive(&format!(
-            "thresholds cannot pass in an incomplete incident; fix the disruptions, and repeat the run. {sentences}"
+            "thresholds cannot pass in an incomplete incident; fix the cause below, and repeat the run. {sentences}"
         )));
     }
     results.iter().for_each(report_thresholds);

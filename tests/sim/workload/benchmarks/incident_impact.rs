@@ -115,28 +115,55 @@ fn thresholds_do_not_pass_if_one_disruption_degrades_a_load_and_another_fails() 
     let get =
         json!({"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "missing"}});
     let typo = json!({"name": "typo", "rate": 1, "client": 10, "requests": [get]});
-    for (disruptions, code) in [(json!([storm]), 0), (json!([storm, typo]), 3)] {
+    let mut limited_storm = storm.clone();
+    limited_storm["thresholds"] = json!(["response p99 < 1m"]);
+    let (loose, strict) = (&["response p99 < 1m"][..], "--threshold=response p50 < 1ns");
+    let rows = [
+        (loose, json!([storm]), None, "passed", "degraded"),
+        (
+            loose,
+            json!([storm, typo]),
+            None,
+            "no-answer",
+            "thresholds cannot pass",
+        ),
+        (
+            &[],
+            json!([limited_storm, typo]),
+            None,
+            "no-answer",
+            "thresholds cannot pass",
+        ),
+        (
+            loose,
+            json!([storm, typo]),
+            Some(strict),
+            "missed",
+            "response p50 < 1ns",
+        ),
+    ];
+    let started = rows.map(|(thresholds, disruptions, flag, outcome, text)| {
         let kperf = kperf!();
         let incident = json!({
-            "incident": "storm", "loads": measured_load(&["response p99 < 1m"]), "disruptions": disruptions,
+            "incident": "storm", "loads": measured_load(thresholds), "disruptions": disruptions,
             "periods": {"before": "8s", "during": "8s", "after": "8s"},
         });
         kperf.write("incident.yaml", &incident.to_string());
         let command = "run incident.yaml --sim --sim-faults capacity=200 -o r.json";
-        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let process = kperf.start(&Vec::from_iter(command.split(' ').chain(flag)));
+        (process, kperf, outcome, text)
+    });
+    for (mut process, kperf, outcome, text) in started {
+        let output = process.wait();
         let report = kperf.json("r.json");
         assert_eq!(
             metric(&report, "incident_degraded", &[]),
             Some(1.0),
             "{output:?}"
         );
+        assert_eq!(report["answer"]["outcome"], outcome, "{output:?}");
         let conclusion = report["answer"]["message"].as_str().unwrap();
-        assert_eq!(
-            conclusion.contains("thresholds cannot pass"),
-            code == 3,
-            "{output:?}"
-        );
-        let _ = output.assert_exit_code(code);
+        assert!(conclusion.contains(text), "{conclusion}");
     }
 }
 
