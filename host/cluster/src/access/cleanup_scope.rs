@@ -1,6 +1,6 @@
 //! The namespaces and collections that a cleanup must search if the run is killed.
 //!
-//! A user who may not search the whole cluster cannot discover the namespaces of a run, or tell whether a forbidden kind
+//! A user who may not search the whole cluster cannot discover the namespaces of a run, or whether a forbidden kind
 //! has objects of the run. So the run announces each collection before it requests the first object there.
 
 use std::{
