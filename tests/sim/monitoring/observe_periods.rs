@@ -13,7 +13,7 @@ use kperf_sim::{Sim, SimConfig};
 use kperf_tests::{
     kperf,
     metrics_endpoint::{MetricsEndpoint, planted_metrics},
-    report_assertions::metric,
+    report_assertions::{metric, metrics},
 };
 use serde_json::{Value, json};
 
@@ -49,7 +49,7 @@ fn slow_baseline() -> MetricsEndpoint {
 }
 
 #[test]
-fn search_excludes_server_scrapes_from_steps_and_counts_its_warm_up() {
+fn search_excludes_server_scrapes_and_its_warm_up_from_the_cost() {
     let sim = Sim::start(SimConfig {
         tls: false,
         open: true,
@@ -96,7 +96,12 @@ fn search_excludes_server_scrapes_from_steps_and_counts_its_warm_up() {
     );
     // The true rate is 10. One scrape within the step would lower it below 5.
     assert!((5.5..20.0).contains(&rate.expect(&text)), "{text}");
-    assert_eq!(metric(&report, "component_cpu_per_object", &[]), Some(1.0));
+    let costs = metrics(&report, "component_cpu_per_object");
+    let of_run = costs.iter().find(|cost| cost["labels"]["part"].is_null());
+    assert_eq!(of_run.expect(&text)["value"], 1.0, "{text}");
+    // The load does not wait for the first scrape of a step, so that scrape may already include a few objects.
+    let of_step = metric(&report, "component_cpu_per_object", &[("part", "10/s")]);
+    assert!((0.5..=1.0).contains(&of_step.expect(&text)), "{text}");
     assert!(text.contains("x (10/s)"), "{text}");
     assert!(report["findings"].to_string().contains("observe/no-growth"));
 }
