@@ -179,6 +179,9 @@ fn printed_command_names_every_existing_namespace_of_the_run() {
                     "deleted 4 configmaps",
                     "skipped widgets in namespace default",
                 ]);
+            cli.run(&format!("{command} --collection widgets"))
+                .assert_exit_code(2)
+                .assert_stderr_contains(&["expected NAMESPACE/RESOURCE"]);
         }
     });
 }
