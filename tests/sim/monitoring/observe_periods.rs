@@ -49,7 +49,7 @@ fn slow_baseline() -> MetricsEndpoint {
 }
 
 #[test]
-fn search_excludes_server_scrapes_and_its_warm_up_from_the_cost() {
+fn search_excludes_server_scrapes_from_steps_and_has_an_exact_total_cost() {
     let sim = Sim::start(SimConfig {
         tls: false,
         open: true,
