@@ -51,7 +51,7 @@ impl Exit {
         ),
         (
             Exit::Leftovers,
-            "leftover objects could not be deleted; retry with `kperf-host cleanup --run ID`",
+            "leftover objects could not be listed or deleted; retry with `kperf-host cleanup --run ID`",
         ),
         (
             Exit::NoResult,
