@@ -247,14 +247,14 @@ impl Watch {
                     changed.ok()?;
                 }
                 () = tokio::time::sleep_until(wake) => {
-                    let now = Instant::now();
-                    if now >= self.deadline {
+                    // A bookmark stays due until it is sent, even if a busy machine delays it beyond the deadline.
+                    if wake == self.deadline {
                         return None;
                     }
-                    self.next_bookmark = now + BOOKMARK_INTERVAL;
                     // All events of this resource were sent, so later revisions belong to other resources.
                     let current = self.store.revision();
                     if self.resource.collection.events_since(self.since).is_ok_and(|events| events.is_empty()) {
+                        self.next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
                         self.write_bookmark(&mut out, current.max(self.since), false);
                         return Some(out);
                     }
