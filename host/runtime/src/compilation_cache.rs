@@ -1,7 +1,7 @@
 //! On-disk compilation cache, so that a plugin is compiled only once per host version and machine.
 //!
 //! The cache key consists of the component's digest and a hash of everything that the compiled code depends on. An
-//! entry that is owned by another user, is accessible to other users, has the wrong digest or is a symlink is a cache
+//! entry that is owned by another user, is accessible to other users, has the wrong checksum or is a symlink is a cache
 //! miss. Entries are written atomically, and cache errors never fail a run.
 //!
 //! A directory of precompiled code, as in a container image, has the same format. Runs only read it, root may own it, and
@@ -26,9 +26,10 @@ use wasmtime::{Engine, component::Component};
 use crate::inspect::hex;
 
 /// Magic bytes at the start of an entry. Increment the version when the layout changes.
-const MAGIC: &[u8; 16] = b"kperf-code-v001\n";
+const MAGIC: &[u8; 16] = b"kperf-code-v002\n";
 /// The prefix of [`MAGIC`] that all versions share.
 const MAGIC_PREFIX: &[u8] = b"kperf-code-v";
+const CHECKSUM_BYTES: usize = 4;
 const DIGEST_BYTES: usize = 32;
 const COMPATIBILITY_CHARS: usize = 32;
 const EXTENSION: &str = "code";
@@ -67,7 +68,7 @@ impl Visibility {
 pub(crate) struct Cache {
     directory: PathBuf,
     visibility: Visibility,
-    /// Hash of the compiler, its settings and the CPU features.
+    /// Hash of the layout of an entry, the compiler, its settings and the CPU features.
     compatibility: String,
 }
 
@@ -143,7 +144,7 @@ impl Cache {
                 return None;
             }
         };
-        let code = entry.get(MAGIC.len() + DIGEST_BYTES..)?;
+        let code = entry.get(MAGIC.len() + CHECKSUM_BYTES..)?;
         let component = load_code(engine, code);
         if let Err(error) = &component {
             tracing::debug!("ignoring cache entry {}: {error}", path.display());
@@ -167,7 +168,7 @@ impl Cache {
             .prefix(".new-")
             .tempfile_in(&self.directory)?;
         file.write_all(MAGIC)?;
-        file.write_all(&Sha256::digest(code))?;
+        file.write_all(&checksum(code))?;
         file.write_all(code)?;
         if self.visibility == Visibility::Public {
             file.as_file()
@@ -177,6 +178,12 @@ impl Cache {
             .map_err(|error| error.error)?;
         Ok(())
     }
+}
+
+/// Detects a damaged entry. Only the owner and mode protect against a forged entry, so a cryptographic hash would add nothing
+/// but start-up time.
+fn checksum(code: &[u8]) -> [u8; CHECKSUM_BYTES] {
+    crc32fast::hash(code).to_le_bytes()
 }
 
 fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
@@ -244,7 +251,7 @@ pub(crate) fn load_code(engine: &Engine, code: &[u8]) -> wasmtime::Result<Compon
     // compiled in this process. Second, code compiled by a child process: it runs this same program, was started by
     // this process, and returns the code through a private pipe. Third, an entry of the cache or of the directory of
     // precompiled code: only `write` produces this format; the entry is a regular file, opened without following
-    // symlinks; only the user running this process (or root) can write to it and its directory; and its digest matches,
+    // symlinks; only the user running this process (or root) can write to it and its directory; and its checksum matches,
     // so it is complete. The bytes used here are the bytes that were checked; the file is not read again. An attacker who
     // could forge them could already run code as this user. wasmtime itself rejects code from another version,
     // architecture or configuration, and code that needs a feature which this CPU lacks.
@@ -266,17 +273,16 @@ fn open_entry(path: &Path, visibility: Visibility) -> io::Result<File> {
     Ok(file)
 }
 
-/// Reads the code of an entry, after checking its header, digest, owner and mode.
+/// Reads the code of an entry, after checking its header, checksum, owner and mode.
 fn read_entry(path: &Path, visibility: Visibility) -> io::Result<Vec<u8>> {
     let mut file = open_entry(path, visibility)?;
     let length = usize::try_from(file.metadata()?.len()).unwrap_or(0);
     let mut entry = Vec::with_capacity(length.min(1 << 28));
     file.read_to_end(&mut entry)?;
-    let digest = entry.get(MAGIC.len()..MAGIC.len() + DIGEST_BYTES);
-    let code = entry.get(MAGIC.len() + DIGEST_BYTES..);
-    let intact = entry.starts_with(MAGIC)
-        && matches!((digest, code), (Some(digest), Some(code)) if digest == Sha256::digest(code).as_slice());
-    if !intact {
+    let content = entry
+        .strip_prefix(MAGIC)
+        .and_then(<[u8]>::split_first_chunk);
+    if content.is_none_or(|(stored, code)| *stored != checksum(code)) {
         return Err(io::Error::other("the cache entry is corrupt"));
     }
     // Mark the entry as recently used, since `evict_oldest` evicts the least recently used entries. A failure only
@@ -297,7 +303,7 @@ fn compatibility_hash(engine: &Engine) -> String {
             0
         }
     }
-    let mut hasher = Sha256Hasher(Sha256::new());
+    let mut hasher = Sha256Hasher(Sha256::new_with_prefix(MAGIC));
     engine.precompile_compatibility_hash().hash(&mut hasher);
     let hash = hex(&hasher.0.finalize());
     hash.chars().take(COMPATIBILITY_CHARS).collect()

@@ -59,7 +59,7 @@ fn corrupt_or_truncated_entry_is_cache_miss() {
     for offset in [
         0,
         MAGIC.len(),
-        MAGIC.len() + DIGEST_BYTES,
+        MAGIC.len() + CHECKSUM_BYTES,
         original.len() - 1,
     ] {
         let mut corrupted = original.clone();
@@ -71,7 +71,7 @@ fn corrupt_or_truncated_entry_is_cache_miss() {
         0,
         1,
         MAGIC.len(),
-        MAGIC.len() + DIGEST_BYTES,
+        MAGIC.len() + CHECKSUM_BYTES,
         original.len() - 1,
     ] {
         fs::write(fixture.path(), &original[..len]).unwrap();
