@@ -48,10 +48,6 @@
       severity: [warning]
       meaning: "etcd rejected objects of the incident because it reached its quota."
       fix: "Compact and defragment etcd, then run `etcdctl alarm disarm`."
-    - code: disruption-unsent
-      severity: [warning]
-      meaning: "More than 10% of a disruption's requests were never sent, because all of its clients were busy."
-      fix: "Unless the server is meant to throttle these clients, set `client: auto`."
     - code: late-end
       severity: [warning]
       meaning: "The incident outlasted the measured loads, so the recovery time is unknown."

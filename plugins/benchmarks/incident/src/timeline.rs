@@ -45,8 +45,7 @@ pub(crate) struct Timeline {
 
 /// An active part of the incident, which must be stopped or deleted at the end.
 enum ActiveDisruption<'a> {
-    /// The flag is set if the user has fixed the number of clients.
-    Load(&'a str, load::Phase, bool),
+    Load(&'a str, load::Phase),
     Command(run::Program),
     /// Created objects and their count.
     Objects(&'a Disruption, u64),
@@ -202,11 +201,7 @@ fn start_incident<'a>(
             DisruptionKind::Load(spec) => {
                 let profile = disruption_profile(spec, incident.periods);
                 let load = load::Phase::start(name, &profile.to_string(), 1)?;
-                running.push(ActiveDisruption::Load(
-                    name,
-                    load,
-                    spec.get("client").is_some_and(|client| client != "auto"),
-                ));
+                running.push(ActiveDisruption::Load(name, load));
             }
             // Webhooks are registered before the measured loads start.
             DisruptionKind::Webhook(_) => {}
@@ -244,7 +239,7 @@ fn stop_incident(
 ) -> Result<(), Failure> {
     for active in running {
         match active {
-            ActiveDisruption::Load(name, load, has_fixed_clients) => {
+            ActiveDisruption::Load(name, load) => {
                 let outcome = load.stop()?;
                 if outcome.succeeded == 0 || outcome.end_state() == Some(EndState::Failed) {
                     let message = format!(
@@ -253,12 +248,8 @@ fn stop_incident(
                     );
                     // The reason may be empty, and the conclusion adds its own full stop.
                     incomplete.push(message.trim_end_matches(['.', ' ']).to_owned());
-                } else if let Some(message) = describe_unsent(name)? {
-                    // A server that throttles a fixed number of clients may be protecting the measured loads.
-                    match has_fixed_clients {
-                        true => findings::warning(code::DISRUPTION_UNSENT, &message),
-                        false => incomplete.push(message),
-                    }
+                } else {
+                    incomplete.extend(describe_unsent(name)?);
                 }
             }
             ActiveDisruption::Command(program) => {
@@ -295,7 +286,7 @@ fn describe_unsent(name: &str) -> Result<Option<String>, Failure> {
     } = run::impact(name, name)?.measured;
     let is_undelivered = never_sent as f64 > MAX_UNSENT_RATIO * scheduled as f64;
     Ok(is_undelivered.then(|| {
-        format!("{name}: {never_sent} of {scheduled} requests were never sent; set `client: auto`, or lower the rate")
+        format!("{name}: {never_sent} of {scheduled} requests were never sent; set `client: auto`, lower the rate, or use a closed-loop load")
     }))
 }
 

@@ -98,8 +98,10 @@ fn list_storm(rate: u32) -> serde_json::Value {
 }
 
 #[test]
-fn disruption_that_is_mostly_unsent_is_reported() {
-    let (output, report) = run_storm(&list_storm(100), "latency=100ms", &[]);
+fn disruption_with_too_few_clients_for_its_rate_is_inconclusive() {
+    let mut storm = list_storm(100);
+    storm["client"] = json!(2);
+    let (output, report) = run_storm(&storm, "latency=100ms", &[]);
     let conclusion = report["answer"]["message"].as_str().unwrap();
     assert!(
         conclusion.contains("requests were never sent"),
