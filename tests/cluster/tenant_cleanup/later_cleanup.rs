@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_control_plane::{Client, Component, ControlPlane, Options};
-use kperf_tests::{Kperf, ProcessOutput, eventually, kperf, send_signal};
+use kperf_tests::{Kperf, ProcessOutput, eventually, kperf, plugin_build::scripted, send_signal};
 use serde_json::json;
 
 use super::{
@@ -155,6 +155,23 @@ fn command_of_a_forced_exit_covers_permissions_gained_during_the_run() {
     assert_eq!(node_count(), 0, "{stderr}");
 }
 
+/// Returns a profile in which a third-party plugin creates a ConfigMap in the second namespace. Only the grant of the user
+/// tells the launcher of runners what such a plugin may create.
+fn plugin_load() -> String {
+    let create = json!({
+        "method": "POST", "path": "/api/v1/namespaces/second/configmaps",
+        "headers": {"content-type": "application/json"}, "body": r#"{"metadata": {"generateName": "map-"}}"#,
+    });
+    let plugin =
+        json!({"shares": 1, "plugin": scripted("generator"), "config": {"requests": [create]}});
+    let list = json!({"request": {"path": "/api/v1/namespaces/first/configmaps"}});
+    let specs = json!([
+        {"total": 1, "requests": [plugin]},
+        {"rate": 1, "total": 600, "requests": [list]},
+    ]);
+    json!({"version": 1, "specs": specs}).to_string()
+}
+
 /// How a run ends before the tenant retries its cleanup.
 enum Ending {
     FailedCleanup,
@@ -199,10 +216,18 @@ fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
         ),
         (Ending::ForcedExit, "--cleanup"),
         (Ending::ForcedExit, "--cleanup --runners=2 --local"),
+        (
+            Ending::ForcedExit,
+            "--cleanup --runners=1 --local --grant=*:*.*@second",
+        ),
         (Ending::Kill, "--cleanup --repeat=2 --resume"),
     ] {
         let kperf = kperf!();
-        kperf.write("test.yaml", &map_load(12000));
+        let profile = match flags.contains("--grant") {
+            true => plugin_load(),
+            false => map_load(12000),
+        };
+        kperf.write("test.yaml", &profile);
         let command = format!("run test.yaml --yes --namespace=first {target} {flags}");
         let command: Vec<_> = command.split_whitespace().collect();
         let mut process = kperf.start(&command);
@@ -248,7 +273,11 @@ fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
             "--collection=second/configmaps",
             &target,
         ];
-        let _ = kperf.run(&cleanup).assert_exit_code(0);
+        let retry = match command.contains(&"--resume") {
+            true => kperf.run(&cleanup),
+            false => run_command_after(&kperf, &text, advice),
+        };
+        assert_eq!(retry.code, Some(0), "{flags}\n{text}\n{}", retry.text());
         assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{flags}");
     }
 }

@@ -130,9 +130,13 @@ impl CleanupScope {
     /// Call this once the reports of all runners have been added. They have no objects in the other delegated locations.
     pub(crate) fn end_delegations(&self) {
         let states = &mut *self.states.lock();
-        let all = (states.namespaces.values_mut()).chain(states.collections.values_mut());
-        let mut has_changed = false;
-        for state in all.filter(|state| **state == State::Delegated) {
+        let collection_count = states.collections.len();
+        states
+            .collections
+            .retain(|_, state| *state != State::Delegated);
+        let mut has_changed = states.collections.len() < collection_count;
+        let namespaces = states.namespaces.values_mut();
+        for state in namespaces.filter(|state| **state == State::Delegated) {
             *state = State::Denied;
             has_changed = true;
         }
@@ -156,16 +160,20 @@ impl CleanupScope {
         let states = &mut *self.states.lock();
         let (namespaces, collections) = (&mut states.namespaces, &mut states.collections);
         let mut has_changed = false;
-        let mut is_recorded = has_capacity(namespaces, location.namespace, MAX_NAMESPACES);
+        let mut is_recorded = has_capacity(namespaces, location.namespace, state, MAX_NAMESPACES);
         if is_recorded {
             has_changed |= raise(namespaces, location.namespace, state);
         }
         if let Some(key) = &location.collection {
-            is_recorded &= has_capacity(collections, key, MAX_COLLECTIONS);
+            is_recorded &= has_capacity(collections, key, state, MAX_COLLECTIONS);
             has_changed |= is_recorded && raise(collections, key, state);
         }
         if !is_recorded {
-            has_changed |= raise(namespaces, WHOLE_CLUSTER, State::Used);
+            let fallback = match state {
+                State::Delegated => State::Delegated,
+                _ => State::Used,
+            };
+            has_changed |= raise(namespaces, WHOLE_CLUSTER, fallback);
         }
         if has_changed {
             self.announce(states);
@@ -179,8 +187,11 @@ impl CleanupScope {
     }
 }
 
-fn has_capacity(states: &BTreeMap<String, State>, key: &str, limit: usize) -> bool {
-    states.len() < limit || states.contains_key(key)
+/// Delegated locations are counted separately, so that they leave room for the locations that the run really uses.
+fn has_capacity(states: &BTreeMap<String, State>, key: &str, state: State, limit: usize) -> bool {
+    let shares_limit =
+        |other: &&State| (**other == State::Delegated) == (state == State::Delegated);
+    states.contains_key(key) || states.values().filter(shares_limit).count() < limit
 }
 
 /// Advances an entry to `state`. Returns whether that changes the [`ScopeSnapshot`].
@@ -291,6 +302,19 @@ mod tests {
         scope.end_delegations();
         assert_eq!(*announced.lock(), ["a", "a,b", "a"]);
         assert_eq!(collections(&scope), ["a/pods"]);
+    }
+
+    #[test]
+    fn too_many_delegated_collections_require_the_whole_cluster_only_until_the_reports_arrive() {
+        let scope = CleanupScope::default();
+        for index in 0..1000 {
+            scope.delegate(&Location::collection(&index, "a"));
+        }
+        assert!(scope.snapshot().included.contains(WHOLE_CLUSTER));
+        scope.add(&Location::collection(&999, "a"));
+        scope.end_delegations();
+        assert_eq!(Vec::from_iter(scope.snapshot().included), ["a"]);
+        assert_eq!(collections(&scope), ["a/999"]);
     }
 
     #[test]

@@ -206,6 +206,20 @@ impl Grant {
         self
     }
 
+    /// Returns the part of the grant that allows creating objects of one resource.
+    pub(crate) fn narrowed_to_creation(&self, group: &str, resource: &str) -> Option<Self> {
+        let creation = Request {
+            verb: Verb::Create,
+            group,
+            resource,
+            subresource: "",
+            namespace: self.namespace(),
+            name: self.names.first().map(String::as_str),
+        };
+        self.covers(&creation)
+            .then(|| Self::from_request(&creation, self.namespace()))
+    }
+
     /// Expands the grant into the individual requests that it allows.
     pub fn requests(&self) -> impl Iterator<Item = Request<'_>> {
         let namespace = self.namespace.as_deref();

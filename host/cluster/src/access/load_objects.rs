@@ -167,7 +167,8 @@ pub struct LoadObjects {
     pub runner_grants: Vec<Grant>,
     /// The runners' other grants, whose objects the user may neither create nor list.
     pub denied_runner_grants: Vec<Grant>,
-    /// Likewise, for runners that have the permissions of another user.
+    /// The grants that count as used only if a report is missing: a grant that the runners can use but the user cannot, and
+    /// a grant for each kind that a wildcard covers.
     pub delegated_runner_grants: Vec<Grant>,
     /// The creations that runners have reported without a namespace, because the objects have none or too many.
     pub unlocated_runner_grants: Vec<Grant>,
@@ -229,11 +230,9 @@ impl LoadObjects {
             0 => &self.unlocated_runner_grants,
             _ => &self.runner_grants,
         };
-        grants.iter().flat_map(Grant::requests).any(|request| {
-            request.verb == Verb::Create
-                && request.subresource.is_empty()
-                && request.namespace.is_none()
-                && resource.is(request.group, request.resource)
+        grants.iter().any(|grant| {
+            let creation = grant.narrowed_to_creation(&resource.group, &resource.plural);
+            creation.is_some() && grant.namespace().is_none()
         })
     }
 

@@ -49,6 +49,7 @@ pub use existing_namespace::is_inaccessible;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};
+pub(super) use label_search::{deletable_resources, map_concurrently};
 pub(crate) use listed_object::{ListedObject, namespace_deletion_status};
 
 /// Time for the server to finish the creations for which no response arrived.

@@ -8,7 +8,10 @@ use std::{mem, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
 
-use super::Session;
+use super::{
+    Session,
+    cleanup::{deletable_resources, map_concurrently},
+};
 use crate::access::{
     authorization_gate::is_review,
     cleanup_scope::{Location, WHOLE_CLUSTER},
@@ -27,18 +30,56 @@ impl Session {
         let deadline = Instant::now() + REVIEW_TIMEOUT;
         self.gate.load_objects().unreported_group_count += 1;
         for grant in grants {
-            let is_denied = self.is_denied(grant, deadline).await == Some(true);
-            if is_denied
-                && !has_user_permissions
-                && let Some(request) = creation(grant)
-            {
-                self.gate.cleanup_scope().delegate(&location(request));
-                let mut objects = self.gate.load_objects();
-                objects.delegated_runner_grants.push(grant.clone());
+            let is_denied = is_denied(&self.cluster, grant, deadline).await == Some(true);
+            if is_denied && !has_user_permissions {
+                self.delegate_runner_grant(grant.clone());
             } else {
                 self.record_runner_grant(grant.clone(), is_denied);
             }
         }
+        for grant in grants {
+            // A grant for all namespaces already requires a search of the whole cluster.
+            if grant.namespace().is_some()
+                && creation(grant).is_some_and(|request| has_wildcard(&request))
+            {
+                self.delegate_covered_kinds(grant, has_user_permissions)
+                    .await;
+            }
+        }
+    }
+
+    /// Until the runners have reported, they may have objects of any kind that the wildcard and their permissions allow.
+    async fn delegate_covered_kinds(&self, wildcard: &Grant, has_user_permissions: bool) {
+        let deadline = Instant::now() + REVIEW_TIMEOUT;
+        let Ok(resources) = deletable_resources(&self.cluster, deadline).await else {
+            let everywhere = Location::namespace(WHOLE_CLUSTER);
+            return self.gate.cleanup_scope().delegate(&everywhere);
+        };
+        let covered = resources
+            .iter()
+            .filter(|resource| resource.namespaced)
+            .filter_map(|resource| {
+                wildcard.narrowed_to_creation(&resource.group, &resource.plural)
+            });
+        let usable = map_concurrently(covered.collect(), |grant| {
+            let cluster = self.cluster.clone();
+            async move {
+                let is_unusable = has_user_permissions
+                    && is_denied(&cluster, &grant, deadline).await == Some(true);
+                (!is_unusable).then_some(grant)
+            }
+        });
+        for grant in usable.await.into_iter().flatten() {
+            self.delegate_runner_grant(grant);
+        }
+    }
+
+    /// Records a grant that counts as used only if a report is missing.
+    fn delegate_runner_grant(&self, grant: Grant) {
+        if let Some(request) = creation(&grant) {
+            self.gate.cleanup_scope().delegate(&location(request));
+        }
+        self.gate.load_objects().delegated_runner_grants.push(grant);
     }
 
     /// Call this once the runners have finished. `used` has a grant for each collection that their reports name.
@@ -70,7 +111,7 @@ impl Session {
         }
         let grants = mem::take(&mut self.gate.load_objects().denied_runner_grants);
         for grant in grants {
-            let is_denied = self.is_denied(&grant, deadline).await == Some(true);
+            let is_denied = is_denied(&self.cluster, &grant, deadline).await == Some(true);
             self.record_runner_grant(grant, is_denied);
         }
     }
@@ -91,25 +132,22 @@ impl Session {
             objects.runner_grants.push(grant);
         }
     }
+}
 
-    /// Returns whether the user may neither create nor list the objects of a grant. `None` if that is unknown.
-    async fn is_denied(&self, grant: &Grant, deadline: Instant) -> Option<bool> {
-        // Individual resources may be allowed even if the wildcard is denied.
-        let request = creation(grant).filter(|found| !has_wildcard(found))?;
-        if may_create_or_list(&self.cluster, request, deadline).await? {
-            return Some(false);
-        }
-        if request.namespace.is_some() {
-            return Some(true);
-        }
-        // Likewise, individual namespaces may be allowed despite a cluster-wide denial.
-        let resources = timeout_at(deadline, self.cluster.resources())
-            .await
-            .ok()?
-            .ok()?;
-        let is_requested = |found: &&Resource| found.is(request.group, request.resource);
-        Some(!resources.iter().find(is_requested)?.namespaced)
+/// Returns whether the user may neither create nor list the objects of a grant. `None` if that is unknown.
+async fn is_denied(cluster: &Cluster, grant: &Grant, deadline: Instant) -> Option<bool> {
+    // Individual resources may be allowed even if the wildcard is denied.
+    let request = creation(grant).filter(|found| !has_wildcard(found))?;
+    if may_create_or_list(cluster, request, deadline).await? {
+        return Some(false);
     }
+    if request.namespace.is_some() {
+        return Some(true);
+    }
+    // Likewise, individual namespaces may be allowed despite a cluster-wide denial.
+    let resources = timeout_at(deadline, cluster.resources()).await.ok()?.ok()?;
+    let is_requested = |found: &&Resource| found.is(request.group, request.resource);
+    Some(!resources.iter().find(is_requested)?.namespaced)
 }
 
 /// Returns `None` if a review fails.

@@ -343,12 +343,14 @@ async fn kind_that_runners_create_in_an_existing_namespace_must_be_listed() {
         ("create:configmaps@ns-0", false),
         ("create:configmaps@mine", true),
         ("create:*@ns-0", true),
+        ("create:*", false),
     ] {
         let test = TestCluster::start_plain().await;
         let objects = set_up(&test, &[secret()]).await.with_loads(LoadObjects {
             is_partial: true,
             is_deletion_requested: true,
             runner_grants: vec![grant.parse().unwrap()],
+            unreported_group_count: 1,
             ..LoadObjects::default()
         });
         let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;

@@ -20,7 +20,7 @@ pub(super) const BACKOFF: Backoff =
 pub(super) const MATCH_ALL: &str = "!kperf-host.io/nobodys";
 
 /// Runs a task for each item, up to [`CONCURRENCY`] at a time. Returns the results in the order of completion.
-pub(super) async fn map_concurrently<T, F>(items: Vec<T>, task: impl Fn(T) -> F) -> Vec<F::Output>
+pub(crate) async fn map_concurrently<T, F>(items: Vec<T>, task: impl Fn(T) -> F) -> Vec<F::Output>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -80,7 +80,7 @@ pub(super) async fn with_deadline<T>(
 }
 
 /// Returns all resources in which a run without a record may have objects, including custom resources.
-pub(super) async fn deletable_resources(
+pub(crate) async fn deletable_resources(
     cluster: &Cluster,
     deadline: Instant,
 ) -> Result<Vec<Resource>, ApiFailure> {
