@@ -3,6 +3,8 @@
 //! A seeded pod is as large as a small real one (about 3 KB of JSON). It has labels, environment, probes, a projected
 //! token volume, tolerations, conditions and container status, but no managedFields.
 
+use std::sync::LazyLock;
+
 use serde_json::{Value, json};
 
 use crate::{
@@ -12,6 +14,11 @@ use crate::{
 
 /// Free pod slots on each node, in addition to the seeded pods. This is the kubelet's default `maxPods`.
 const MAX_PODS: u32 = 110;
+
+/// The fields that all seeded pods share.
+static POD: LazyLock<Value> = LazyLock::new(|| {
+    serde_json::from_slice(include_bytes!("initial_objects/pod.json")).unwrap_or_default()
+});
 
 pub(crate) fn seed(store: &Store, seed: &Seed) {
     let now = now_rfc3339();
@@ -193,48 +200,11 @@ fn node(i: u32, seed: &Seed, version: Version, now: &str) -> Value {
 }
 
 fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> Value {
-    let mut value = json!({
-        "metadata": {
-            "name": format!("pod-{i}"),
-            "labels": {"app": "sim", "app.kubernetes.io/name": "sim", "app.kubernetes.io/instance": namespace, "index": i.to_string()},
-            "annotations": {"kubernetes.io/config.source": "api", "sim/description": "a pod of the simulator, running nothing"},
-        },
-        "spec": {
-            "containers": [{
-                "name": "app",
-                "image": "registry.example/sim/app:1.0",
-                "imagePullPolicy": "IfNotPresent",
-                "args": ["--listen=:8080", "--log-level=info"],
-                "env": [
-                    {"name": "POD_NAME", "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.name"}}},
-                    {"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}}},
-                    {"name": "MODE", "value": "simulated"},
-                ],
-                "ports": [{"containerPort": 8080, "name": "http", "protocol": "TCP"}],
-                "livenessProbe": {"failureThreshold": 3, "httpGet": {"path": "/healthz", "port": "http", "scheme": "HTTP"}, "periodSeconds": 10, "successThreshold": 1, "timeoutSeconds": 1},
-                "readinessProbe": {"failureThreshold": 3, "httpGet": {"path": "/readyz", "port": "http", "scheme": "HTTP"}, "periodSeconds": 10, "successThreshold": 1, "timeoutSeconds": 1},
-                "resources": {"limits": {"cpu": "500m", "memory": "256Mi"}, "requests": {"cpu": "100m", "memory": "128Mi"}},
-                "terminationMessagePath": "/dev/termination-log",
-                "terminationMessagePolicy": "File",
-                "volumeMounts": [{"mountPath": "/var/run/secrets/kubernetes.io/serviceaccount", "name": "kube-api-access", "readOnly": true}],
-            }],
-            "volumes": [{
-                "name": "kube-api-access",
-                "projected": {
-                    "defaultMode": 420,
-                    "sources": [
-                        {"serviceAccountToken": {"expirationSeconds": 3607, "path": "token"}},
-                        {"configMap": {"items": [{"key": "ca.crt", "path": "ca.crt"}], "name": "kube-root-ca.crt"}},
-                        {"downwardAPI": {"items": [{"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}]}},
-                    ],
-                },
-            }],
-            "tolerations": [
-                {"effect": "NoExecute", "key": "node.kubernetes.io/not-ready", "operator": "Exists", "tolerationSeconds": 300},
-                {"effect": "NoExecute", "key": "node.kubernetes.io/unreachable", "operator": "Exists", "tolerationSeconds": 300},
-            ],
-        },
-    });
+    let mut value = POD.clone();
+    let metadata = &mut value["metadata"];
+    metadata["name"] = format!("pod-{i}").into();
+    metadata["labels"]["app.kubernetes.io/instance"] = namespace.into();
+    metadata["labels"]["index"] = i.to_string().into();
     if nodes > 0 {
         let node = i % nodes;
         controllers::bind(&mut value, &format!("node-{node}"), now);
@@ -247,4 +217,19 @@ fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> 
 /// The n-th IP address of the pod network.
 pub(crate) fn pod_ip(n: u32) -> String {
     format!("10.{}.{}.{}", 64 + n / 65_536 % 64, n / 256 % 256, n % 256)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seeded_pod_has_the_shared_fields_and_its_own_name() {
+        let pod = pod("ns-0", 0, 7, 2, "2025-01-01T00:00:00Z");
+        assert_eq!(pod["metadata"]["name"], "pod-7");
+        let labels = json!({"app": "sim", "app.kubernetes.io/name": "sim", "app.kubernetes.io/instance": "ns-0", "index": "7"});
+        assert_eq!(pod["metadata"]["labels"], labels);
+        assert_eq!(pod["spec"]["nodeName"], "node-1");
+        assert_eq!(pod["status"]["containerStatuses"][0]["name"], "app");
+    }
 }
