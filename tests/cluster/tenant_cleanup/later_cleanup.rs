@@ -155,8 +155,8 @@ fn command_of_a_forced_exit_covers_permissions_gained_during_the_run() {
     assert_eq!(node_count(), 0, "{stderr}");
 }
 
-/// Returns a profile in which a third-party plugin creates a ConfigMap in the second namespace. Only the grant of the user
-/// tells the launcher of runners what such a plugin may create.
+/// Returns a profile in which a third-party plugin creates a ConfigMap in the second namespace. The launcher can derive
+/// the collections of such a plugin only from the user's grants.
 fn plugin_load() -> String {
     let create = json!({
         "method": "POST", "path": "/api/v1/namespaces/second/configmaps",
