@@ -20,8 +20,9 @@ use crate::access::{
 };
 use crate::api::{Cluster, Resource};
 
-/// Time limit for the reviews of all grants.
-const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for the reviews of all grants, including their retries. A grant without a review counts as allowed, so the
+/// limit must be long enough for a server that throttles the user.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Session {
     /// Call this before the runners start. Runners lack the user's permissions if they have a service account, or
@@ -42,18 +43,22 @@ impl Session {
             if grant.namespace().is_some()
                 && creation(grant).is_some_and(|request| has_wildcard(&request))
             {
-                self.delegate_covered_kinds(grant, has_user_permissions)
+                self.delegate_covered_kinds(grant, has_user_permissions, deadline)
                     .await;
             }
         }
     }
 
     /// Until the runners have reported, they may have objects of any kind that the wildcard and their permissions allow.
-    async fn delegate_covered_kinds(&self, wildcard: &Grant, has_user_permissions: bool) {
-        let deadline = Instant::now() + REVIEW_TIMEOUT;
+    async fn delegate_covered_kinds(
+        &self,
+        wildcard: &Grant,
+        has_user_permissions: bool,
+        deadline: Instant,
+    ) {
         let Ok(resources) = deletable_resources(&self.cluster, deadline).await else {
-            let everywhere = Location::namespace(WHOLE_CLUSTER);
-            return self.gate.cleanup_scope().delegate(&everywhere);
+            // Only a search of the whole cluster requires kinds that it cannot name.
+            return self.delegate_runner_grant(wildcard.clone().in_all_namespaces());
         };
         let covered = resources
             .iter()

@@ -14,6 +14,10 @@ pub(crate) enum ProxyAction {
     Forbid,
     /// Like [`Self::Forbid`], with a custom message.
     ForbidWith(&'static str),
+    /// Responds with 429, and this many seconds in `Retry-After`.
+    Throttle(u32),
+    /// Answers an access review, which the simulator does not serve, with a denial.
+    DenyAccess,
     /// Closes the connection without forwarding the request.
     DropConnection,
     /// Forwards the request, and holds the response until the receiver of the channel releases it.
@@ -71,6 +75,14 @@ async fn serve(
     let hold = match rule(method_and_path) {
         ProxyAction::Forbid => return forbid(&mut client, "forbidden by the test proxy").await,
         ProxyAction::ForbidWith(message) => return forbid(&mut client, message).await,
+        ProxyAction::Throttle(seconds) => {
+            let head = format!("429 Too Many Requests\r\nretry-after: {seconds}");
+            return respond(&mut client, &head, r#"{"kind":"Status","code":429}"#).await;
+        }
+        ProxyAction::DenyAccess => {
+            let review = r#"{"kind":"SelfSubjectAccessReview","status":{"allowed":false}}"#;
+            return respond(&mut client, "201 Created", review).await;
+        }
         ProxyAction::DropConnection => return Ok(()),
         ProxyAction::Forward => None,
         ProxyAction::HoldResponse(hold) => Some(hold),
@@ -93,8 +105,13 @@ async fn serve(
 async fn forbid(client: &mut TcpStream, message: &str) -> std::io::Result<()> {
     let body =
         format!(r#"{{"kind":"Status","reason":"Forbidden","message":"{message}","code":403}}"#);
+    respond(client, "403 Forbidden", &body).await
+}
+
+/// `head` is the status, optionally followed by headers.
+async fn respond(client: &mut TcpStream, head: &str, body: &str) -> std::io::Result<()> {
     let response = format!(
-        "HTTP/1.1 403 Forbidden\r\ncontent-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
+        "HTTP/1.1 {head}\r\ncontent-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
         body.len()
     );
     client.write_all(response.as_bytes()).await

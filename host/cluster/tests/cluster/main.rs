@@ -20,4 +20,5 @@ mod namespace_ownership;
 mod nodepool;
 mod object_tracking;
 mod run_listing;
+mod runner_grants;
 mod stall_diagnosis;
