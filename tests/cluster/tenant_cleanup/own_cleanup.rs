@@ -199,6 +199,40 @@ fn unlistable_namespace_affects_only_its_own_objects() {
     assert_eq!(run_ids(client, "second"), BTreeSet::new());
 }
 
+#[test]
+#[ignore = "needs a control plane"]
+fn unlistable_kind_in_the_existing_namespace_of_the_setup_fails_the_cleanup() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}]);
+    bind_tenant(client, RBAC, "ClusterRole", &rules);
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
+    admit_tenant(client, &tenant, "first");
+    let kperf = kperf!();
+    let setup = "{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: own}}}";
+
+    for flags in ["", "--runners=1 --local"] {
+        for (kind, code) in [("ConfigMap", 0), ("Secret", 7)] {
+            let manifest =
+                format!("{{apiVersion: v1, kind: {kind}, metadata: {{generateName: load-}}}}");
+            let request = format!("{{request: {{verb: create, manifest: {manifest}}}}}");
+            let specs = format!("[{{total: 2, requests: [{request}]}}]");
+            kperf.write(
+                "test.yaml",
+                &format!("{{version: 1, setup: [{setup}], specs: {specs}}}"),
+            );
+            let command = format!(
+                "run test.yaml --yes --cleanup --namespace=first --kubeconfig={} {flags}",
+                kubeconfig.display()
+            );
+            let output = kperf.run(&command.split_whitespace().collect::<Vec<_>>());
+            assert_eq!(output.code, Some(code), "{kind} {flags}\n{}", output.text());
+            assert_eq!(run_ids(client, "first"), BTreeSet::new(), "{kind} {flags}");
+        }
+    }
+}
+
 fn allow_impersonation(admin: &Client) {
     let rules =
         json!([{"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["impersonate"]}]);

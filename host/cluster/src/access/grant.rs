@@ -197,11 +197,6 @@ impl Grant {
         self.namespace() == Some(RUN_SCOPE)
     }
 
-    pub(crate) fn in_all_namespaces(mut self) -> Self {
-        self.namespace = None;
-        self
-    }
-
     /// Replaces the scope `_run` with a namespace. Other grants stay unchanged.
     #[must_use]
     pub fn with_run_namespace(mut self, namespace: &str) -> Self {

@@ -170,6 +170,8 @@ pub struct LoadObjects {
     /// The grants that count as used only if a report is missing: a grant that the runners can use but the user cannot, and
     /// a grant for each kind that a wildcard covers.
     pub delegated_runner_grants: Vec<Grant>,
+    /// The wildcard grants whose kinds could not be discovered before the runners started.
+    pub unexpanded_runner_grants: Vec<Grant>,
     /// The creations that runners have reported without a namespace, because the objects have none or too many.
     pub unlocated_runner_grants: Vec<Grant>,
     /// Number of runner groups of which a report is missing.
@@ -234,6 +236,15 @@ impl LoadObjects {
             let creation = grant.narrowed_to_creation(&resource.group, &resource.plural);
             creation.is_some() && grant.namespace().is_none()
         })
+    }
+
+    /// Returns whether a runner without a report may have used an unexpanded wildcard for this collection.
+    pub(crate) fn has_unexpanded_grant(&self, resource: &Resource, namespace: &str) -> bool {
+        self.unreported_group_count > 0
+            && self.unexpanded_runner_grants.iter().any(|grant| {
+                let creation = grant.narrowed_to_creation(&resource.group, &resource.plural);
+                creation.is_some() && grant.namespace() == Some(namespace)
+            })
     }
 
     /// Returns the namespaces in which this process or a runner creates objects. Empty stands for the whole cluster.

@@ -212,26 +212,28 @@ impl RunObjects {
         (!namespaces.contains("")).then_some(namespaces)
     }
 
-    /// Returns the namespaces in which the loads create the kind, apart from the namespaces that the cleanup empties anyway.
+    /// Returns the namespaces in which the loads create the kind, apart from those that the run has created.
     pub(crate) fn load_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
-        let is_emptied =
-            |name| self.created_namespace(name) || self.existing_namespaces.contains(name);
         (self.loads.namespaces())
             .filter(|name| {
-                resource.namespaced && !is_emptied(name) && self.loads.covers(resource, name)
+                resource.namespaced
+                    && !self.created_namespace(name)
+                    && self.loads.covers(resource, name)
             })
             .map(str::to_owned)
             .collect()
     }
 
-    /// Returns whether the requests of runners name this kind, in namespaces that the cleanup does not empty.
+    /// Returns whether the requests of runners name this kind, outside the namespaces that the run has created.
     pub(crate) fn is_created_by_runners(&self, resource: &Resource) -> bool {
         let namespaces = self.load_namespaces(resource);
         let grants = self.loads.runner_grants.iter();
         let mut requests = grants
             .filter(|grant| !grant.is_run_scoped())
             .flat_map(Grant::requests);
+        let has_unexpanded_grant = |name: &String| self.loads.has_unexpanded_grant(resource, name);
         self.loads.needs_cluster_search(resource)
+            || namespaces.iter().any(has_unexpanded_grant)
             || requests.any(|request| {
                 resource.is(request.group, request.resource)
                     && request

@@ -20,9 +20,11 @@ use crate::access::{
 };
 use crate::api::{Cluster, Resource};
 
-/// Time limit for the reviews of all grants, including their retries. A grant without a review counts as allowed, so the
-/// limit must be long enough for a server that throttles the user.
+/// Time limit for the reviews of all grants, and again for the kinds of each wildcard. A grant without a review counts as
+/// allowed, so the limit must be long enough for a server that throttles the user.
 const REVIEW_TIMEOUT: Duration = Duration::from_secs(30);
+/// Shorter, because the process may be killed soon after a signal.
+const REVIEW_TIMEOUT_BEFORE_CLEANUP: Duration = Duration::from_secs(5);
 
 impl Session {
     /// Call this before the runners start. Runners lack the user's permissions if they have a service account, or
@@ -43,22 +45,21 @@ impl Session {
             if grant.namespace().is_some()
                 && creation(grant).is_some_and(|request| has_wildcard(&request))
             {
-                self.delegate_covered_kinds(grant, has_user_permissions, deadline)
+                self.delegate_covered_kinds(grant, has_user_permissions)
                     .await;
             }
         }
     }
 
     /// Until the runners have reported, they may have objects of any kind that the wildcard and their permissions allow.
-    async fn delegate_covered_kinds(
-        &self,
-        wildcard: &Grant,
-        has_user_permissions: bool,
-        deadline: Instant,
-    ) {
+    async fn delegate_covered_kinds(&self, wildcard: &Grant, has_user_permissions: bool) {
+        let deadline = Instant::now() + REVIEW_TIMEOUT;
         let Ok(resources) = deletable_resources(&self.cluster, deadline).await else {
-            // Only a search of the whole cluster requires kinds that it cannot name.
-            return self.delegate_runner_grant(wildcard.clone().in_all_namespaces());
+            // A later cleanup requires kinds that it cannot name only if it searches the whole cluster.
+            let everywhere = Location::namespace(WHOLE_CLUSTER);
+            self.gate.cleanup_scope().delegate(&everywhere);
+            let mut objects = self.gate.load_objects();
+            return objects.unexpanded_runner_grants.push(wildcard.clone());
         };
         let covered = resources
             .iter()
@@ -109,7 +110,7 @@ impl Session {
     /// Call this before the cleanup if a report is missing. The runners may have used the permissions of another user, or
     /// one that the user has gained during the run.
     pub async fn review_denied_runner_grants(&self) {
-        let deadline = Instant::now() + REVIEW_TIMEOUT;
+        let deadline = Instant::now() + REVIEW_TIMEOUT_BEFORE_CLEANUP;
         let delegated = mem::take(&mut self.gate.load_objects().delegated_runner_grants);
         for grant in delegated {
             self.record_runner_grant(grant, false);

@@ -1,6 +1,9 @@
 //! What the cleanup requires if the report of a runner with a wildcard grant is missing.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 use kperf_cluster::{
     access::load_objects::LoadObjects, api::Cluster, session::cleanup::CleanupReport,
@@ -13,11 +16,12 @@ use crate::{
     harness::{TestCluster, session_on},
 };
 
-/// Starts runners via `at_start`, and then cleans up without the permission to list ConfigMaps.
+/// Starts runners via `at_start`, and then cleans up without the permission to list `forbidden`.
 async fn clean_up_after_runners(
     test: &TestCluster,
     at_start: &Cluster,
     has_all_reports: bool,
+    forbidden: &'static str,
 ) -> CleanupReport {
     let session = session_on(at_start, "r1", "", StopSignal::new());
     let grants = ["create:*@ns-0".parse().unwrap()];
@@ -32,7 +36,7 @@ async fn clean_up_after_runners(
         ..session.gate().load_objects().clone()
     };
     let objects = session.objects().with_loads(loads);
-    let at_end = via_proxy(test, |request| match request.contains("/configmaps") {
+    let at_end = via_proxy(test, move |request| match request.contains(forbidden) {
         true => ProxyAction::Forbid,
         false => ProxyAction::Forward,
     })
@@ -41,29 +45,39 @@ async fn clean_up_after_runners(
 }
 
 #[tokio::test]
-async fn every_kind_is_required_if_the_discovery_has_failed() {
-    for has_all_reports in [false, true] {
+async fn covered_kinds_are_required_if_the_discovery_has_failed() {
+    let check = async |has_all_reports, forbidden, is_complete| {
         let test = TestCluster::start_plain().await;
         let at_start = via_proxy(&test, |_| ProxyAction::DropConnection).await;
-        let report = clean_up_after_runners(&test, &at_start, has_all_reports).await;
-        assert_eq!(report.is_complete(), has_all_reports, "{report:?}");
-    }
+        let report = clean_up_after_runners(&test, &at_start, has_all_reports, forbidden).await;
+        assert_eq!(report.is_complete(), is_complete, "{forbidden}: {report:?}");
+    };
+    tokio::join!(
+        check(false, "/configmaps", false),
+        check(true, "/configmaps", true),
+        check(false, "/nodes", true),
+        check(false, "/api/v1/configmaps", true),
+    );
 }
 
 #[tokio::test]
 async fn denied_kind_is_not_required_after_a_throttled_discovery() {
     let test = TestCluster::start_plain().await;
     let is_throttled = AtomicBool::new(true);
+    let is_reviewed = Arc::new(AtomicBool::new(false));
+    let is_reviewed_by_proxy = Arc::clone(&is_reviewed);
     let at_start = via_proxy(&test, move |request| {
         if is_throttled.swap(false, Ordering::Relaxed) {
             ProxyAction::Throttle(6)
         } else if request.contains("/selfsubjectaccessreviews") {
+            is_reviewed_by_proxy.store(true, Ordering::Relaxed);
             ProxyAction::DenyAccess
         } else {
             ProxyAction::Forward
         }
     })
     .await;
-    let report = clean_up_after_runners(&test, &at_start, false).await;
+    let report = clean_up_after_runners(&test, &at_start, false, "/configmaps").await;
+    assert!(is_reviewed.load(Ordering::Relaxed));
     assert!(report.is_complete(), "{report:?}");
 }
