@@ -55,7 +55,7 @@ impl Session {
     async fn delegate_covered_kinds(&self, wildcard: &Grant, has_user_permissions: bool) {
         let deadline = Instant::now() + REVIEW_TIMEOUT;
         let Ok(resources) = deletable_resources(&self.cluster, deadline).await else {
-            // A later cleanup requires kinds that it cannot name only if it searches the whole cluster.
+            // The printed command cannot name the kinds with `--collection`, so it must search the whole cluster.
             let everywhere = Location::namespace(WHOLE_CLUSTER);
             self.gate.cleanup_scope().delegate(&everywhere);
             let mut objects = self.gate.load_objects();

@@ -16,7 +16,7 @@ pub(crate) enum ProxyAction {
     ForbidWith(&'static str),
     /// Responds with 429, and this many seconds in `Retry-After`.
     Throttle(u32),
-    /// Answers an access review, which the simulator does not serve, with a denial.
+    /// Responds to an access review with a denial. The simulator does not serve access reviews.
     DenyAccess,
     /// Closes the connection without forwarding the request.
     DropConnection,

@@ -16,7 +16,7 @@ use crate::{
     harness::{TestCluster, session_on},
 };
 
-/// Starts runners via `at_start`, and then cleans up without the permission to list `forbidden`.
+/// Records a wildcard grant via `at_start`. Then cleans up while the paths that contain `forbidden` get a 403.
 async fn clean_up_after_runners(
     test: &TestCluster,
     at_start: &Cluster,
