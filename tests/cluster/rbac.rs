@@ -101,7 +101,7 @@ impl<'a> User<'a> {
         self.cli().run(args).assert_exit_code(0)
     }
 
-    /// Runs a search or an incident, whose result depends on the machine's speed. The audit log shows that it ran.
+    /// Runs a command whose result depends on the machine's speed, such as a search. The audit log shows that it ran.
     #[track_caller]
     fn run_to_any_result(&self, args: &str) {
         let output = self.start(args).wait();

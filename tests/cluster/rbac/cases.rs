@@ -59,7 +59,7 @@ pub(super) fn requests(user: &User<'_>) {
     run_load(user, "run nine.yaml --cleanup");
     run_load(user, "run examples/audit-logs/trace.txt");
     let watch = "--set version=v1 --set resource=pods --set watchers=1 --duration 1s";
-    user.run(&format!("run --plugin watch {watch}"));
+    user.run_to_any_result(&format!("run --plugin watch {watch}"));
 
     let replacements = [("duration: 10", "total: 5")];
     write_example(user, "search/lists.yaml", "lists.yaml", &replacements);
