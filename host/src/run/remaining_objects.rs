@@ -127,8 +127,13 @@ fn runners_may_leave_objects(objects: &LoadObjects) -> bool {
         })
 }
 
-/// Reports the collections in which a runner has created objects, for the launcher's cleanup.
+/// Reports the collections in which a runner has created objects, for the launcher's cleanup. A sample without labels
+/// confirms that the list is complete.
 fn add_collections(objects: &LoadObjects, report: &mut Report) {
+    if !objects.is_partial {
+        let total = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
+        report.metrics.push(total);
+    }
     for (resource, (_, namespaces)) in &objects.labelled {
         for namespace in namespaces {
             let mut metric = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
@@ -151,25 +156,32 @@ pub fn record_group_collections(session: &Session, report: &Report, has_all_repo
     session.add_runner_reports(used, has_all_reports && is_complete);
 }
 
-/// Returns a grant for each collection in a group's report, and whether these cover all objects that the report counts.
+/// Returns a grant for each collection in a group's report, and whether these cover all objects of its runners.
 fn reported_collections(report: &Report) -> (Vec<Grant>, bool) {
-    let (mut used, mut is_complete) = (Vec::new(), true);
-    for found in &report.metrics {
-        if found.name == metric::COLLECTION_RUNNERS.as_str()
-            && let Some(resource) = found.labels.get("resource")
-        {
-            let grant = match found.labels.get("namespace") {
-                Some(namespace) => format!("create:{resource}@{namespace}"),
-                None => format!("create:{resource}"),
-            };
-            match grant.parse() {
-                Ok(grant) => used.push(grant),
-                Err(_) => is_complete = false,
+    let (mut used, mut confirming_runners, mut is_complete) = (Vec::new(), 0.0, true);
+    let samples = report.metrics.iter();
+    for sample in samples.filter(|sample| sample.name == metric::COLLECTION_RUNNERS.as_str()) {
+        let grant = match (
+            sample.labels.get("resource"),
+            sample.labels.get("namespace"),
+        ) {
+            (Some(resource), Some(namespace)) => format!("create:{resource}@{namespace}"),
+            (Some(resource), None) => format!("create:{resource}"),
+            (None, _) => {
+                confirming_runners = sample.value;
+                continue;
             }
+        };
+        match grant.parse() {
+            Ok(grant) => used.push(grant),
+            Err(_) => is_complete = false,
         }
     }
-    // The runners of an earlier build count their objects, but name no collections.
-    is_complete &= !used.is_empty() || report.metric(metric::OBJECTS_CREATED).is_none();
+    // The runners of an earlier build name no collections.
+    is_complete &= report.metric(metric::RUNNERS) == Some(confirming_runners);
+    // The merge drops metrics beyond its limit.
+    let mut findings = report.findings.iter();
+    is_complete &= findings.all(|finding| finding.code != code::MERGE_METRICS);
     (used, is_complete)
 }
 
@@ -335,22 +347,41 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn report_is_incomplete_if_it_counts_objects_without_their_collections() {
+    /// Returns the report of a group in which one runner has reported these objects.
+    fn group_report(objects: &LoadObjects, runners: f64) -> Report {
         let mut report = Report::default();
-        assert_eq!(reported_collections(&report), (Vec::new(), true));
+        add_collections(objects, &mut report);
+        let runners = Metric::new(metric::RUNNERS, runners, "count");
+        report.metrics.push(runners);
+        report
+    }
+
+    #[test]
+    fn collections_are_complete_only_if_every_runner_confirms_them() {
+        let mut objects = LoadObjects::default();
+        let collections =
+            |objects: &LoadObjects, runners| reported_collections(&group_report(objects, runners));
+        assert_eq!(collections(&objects, 1.0), (Vec::new(), true));
+        assert_eq!(collections(&objects, 2.0), (Vec::new(), false));
 
         let path = "/api/v1/namespaces/team-1/configmaps";
         let Effect::Create(collection) = Effect::from_request("POST", path) else {
             panic!("{path} is a collection");
         };
-        let mut objects = LoadObjects::default();
         objects.add_labelled(&collection, true);
-        add_created("", &objects, Subject::Runner, &mut report);
-        assert_eq!(reported_collections(&report), (Vec::new(), false));
+        let grants = vec!["create:configmaps@team-1".parse().unwrap()];
+        assert_eq!(collections(&objects, 1.0), (grants.clone(), true));
+        assert_eq!(collections(&objects, 2.0), (grants.clone(), false));
 
-        add_collections(&objects, &mut report);
-        let grant = "create:configmaps@team-1".parse().unwrap();
-        assert_eq!(reported_collections(&report), (vec![grant], true));
+        objects.is_partial = true;
+        assert_eq!(collections(&objects, 1.0), (grants, false));
+    }
+
+    #[test]
+    fn collections_are_incomplete_if_the_merge_has_dropped_metrics() {
+        let mut report = group_report(&LoadObjects::default(), 1.0);
+        let finding = Finding::info(code::MERGE_METRICS, "metrics were dropped");
+        report.findings.push(finding);
+        assert_eq!(reported_collections(&report), (Vec::new(), false));
     }
 }

@@ -204,7 +204,8 @@ fn unlistable_namespace_affects_only_its_own_objects() {
 fn unlistable_kind_in_the_existing_namespace_of_the_setup_fails_the_cleanup() {
     let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let client = plane.client().unwrap();
-    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}]);
+    let rules =
+        json!([{"apiGroups": [""], "resources": ["configmaps", "secrets"], "verbs": ["create"]}]);
     bind_tenant(client, RBAC, "ClusterRole", &rules);
     let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
     let tenant = Client::from_kubeconfig(&kubeconfig).unwrap();
@@ -212,7 +213,12 @@ fn unlistable_kind_in_the_existing_namespace_of_the_setup_fails_the_cleanup() {
     let kperf = kperf!();
     let setup = "{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: own}}}";
 
-    for flags in ["", "--runners=1 --local"] {
+    for flags in [
+        "",
+        "--runners=1 --local",
+        // Unused grants must not matter.
+        "--runners=2 --local --grant=create:secrets@first --grant=create:configmaps@default",
+    ] {
         for (kind, code) in [("ConfigMap", 0), ("Secret", 7)] {
             let manifest =
                 format!("{{apiVersion: v1, kind: {kind}, metadata: {{generateName: load-}}}}");

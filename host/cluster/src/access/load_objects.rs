@@ -172,8 +172,8 @@ pub struct LoadObjects {
     pub delegated_runner_grants: Vec<Grant>,
     /// The wildcard grants whose kinds could not be discovered before the runners started.
     pub unexpanded_runner_grants: Vec<Grant>,
-    /// The creations that runners have reported without a namespace, because the objects have none or too many.
-    pub unlocated_runner_grants: Vec<Grant>,
+    /// A grant for each collection that runners have reported. It has no namespace if the objects have none or too many.
+    pub reported_runner_grants: Vec<Grant>,
     /// Number of runner groups of which a report is missing.
     pub unreported_group_count: u32,
     /// Whether the objects are deleted at the end of the run.
@@ -207,6 +207,15 @@ impl LoadObjects {
 
     /// Returns whether a load may have created a labelled object in this collection.
     pub(crate) fn covers(&self, resource: &Resource, namespace: &str) -> bool {
+        self.covers_with(&self.runner_grants, resource, namespace)
+    }
+
+    /// Like [`Self::covers`], but ignores the grants that the runners' reports show to be unused.
+    pub(crate) fn has_used(&self, resource: &Resource, namespace: &str) -> bool {
+        self.covers_with(self.used_runner_grants(), resource, namespace)
+    }
+
+    fn covers_with(&self, grants: &[Grant], resource: &Resource, namespace: &str) -> bool {
         let recorded = self.labelled.get(&resource.to_string());
         let creation = Request {
             verb: Verb::Create,
@@ -217,22 +226,23 @@ impl LoadObjects {
             name: Some(""),
         };
         self.labelled.len() >= MAX_RESOURCES
-            || self
-                .runner_grants
-                .iter()
-                .any(|grant| grant.covers(&creation))
+            || grants.iter().any(|grant| grant.covers(&creation))
             || recorded.is_some_and(|(_, namespaces)| {
                 namespaces.contains("") || namespaces.contains(namespace)
             })
     }
 
+    /// Returns the grants by which runners may have created objects. While a report is missing, these are all of them.
+    fn used_runner_grants(&self) -> &[Grant] {
+        match self.unreported_group_count {
+            0 => &self.reported_runner_grants,
+            _ => &self.runner_grants,
+        }
+    }
+
     /// Returns whether runners may have objects of this resource that only a cluster-wide search can find.
     pub(crate) fn needs_cluster_search(&self, resource: &Resource) -> bool {
-        let grants = match self.unreported_group_count {
-            0 => &self.unlocated_runner_grants,
-            _ => &self.runner_grants,
-        };
-        grants.iter().any(|grant| {
+        self.used_runner_grants().iter().any(|grant| {
             let creation = grant.narrowed_to_creation(&resource.group, &resource.plural);
             creation.is_some() && grant.namespace().is_none()
         })

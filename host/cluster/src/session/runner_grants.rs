@@ -91,11 +91,8 @@ impl Session {
     /// Call this once the runners have finished. `used` has a grant for each collection that their reports name.
     pub fn add_runner_reports(&self, used: Vec<Grant>, has_all_reports: bool) {
         for grant in used {
-            if grant.namespace().is_none() {
-                let mut objects = self.gate.load_objects();
-                objects.unlocated_runner_grants.push(grant.clone());
-            }
-            self.record_runner_grant(grant, false);
+            self.record_runner_grant(grant.clone(), false);
+            self.gate.load_objects().reported_runner_grants.push(grant);
         }
         if has_all_reports {
             let mut objects = self.gate.load_objects();

@@ -111,6 +111,10 @@ impl Cleaner {
             loads.is_partial && !(target.is_speculative && loads.covers(resource, ""))
         });
         let named_count = target.labelled_in.len() - usize::from(target.labelled_in.contains(""));
+        let is_unused = |namespace: &str| {
+            let recorded = self.recorded.as_ref();
+            recorded.is_some_and(|run| !run.loads().has_used(resource, namespace))
+        };
         for namespace in &target.labelled_in {
             match self.list_labelled(resource, namespace).await {
                 Err(failure)
@@ -123,6 +127,11 @@ impl Cleaner {
                         listing.denial = Some(failure);
                     }
                 }
+                // The runners had a grant for this collection, but have not used it.
+                Err(failure)
+                    if failure.code == Code::Forbidden
+                        && !namespace.is_empty()
+                        && is_unused(namespace) => {}
                 // The objects in the other namespaces can still be deleted.
                 Err(failure)
                     if failure.code == Code::Forbidden
