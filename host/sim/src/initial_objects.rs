@@ -15,6 +15,11 @@ use crate::{
 /// Free pod slots on each node, in addition to the seeded pods. This is the kubelet's default `maxPods`.
 const MAX_PODS: u32 = 110;
 
+/// The fields that all seeded nodes share.
+static NODE: LazyLock<Value> = LazyLock::new(|| {
+    serde_json::from_slice(include_bytes!("initial_objects/node.json")).unwrap_or_default()
+});
+
 /// The fields that all seeded pods share.
 static POD: LazyLock<Value> = LazyLock::new(|| {
     serde_json::from_slice(include_bytes!("initial_objects/pod.json")).unwrap_or_default()
@@ -165,38 +170,23 @@ fn node(i: u32, seed: &Seed, version: Version, now: &str) -> Value {
     // Capacity scales with the number of seeded pods, so that benchmarks can schedule pods even with few nodes.
     let seeded = (seed.pods * seed.namespaces).div_ceil(seed.nodes.max(1));
     let scale = 1 + seeded / MAX_PODS;
-    let resources = json!({
-        "cpu": (32 * scale).to_string(), "ephemeral-storage": "100Gi", "hugepages-1Gi": "0", "hugepages-2Mi": "0",
-        "memory": format!("{}Gi", 256 * scale), "pods": (seeded + MAX_PODS).to_string(),
-    });
-    json!({
-        "metadata": {
-            "name": name,
-            "annotations": {"kwok.x-k8s.io/node": "fake", "node.alpha.kubernetes.io/ttl": "0"},
-            "labels": {
-                "app": "sim",
-                "beta.kubernetes.io/arch": "amd64",
-                "beta.kubernetes.io/os": "linux",
-                "kubernetes.io/arch": "amd64",
-                "kubernetes.io/hostname": name,
-                "kubernetes.io/os": "linux",
-                "kubernetes.io/role": "agent",
-                "node-role.kubernetes.io/agent": "",
-                "node-role.kubernetes.io/worker": "",
-                "type": "kwok",
-            },
-        },
-        "spec": {"podCIDR": format!("10.{}.{}.0/24", 128 + i / 256 % 128, i % 256), "podCIDRs": [format!("10.{}.{}.0/24", 128 + i / 256 % 128, i % 256)], "providerID": format!("kwok://{name}")},
-        "status": {
-            "addresses": [{"address": node_ip(i), "type": "InternalIP"}, {"address": name, "type": "Hostname"}],
-            "allocatable": resources,
-            "capacity": resources,
-            "conditions": node_conditions(now),
-            "daemonEndpoints": {"kubeletEndpoint": {"Port": 10247}},
-            "nodeInfo": node_info(version),
-            "phase": "Running",
-        },
-    })
+    let cidr = format!("10.{}.{}.0/24", 128 + i / 256 % 128, i % 256);
+
+    let mut value = NODE.clone();
+    value["metadata"]["name"] = name.as_str().into();
+    value["metadata"]["labels"]["kubernetes.io/hostname"] = name.as_str().into();
+    value["spec"] =
+        json!({"podCIDR": cidr, "podCIDRs": [cidr], "providerID": format!("kwok://{name}")});
+    let status = &mut value["status"];
+    status["addresses"] = json!([{"address": node_ip(i), "type": "InternalIP"}, {"address": name, "type": "Hostname"}]);
+    let capacity = &mut status["capacity"];
+    capacity["cpu"] = (32 * scale).to_string().into();
+    capacity["memory"] = format!("{}Gi", 256 * scale).into();
+    capacity["pods"] = (seeded + MAX_PODS).to_string().into();
+    status["allocatable"] = status["capacity"].clone();
+    status["conditions"] = node_conditions(now);
+    status["nodeInfo"] = node_info(version);
+    value
 }
 
 fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> Value {
@@ -222,6 +212,25 @@ pub(crate) fn pod_ip(n: u32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn seeded_node_has_the_shared_fields_and_its_own_name() {
+        let node = node(
+            3,
+            &Seed::default(),
+            Version::default(),
+            "2025-01-01T00:00:00Z",
+        );
+        let labels = &node["metadata"]["labels"];
+        assert_eq!(labels["kubernetes.io/hostname"], "node-3");
+        assert_eq!(labels["type"], "kwok");
+        assert_eq!(node["spec"]["podCIDR"], "10.128.3.0/24");
+        let resources = json!({
+            "cpu": "32", "ephemeral-storage": "100Gi", "hugepages-1Gi": "0", "hugepages-2Mi": "0", "memory": "256Gi", "pods": "210",
+        });
+        assert_eq!(node["status"]["capacity"], resources);
+        assert_eq!(node["status"]["allocatable"], resources);
+    }
 
     #[test]
     fn seeded_pod_has_the_shared_fields_and_its_own_name() {
