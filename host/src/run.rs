@@ -33,7 +33,9 @@ pub use self::{
     live_thresholds::{LiveThresholds, LoadFeed},
     observation::{Observation, count_work},
     period::{Opening, Period},
-    remaining_objects::{add_group_totals, record_group_collections},
+    remaining_objects::{
+        add_group_totals, record_group_collections, take_collection_confirmations,
+    },
     start::{Run, describe_plugins, environment, format_grants},
     stop::{StopReason, Timeout},
     threshold_evaluation::evaluate_thresholds,

@@ -84,6 +84,7 @@ impl Run {
     /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
+        confirm_collections(objects, report);
         if self.label_value().is_some() && run.parse::<RunId>().is_ok() {
             add_untracked(objects, Subject::Runner, report);
             add_collections(objects, report);
@@ -127,13 +128,8 @@ fn runners_may_leave_objects(objects: &LoadObjects) -> bool {
         })
 }
 
-/// Reports the collections in which a runner has created objects, for the launcher's cleanup. A sample without labels
-/// confirms that the list is complete.
+/// Reports the collections in which a runner has created objects, for the launcher's cleanup.
 fn add_collections(objects: &LoadObjects, report: &mut Report) {
-    if !objects.is_partial {
-        let total = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
-        report.metrics.push(total);
-    }
     for (resource, (_, namespaces)) in &objects.labelled {
         for namespace in namespaces {
             let mut metric = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
@@ -156,33 +152,44 @@ pub fn record_group_collections(session: &Session, report: &Report, has_all_repo
     session.add_runner_reports(used, has_all_reports && is_complete);
 }
 
-/// Returns a grant for each collection in a group's report, and whether these cover all objects of its runners.
+/// Returns a grant for each collection in a group's report, and whether all of them are valid.
 fn reported_collections(report: &Report) -> (Vec<Grant>, bool) {
-    let (mut used, mut confirming_runners, mut is_complete) = (Vec::new(), 0.0, true);
-    let samples = report.metrics.iter();
-    for sample in samples.filter(|sample| sample.name == metric::COLLECTION_RUNNERS.as_str()) {
-        let grant = match (
-            sample.labels.get("resource"),
-            sample.labels.get("namespace"),
-        ) {
-            (Some(resource), Some(namespace)) => format!("create:{resource}@{namespace}"),
-            (Some(resource), None) => format!("create:{resource}"),
-            (None, _) => {
-                confirming_runners = sample.value;
-                continue;
+    let (mut used, mut is_complete) = (Vec::new(), true);
+    for found in &report.metrics {
+        if found.name == metric::COLLECTION_RUNNERS.as_str()
+            && let Some(resource) = found.labels.get("resource")
+        {
+            let grant = match found.labels.get("namespace") {
+                Some(namespace) => format!("create:{resource}@{namespace}"),
+                None => format!("create:{resource}"),
+            };
+            match grant.parse() {
+                Ok(grant) => used.push(grant),
+                Err(_) => is_complete = false,
             }
-        };
-        match grant.parse() {
-            Ok(grant) => used.push(grant),
-            Err(_) => is_complete = false,
         }
     }
-    // The runners of an earlier build name no collections.
-    is_complete &= report.metric(metric::RUNNERS) == Some(confirming_runners);
-    // The merge drops metrics beyond its limit.
-    let mut findings = report.findings.iter();
-    is_complete &= findings.all(|finding| finding.code != code::MERGE_METRICS);
     (used, is_complete)
+}
+
+/// Confirms that a runner's report names all its collections. The runners of an earlier build name none.
+fn confirm_collections(objects: &LoadObjects, report: &mut Report) {
+    if !objects.is_partial {
+        let confirmation = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
+        report.metrics.push(confirmation);
+    }
+}
+
+/// Removes the runners' confirmations from a group's merged report. Returns whether it names all their collections.
+pub fn take_collection_confirmations(report: &mut Report) -> bool {
+    let is_confirmation = |found: &Metric| {
+        found.name == metric::COLLECTION_RUNNERS.as_str() && found.labels.is_empty()
+    };
+    let index = report.metrics.iter().position(is_confirmation);
+    let confirmations = index.map(|index| report.metrics.remove(index).value);
+    let mut findings = report.findings.iter();
+    let has_dropped_metrics = findings.any(|finding| finding.code == code::MERGE_METRICS);
+    confirmations == report.metric(metric::RUNNERS) && !has_dropped_metrics
 }
 
 /// Adds the sums of the runners' objects to the findings of a group's merged report.
@@ -347,41 +354,46 @@ mod tests {
 
     use super::*;
 
-    /// Returns the report of a group in which one runner has reported these objects.
-    fn group_report(objects: &LoadObjects, runners: f64) -> Report {
-        let mut report = Report::default();
-        add_collections(objects, &mut report);
-        let runners = Metric::new(metric::RUNNERS, runners, "count");
-        report.metrics.push(runners);
-        report
-    }
-
     #[test]
-    fn collections_are_complete_only_if_every_runner_confirms_them() {
-        let mut objects = LoadObjects::default();
-        let collections =
-            |objects: &LoadObjects, runners| reported_collections(&group_report(objects, runners));
-        assert_eq!(collections(&objects, 1.0), (Vec::new(), true));
-        assert_eq!(collections(&objects, 2.0), (Vec::new(), false));
-
+    fn reported_collections_become_grants() {
         let path = "/api/v1/namespaces/team-1/configmaps";
         let Effect::Create(collection) = Effect::from_request("POST", path) else {
             panic!("{path} is a collection");
         };
+        let (mut objects, mut report) = (LoadObjects::default(), Report::default());
         objects.add_labelled(&collection, true);
-        let grants = vec!["create:configmaps@team-1".parse().unwrap()];
-        assert_eq!(collections(&objects, 1.0), (grants.clone(), true));
-        assert_eq!(collections(&objects, 2.0), (grants.clone(), false));
-
-        objects.is_partial = true;
-        assert_eq!(collections(&objects, 1.0), (grants, false));
+        add_collections(&objects, &mut report);
+        let grant = "create:configmaps@team-1".parse().unwrap();
+        assert_eq!(reported_collections(&report), (vec![grant], true));
     }
 
     #[test]
-    fn collections_are_incomplete_if_the_merge_has_dropped_metrics() {
-        let mut report = group_report(&LoadObjects::default(), 1.0);
-        let finding = Finding::info(code::MERGE_METRICS, "metrics were dropped");
-        report.findings.push(finding);
-        assert_eq!(reported_collections(&report), (Vec::new(), false));
+    fn collections_are_complete_only_if_every_runner_confirms_them() {
+        for (runner_count, is_partial, has_dropped_metrics, is_complete) in [
+            (1.0, false, false, true),
+            (2.0, false, false, false),
+            (1.0, true, false, false),
+            (1.0, false, true, false),
+        ] {
+            let runners = Metric::new(metric::RUNNERS, runner_count, "count");
+            let mut report = Report::default();
+            report.metrics.push(runners.clone());
+            let objects = LoadObjects {
+                is_partial,
+                ..LoadObjects::default()
+            };
+            confirm_collections(&objects, &mut report);
+            if has_dropped_metrics {
+                report
+                    .findings
+                    .push(Finding::info(code::MERGE_METRICS, "omitted 1 metric value"));
+            }
+            assert_eq!(
+                take_collection_confirmations(&mut report),
+                is_complete,
+                "{report:?}"
+            );
+            assert_eq!(report.metrics, [runners]);
+        }
     }
 }

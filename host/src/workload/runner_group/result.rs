@@ -19,7 +19,7 @@ pub(super) use kperf_pods::runner_group::MissingRunner;
 use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{InputWarnings, add_group_totals},
+    run::{InputWarnings, add_group_totals, take_collection_confirmations},
 };
 
 /// Clock offsets are measured to half a second, so a larger difference than this is real skew.
@@ -64,6 +64,8 @@ pub struct GroupResult {
     pub start: Option<AgreedStart>,
     /// The merged report. `None` if no runner reported.
     pub report: Option<EvaluatedReport>,
+    /// Whether `report` names all collections in which its runners may have created objects.
+    pub names_all_collections: bool,
     /// Ordered by runner index.
     pub runners: Vec<RunnerStatus>,
     /// A warning about clock skew between the runners. The report contains it too.
@@ -236,6 +238,7 @@ impl ReportCollector {
         let clock_skew_warning = describe_clock_skew(&self.clock_offsets);
         let mut input_warnings = InputWarnings::default();
         input_warnings.extend(&plan.input_warnings);
+        let mut names_all_collections = false;
         let report = self.merger.finish().map(|merged| {
             let mut report = merged.evaluate(&thresholds, DEFAULT_MAX_RUNNERS);
             input_warnings.add_to(&mut report.report);
@@ -251,12 +254,14 @@ impl ReportCollector {
             }
             flag_start_skew(&mut report.report);
             add_group_totals(&mut report.report);
+            names_all_collections = take_collection_confirmations(&mut report.report);
             report
         });
         GroupResult {
             plan,
             start,
             report,
+            names_all_collections,
             runners: self.runners,
             clock_skew_warning,
             classes: self.classes,

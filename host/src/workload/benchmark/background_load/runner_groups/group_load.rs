@@ -178,9 +178,10 @@ impl GroupLoad {
                 format!("{}: {reason}", line.name)
             })
             .collect();
+        let has_all_reports = missing.is_empty() && group_outcome.names_all_collections;
         let report = group_outcome.into_report()?;
         let mut merged = report.report;
-        record_group_collections(&self.session, &merged, missing.is_empty());
+        record_group_collections(&self.session, &merged, has_all_reports);
         merged.findings.extend(stream.finding());
         if self.group.bundle.plan.streams_intervals && !stream.covers(&merged) {
             let message = format!("{}: {LOST_INTERVALS}", self.name);
