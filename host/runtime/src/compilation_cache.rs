@@ -20,7 +20,7 @@ use std::{
     time::SystemTime,
 };
 
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use wasmtime::{Engine, component::Component};
 
 use crate::inspect::hex;
@@ -294,7 +294,7 @@ fn read_entry(path: &Path, visibility: Visibility) -> io::Result<Vec<u8>> {
 }
 
 fn compatibility_hash(engine: &Engine) -> String {
-    struct Sha256Hasher(Sha256);
+    struct Sha256Hasher(Context);
     impl Hasher for Sha256Hasher {
         fn write(&mut self, bytes: &[u8]) {
             self.0.update(bytes);
@@ -303,9 +303,10 @@ fn compatibility_hash(engine: &Engine) -> String {
             0
         }
     }
-    let mut hasher = Sha256Hasher(Sha256::new_with_prefix(MAGIC));
+    let mut hasher = Sha256Hasher(Context::new(&SHA256));
+    hasher.write(MAGIC);
     engine.precompile_compatibility_hash().hash(&mut hasher);
-    let hash = hex(&hasher.0.finalize());
+    let hash = hex(hasher.0.finish().as_ref());
     hash.chars().take(COMPATIBILITY_CHARS).collect()
 }
 

@@ -7,7 +7,7 @@ mod world;
 use std::fmt;
 
 use kperf_text::one_line;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use wasmparser::{ComponentExternalKind, Encoding, Parser, Payload};
 
 use self::interfaces::{check_imports, check_version};
@@ -84,12 +84,14 @@ pub fn inspect_with_limits(
     }
     let parts = Parts::new(bytes);
     let [before, after] = parts.code;
-    let common = Sha256::new_with_prefix(before);
-    let code_sha256 = hex(&common.clone().chain_update(after).finalize());
-    let sha256 = hex(&common
-        .chain_update(parts.section)
-        .chain_update(after)
-        .finalize());
+    let mut code_digest = Context::new(&SHA256);
+    code_digest.update(before);
+    let mut file_digest = code_digest.clone();
+    code_digest.update(after);
+    file_digest.update(parts.section);
+    file_digest.update(after);
+    let code_sha256 = hex(code_digest.finish().as_ref());
+    let sha256 = hex(file_digest.finish().as_ref());
     let signature = Signature::read(&errors, bytes)?;
     let (world, feedback, arrivals) = find_world(&errors, &signature)?;
     let mut interfaces = Vec::new();

@@ -4,7 +4,7 @@
 use std::io::{Read as _, Write as _};
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
-use sha2::{Digest as _, Sha256};
+use ring::digest::{SHA256, digest};
 
 /// Maximum size of a part before base64 encoding. A whole ConfigMap is limited to 1 MiB.
 pub const MAX_PART_BYTES: usize = 700 << 10;
@@ -74,7 +74,8 @@ pub fn unpack(packed: &[u8], length: u64, expected: &str) -> Result<Vec<u8>, Unp
 
 /// Returns the digest in lower-case hexadecimal.
 pub fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes)
+    digest(&SHA256, bytes)
+        .as_ref()
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect()

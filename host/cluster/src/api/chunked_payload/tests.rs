@@ -4,7 +4,7 @@ use super::*;
 fn unpack_round_trips_and_detects_corruption() {
     // Digests are incompressible.
     let large: Vec<u8> = (0u32..60_000)
-        .flat_map(|n| Sha256::digest(n.to_le_bytes()).to_vec())
+        .flat_map(|n| digest(&SHA256, &n.to_le_bytes()).as_ref().to_vec())
         .collect();
     for bytes in [&b""[..], b"{}", &large] {
         let payload = ChunkedPayload::pack(bytes);
