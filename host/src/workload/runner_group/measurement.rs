@@ -20,6 +20,7 @@ use super::{
     Supervision, Supervisor, deletion,
     launcher_results::LauncherResults,
     report::{self, LiveResults},
+    result::GroupResult,
     running_group::cluster_store,
     start_in_cluster, start_locally,
     supervisor::Supervised,
@@ -299,8 +300,7 @@ impl Measurement for GroupMeasurement {
                 .then_some(&collected.stream),
             requires_server_metrics: supervision == Supervision::Owned,
         };
-        let has_all_reports = (collected.result.as_ref())
-            .is_ok_and(|result| result.missing().next().is_none() && result.names_all_collections);
+        let has_all_reports = (collected.result.as_ref()).is_ok_and(GroupResult::has_all_reports);
         let mut measured = report::build(collected.result, &results, run, live)?;
         run.add_target_to_runner_advice(&mut measured.report);
         record_group_collections(run.session()?, &measured.report, has_all_reports);

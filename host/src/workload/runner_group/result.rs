@@ -65,7 +65,7 @@ pub struct GroupResult {
     /// The merged report. `None` if no runner reported.
     pub report: Option<EvaluatedReport>,
     /// Whether `report` names all collections in which its runners may have created objects.
-    pub names_all_collections: bool,
+    names_all_collections: bool,
     /// Ordered by runner index.
     pub runners: Vec<RunnerStatus>,
     /// A warning about clock skew between the runners. The report contains it too.
@@ -79,6 +79,11 @@ impl GroupResult {
         self.runners
             .iter()
             .filter(|runner| runner.missing.is_some())
+    }
+
+    /// Whether every runner has reported, and has named all collections in which it may have created objects.
+    pub fn has_all_reports(&self) -> bool {
+        self.missing().next().is_none() && self.names_all_collections
     }
 
     /// Returns a message if only some of the runners have a report.

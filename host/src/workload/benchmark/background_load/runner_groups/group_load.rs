@@ -178,7 +178,7 @@ impl GroupLoad {
                 format!("{}: {reason}", line.name)
             })
             .collect();
-        let has_all_reports = missing.is_empty() && group_outcome.names_all_collections;
+        let has_all_reports = group_outcome.has_all_reports();
         let report = group_outcome.into_report()?;
         let mut merged = report.report;
         record_group_collections(&self.session, &merged, has_all_reports);
