@@ -86,7 +86,7 @@
   reported_in: runs whose loads create objects outside the run's namespaces
   by: [host]
   in: [run]
-  notes: "A metric is omitted if there are no [such objects](../guides/safety-and-cleanup.md#objects-that-a-load-creates). Thresholds of a load test cannot use these metrics."
+  notes: "Unless stated otherwise, a metric is omitted if there are no [such objects](../guides/safety-and-cleanup.md#objects-that-a-load-creates). Thresholds of a load test cannot use these metrics."
   metrics:
     - {name: objects_remaining, unit: count, labels: [resource], meaning: "Objects with the run label that exist after the run."}
     - {name: objects_created, unit: count, meaning: "Objects with the run label that the runners of a group created, including those that they deleted."}
