@@ -1,6 +1,11 @@
 //! Misbehaving test plugins, and a runtime to load them.
 
-use std::{fs, path::Path, sync::Arc, time::Duration};
+use std::{
+    fs,
+    path::Path,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
 
@@ -21,6 +26,9 @@ pub(crate) fn limits() -> Limits {
 }
 
 pub(crate) fn load(kind: &str, limits: Limits) -> Arc<Plugin> {
+    // With an empty cache, concurrent tests would each compile the same plugin.
+    static LOADING: Mutex<()> = Mutex::new(());
+    let _guard = LOADING.lock();
     runtime(limits)
         .load(&format!("./{kind}.wasm"), &bytes(kind))
         .unwrap()
