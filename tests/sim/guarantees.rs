@@ -48,7 +48,8 @@ fn seeds(default: &[u64]) -> Vec<u64> {
 
 /// Prints the violations of a scenario, and returns whether it has none.
 fn holds_for(scenario: &Scenario) -> bool {
-    let kperf = env::var("KPERF_TEST_BINARY").map_or_else(|_| kperf!(), |path| Kperf::new(&path));
+    let kperf = env::var("KPERF_TEST_BINARY")
+        .map_or_else(|_| kperf!(), |path| Kperf::new(&path).with_few_pods());
     let mut observed = execution::run(&kperf, scenario);
     let violations = if scenario.is_experiment {
         experiment::violations(&kperf, scenario, &mut observed)

@@ -39,7 +39,8 @@ use kperf_tests::{Kperf, ProcessOutput, kperf};
 const CONCURRENCY: usize = 4;
 
 fn binary() -> Kperf {
-    env::var("KPERF_TEST_BINARY").map_or_else(|_| kperf!(), |path| Kperf::new(&path))
+    env::var("KPERF_TEST_BINARY")
+        .map_or_else(|_| kperf!(), |path| Kperf::new(&path).with_few_pods())
 }
 
 /// Collects all violations of a row, so that one run shows them all.

@@ -46,14 +46,19 @@ use tempfile::TempDir;
 #[macro_export]
 macro_rules! kperf {
     () => {
-        $crate::Kperf::new(env!("CARGO_BIN_EXE_kperf-host-under-test"))
+        $crate::Kperf::new(env!("CARGO_BIN_EXE_kperf-host-under-test")).with_few_pods()
     };
 }
+
+/// The initial objects of a simulator in a test that names none. Creating the default 1,000 pods takes two thirds of the
+/// CPU time of a short run.
+pub const FEW_PODS: &str = "pods=10";
 
 /// The binary under test, with its own temporary directory.
 pub struct Kperf {
     binary: PathBuf,
     dir: TempDir,
+    has_few_pods: bool,
 }
 
 impl Kperf {
@@ -63,7 +68,16 @@ impl Kperf {
         Self {
             binary: binary.into(),
             dir: tempfile::tempdir().expect("cannot create a temporary directory"),
+            has_few_pods: false,
         }
+    }
+
+    /// Applies [`FEW_PODS`] to `--sim` without a value, and to [`Self::start_sim`] without `--objects`. An empty value,
+    /// as in `--sim=`, still selects the product's default.
+    #[must_use]
+    pub fn with_few_pods(mut self) -> Self {
+        self.has_few_pods = true;
+        self
     }
 
     /// The test's temporary directory.
@@ -100,8 +114,15 @@ impl Kperf {
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
+        for (index, &argument) in arguments.iter().enumerate() {
+            let has_value = arguments.get(index + 1).is_some_and(is_object_list);
+            if self.has_few_pods && argument == "--sim" && !has_value {
+                command.arg(format!("--sim={FEW_PODS}"));
+            } else {
+                command.arg(argument);
+            }
+        }
         command
-            .args(arguments)
             .current_dir(self.dir.path())
             .stdin(Stdio::null())
             .env_remove("KUBECONFIG")
@@ -147,6 +168,10 @@ impl Kperf {
         let kubeconfig = self.path("sim.kubeconfig");
         let mut command = self.command(&["sim", "--listen", "127.0.0.1:0", "--kubeconfig"]);
         command.arg(&kubeconfig).args(arguments);
+        let names_objects = arguments.iter().any(|word| word.starts_with("--objects"));
+        if self.has_few_pods && !names_objects {
+            command.args(["--objects", FEW_PODS]);
+        }
         let mut program = ChildProcess::start(command);
         let line =
             program.wait_for_stderr_line("the simulator's URL", |line| line.contains("http"));
@@ -192,6 +217,11 @@ impl Kperf {
             &edit(read(&example.join("kubevirt-density.yaml"))),
         )
     }
+}
+
+/// Whether an argument after `--sim` is its value, as in `--sim nodes=2`.
+fn is_object_list(argument: &&str) -> bool {
+    argument.is_empty() || (argument.contains('=') && !argument.starts_with('-'))
 }
 
 /// A running simulator, which is killed on drop.

@@ -17,7 +17,7 @@ fn assert_pods_are_converted(file: &str) {
         "test.yaml",
         &format!("setup: [{{manifest: &pod {POD}}}]\n{file}"),
     );
-    let sim = kperf.start_sim(&["--objects", "nodes=1", "--audit-log", "audit.log"]);
+    let sim = kperf.start_sim(&["--objects", "nodes=1,pods=10", "--audit-log", "audit.log"]);
     let output = kperf.run(&[
         "run",
         "test.yaml",

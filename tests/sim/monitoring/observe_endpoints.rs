@@ -39,6 +39,7 @@ impl Run {
         let sim = Sim::start(SimConfig {
             tls: false,
             open: true,
+            seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
             ..SimConfig::default()
         })
         .unwrap();

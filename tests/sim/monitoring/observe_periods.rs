@@ -53,6 +53,7 @@ fn search_excludes_server_scrapes_from_steps_and_has_an_exact_total_cost() {
     let sim = Sim::start(SimConfig {
         tls: false,
         open: true,
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     })
     .unwrap();

@@ -36,6 +36,7 @@ impl Cluster {
         let config = SimConfig {
             tls: false,
             open: true,
+            seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
             ..SimConfig::default()
         };
         let sim = Sim::start(config).unwrap();

@@ -610,7 +610,7 @@ fn token(sim: &SimServer) -> String {
 #[test]
 fn plugin_attacks_are_harmless_and_reported() {
     let kperf = kperf!();
-    let sim = kperf.start_sim(&["--objects", "secrets=2"]);
+    let sim = kperf.start_sim(&["--objects", "pods=10,secrets=2"]);
     let fixture = Fixture {
         kperf: &kperf,
         sim: &sim,

@@ -30,7 +30,7 @@ fn misbehaving_generator_fails_run_but_partial_results_are_kept() {
                 component,
                 "--set",
                 &set,
-                "--sim",
+                "--sim=",
                 "--total",
                 "1000",
                 "--plugin-memory",
@@ -100,7 +100,7 @@ fn plugin_randomness_differs_per_phase_and_follows_seed() {
         &format!("version: 1\nspecs:\n- {spec}\n- {spec}\n"),
     );
     let series = |seed: &str| {
-        let args = ["run", "--profile", "profile.yaml", "--sim", "--seed", seed];
+        let args = ["run", "--profile", "profile.yaml", "--sim=", "--seed", seed];
         kperf
             .run(&[&args[..], &["--output", "json=r.json"]].concat())
             .assert_exit_code(0);

@@ -26,7 +26,7 @@ fn requests_scheduled_by_generator_are_not_duplicated_across_threads() {
         ("bursts.wasm", "1"),
         ("bursts_shared.wasm --set divide=true", "2"),
     ] {
-        let args = format!("run --sim --shards 2 --output json=r.json --plugin {plugin}");
+        let args = format!("run --sim= --shards 2 --output json=r.json --plugin {plugin}");
         run(&kperf, &args).assert_exit_code(0);
         let report = kperf.json("r.json");
         assert_eq!(report["overall"]["succeeded"], 1000, "{plugin}");

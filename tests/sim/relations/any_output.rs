@@ -344,6 +344,7 @@ jobs:
             start: Duration::from_secs(1),
             ..Lifecycle::default()
         },
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     })
     .unwrap();

@@ -48,6 +48,7 @@ fn warning_headers_of_setup_and_loads_are_reported_once() {
     let sim = Sim::start(SimConfig {
         tls: false,
         open: true,
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     })
     .unwrap();

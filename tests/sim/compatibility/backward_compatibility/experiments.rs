@@ -108,7 +108,7 @@ fn interrupted_experiments_of_earlier_releases_are_reported_and_resumed() {
         if header["inputs"]["the version of kperf-host"] == env!("CARGO_PKG_VERSION") {
             let file = header["file_name"].as_str().unwrap();
             kperf.write(file, &read_text(&results.join("../..").join(file)));
-            let mut args = vec!["run", file, "--sim", "--server-metrics=off"];
+            let mut args = vec!["run", file, "--sim=", "--server-metrics=off"];
             args.extend(["--seed", "1", "--results-dir", "results", "--resume"]);
             kperf.run(&args).assert_exit_code(0);
             assert_eq!(run_statuses(&kperf, 0), ["ok"; 3]);
@@ -124,6 +124,7 @@ fn released_experiment_files_still_apply_to_plugins() {
             start: Duration::from_secs(2),
             ..Lifecycle::default()
         },
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     })
     .unwrap();

@@ -176,7 +176,7 @@ fn clusterloader2_test_fails_on_unsupported_workload_or_wait_timeout() {
     let step = |call: &str| format!("name: t\nsteps:\n- name: only\n  measurements:\n  - {call}\n");
     let network = "{Identifier: net, Method: NetworkPolicySoakMeasurement, Params: {action: start, duration: 10s}}";
     kperf.write("config.yaml", &step(network));
-    let run = ["run", "config.yaml", "--sim", "nodes=5"];
+    let run = ["run", "config.yaml", "--sim", "nodes=5,pods=10"];
     let rejected = kperf.run(&run).assert_exit_code(2);
     for part in [
         "NetworkPolicySoakMeasurement generates its own workload",

@@ -33,6 +33,7 @@ impl Server {
         let config = SimConfig {
             tls: false,
             open: true,
+            seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
             ..SimConfig::default()
         };
         let sim = Sim::start(config).unwrap();

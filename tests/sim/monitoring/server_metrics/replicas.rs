@@ -38,6 +38,7 @@ impl Cluster {
                 tls,
                 open: true,
                 faults: faults.parse().unwrap(),
+                seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
                 ..SimConfig::default()
             };
             Sim::start(config).unwrap()

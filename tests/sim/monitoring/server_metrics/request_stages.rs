@@ -56,6 +56,7 @@ fn reports_stages_and_findings_of_a_server_whose_start_time_shifts() {
     let config = SimConfig {
         tls: false,
         open: true,
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     };
     let sim = Sim::start(config).unwrap();

@@ -231,7 +231,7 @@ impl Session {
         }
         // Start it in another directory, so that its kubeconfig cannot replace a file of the page.
         let elsewhere = kperf_tests::kperf!();
-        let simulator = elsewhere.start_sim(&[]);
+        let simulator = elsewhere.start_sim(&["--objects="]);
         let contexts = CONTEXTS.map(|name| {
             format!("- {{name: {name}, context: {{cluster: kperf-sim, user: kperf-sim}}}}\n")
         });

@@ -17,6 +17,7 @@ fn assert_redacted(command: &str, input: &Value, expected: &str) {
     let config = SimConfig {
         tls: false,
         open: true,
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     };
     let sim = Sim::start(config).unwrap();

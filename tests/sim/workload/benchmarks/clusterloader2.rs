@@ -336,7 +336,14 @@ fn run_steps(steps: &[&str], exit_code: i32) -> String {
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {resourceVersion: '{{.Version}}'}\n",
     );
     kperf.write("unknown.yaml", "apiVersion: example.com/v1\nkind: Widget\n");
-    let run = ["run", "config.yaml", "--sim", "nodes=2", "--allow", "sleep"];
+    let run = [
+        "run",
+        "config.yaml",
+        "--sim",
+        "nodes=2,pods=10",
+        "--allow",
+        "sleep",
+    ];
     kperf.run(&run).assert_exit_code(exit_code).text()
 }
 

@@ -72,7 +72,7 @@ fn json_report_matches_schema() {
 fn large_lists_are_compressed_by_default() {
     let kperf = kperf!();
     let overall = |extra_args: &[&str]| {
-        let load = ["run", "--plugin", "quorum_list", "--sim", "--total", "20"];
+        let load = ["run", "--plugin", "quorum_list", "--sim=", "--total", "20"];
         let output = ["--output", "json=r.json"];
         kperf
             .run(&[&load[..], &output, extra_args].concat())

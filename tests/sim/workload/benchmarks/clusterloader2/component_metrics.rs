@@ -107,6 +107,7 @@ fn test_metrics_measurement_scrapes_kubelets_and_schedulers() {
     let config = SimConfig {
         tls: false,
         open: true,
+        seed_objects: kperf_tests::FEW_PODS.parse().unwrap(),
         ..SimConfig::default()
     };
     let sim = Sim::start(config).unwrap();
