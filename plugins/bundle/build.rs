@@ -7,7 +7,7 @@
 //! dependencies. It uses a separate target directory to avoid the lock of the outer cargo.
 //!
 //! The package on crates.io ships the output in `compiled` and builds nothing. In the repository, `compiled` is a
-//! symlink to the copy that each build leaves in the target directory, and `cargo package` follows that symlink.
+//! symlink to the compressed copy that each build leaves in the target directory, and `cargo package` follows that symlink.
 
 #[path = "build/manifests.rs"]
 mod manifests;

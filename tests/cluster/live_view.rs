@@ -130,8 +130,9 @@ fn closed_terminal_loses_no_results() {
     require_programs(&[SCRIPT_PROGRAM]);
     let kperf = kperf!();
     let command = kperf.command(&[]);
+    // Under `nohup`, the run would ignore the hangup and last five minutes.
     let line = format!(
-        "stty rows 24 cols 80; exec {} run --plugin stale_get --sim --rate 50 --duration 5m --live -o r.json",
+        "stty rows 24 cols 80; exec env --default-signal=HUP {} run --plugin stale_get --sim --rate 50 --duration 5m --live -o r.json",
         command.get_program().display()
     );
     let mut terminal = Command::new(SCRIPT_PROGRAM)

@@ -86,7 +86,7 @@ fn run(kperf: &Kperf, cache: &str, arguments: &[&str]) -> ProcessOutput {
 }
 
 fn load_args(plugin: &str) -> [&str; 6] {
-    ["run", "--plugin", plugin, "--sim", "--total", "100"]
+    ["run", "--plugin", plugin, "--sim=", "--total", "100"]
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn runs_plugin_by_oci_reference() {
         "count: 2\nloadProfile:\n  version: 1\n  specs:\n  - {{total: 10, requests: [{entry}]}}\n"
     );
     kperf.write("group.yaml", &group);
-    let args = "rg run --local 2 --sim --runnergroup group.yaml";
+    let args = "rg run --local 2 --sim= --runnergroup group.yaml";
     let args: Vec<&str> = args.split(' ').collect();
     let output = run(&kperf, "a", &args).assert_exit_code(0);
     assert!(output.stdout.contains("20 sent"), "{}", output.stdout);
@@ -270,14 +270,14 @@ fn rejects_tag_whose_digest_differs_from_lock_file() {
         )
     };
     kperf.write("load.yaml", &profile(&reference));
-    run(&["run", "load.yaml", "--sim"]).assert_exit_code(0);
+    run(&["run", "load.yaml", "--sim="]).assert_exit_code(0);
     run(&["plugin", "lock", "load.yaml"])
         .assert_exit_code(0)
         .assert_stderr_contains(&["kperf-plugins.lock: pinned 1 third-party plugin"]);
-    run(&["run", "load.yaml", "--sim"]).assert_exit_code(0);
+    run(&["run", "load.yaml", "--sim="]).assert_exit_code(0);
 
     push("quorum_list");
-    let rejected = run(&["run", "load.yaml", "--sim"]).assert_exit_code(5);
+    let rejected = run(&["run", "load.yaml", "--sim="]).assert_exit_code(5);
     rejected.assert_stderr_contains(&[
         "does not match the lock file",
         "load.yaml:6",
@@ -291,11 +291,11 @@ fn rejects_tag_whose_digest_differs_from_lock_file() {
 
     // Follow the error's suggestions: reference the locked version by digest, and update the lock file.
     kperf.write("load.yaml", &profile(locked.trim()));
-    run(&["run", "load.yaml", "--sim"])
+    run(&["run", "load.yaml", "--sim="])
         .assert_exit_code(5)
         .assert_stderr_contains(&["has no entry for plugin", "plugin lock"]);
     run(&["plugin", "lock", "load.yaml"]).assert_exit_code(0);
-    run(&["run", "load.yaml", "--sim"]).assert_exit_code(0);
+    run(&["run", "load.yaml", "--sim="]).assert_exit_code(0);
 }
 
 #[test]
@@ -314,7 +314,7 @@ fn experiment_is_not_resumed_after_its_tag_has_moved() {
         ),
     );
     for (input, directory) in [
-        (&["run", "load.yaml", "--sim"][..], "profile"),
+        (&["run", "load.yaml", "--sim="][..], "profile"),
         (&load_args(&reference), "flag"),
     ] {
         let start = [input, &["--repeat=2", "--results-dir", directory]].concat();

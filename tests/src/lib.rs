@@ -72,8 +72,8 @@ impl Kperf {
         }
     }
 
-    /// Applies [`FEW_PODS`] to `--sim` without a value, and to [`Self::start_sim`] without `--objects`. An empty value,
-    /// as in `--sim=`, still selects the product's default.
+    /// Applies [`FEW_PODS`] to `--sim` before another flag or at the end, and to [`Self::start_sim`] without `--objects`.
+    /// An empty value, as in `--sim=`, still selects the product's default.
     #[must_use]
     pub fn with_few_pods(mut self) -> Self {
         self.has_few_pods = true;
@@ -115,8 +115,9 @@ impl Kperf {
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
         for (index, &argument) in arguments.iter().enumerate() {
-            let has_value = arguments.get(index + 1).is_some_and(is_object_list);
-            if self.has_few_pods && argument == "--sim" && !has_value {
+            let next = arguments.get(index + 1);
+            let has_no_value = next.is_none_or(|word| word.starts_with('-'));
+            if self.has_few_pods && argument == "--sim" && has_no_value {
                 command.arg(format!("--sim={FEW_PODS}"));
             } else {
                 command.arg(argument);
@@ -217,11 +218,6 @@ impl Kperf {
             &edit(read(&example.join("kubevirt-density.yaml"))),
         )
     }
-}
-
-/// Whether an argument after `--sim` is its value, as in `--sim nodes=2`.
-fn is_object_list(argument: &&str) -> bool {
-    argument.is_empty() || (argument.contains('=') && !argument.starts_with('-'))
 }
 
 /// A running simulator, which is killed on drop.

@@ -63,7 +63,7 @@ fn runner_result_has_same_request_urls_on_simulator_and_real_server() {
     let kubeconfig = ["--kubeconfig", path_str(&kubeconfig)];
     let mut expected = expected_keys();
     expected.sort();
-    for target in [&kubeconfig[..], &["--sim"]] {
+    for target in [&kubeconfig[..], &["--sim="]] {
         let result = run_runner(&kperf, target);
         assert_eq!(result_keys(&result), expected);
         assert_eq!(result["aggregated"]["total"], 2000, "{result:#}");

@@ -30,7 +30,7 @@ fn misbehaving_generator_fails_run_but_partial_results_are_kept() {
                 component,
                 "--set",
                 &set,
-                "--sim=",
+                "--sim",
                 "--total",
                 "1000",
                 "--plugin-memory",

@@ -349,7 +349,7 @@ fn dry_run_names_the_objects_of_all_runners_and_steps() {
     ];
     check_rows(&rows, &[rows[0], rows[3]], |command, violations| {
         let kperf = kperf!();
-        let sim = kperf.start_sim(&["--objects=configmaps=100", "--audit-log=audit.log"]);
+        let sim = kperf.start_sim(&["--objects=pods=10,configmaps=100", "--audit-log=audit.log"]);
         let path = "/api/v1/namespaces/ns-0/configmaps/cm-$index";
         let request =
             json!({"method": "PATCH", "path": path, "body": {"data": {"changed": "yes"}}});

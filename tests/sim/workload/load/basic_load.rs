@@ -101,7 +101,7 @@ fn runner_result_has_kperf_format_for_all_request_types() {
             "run",
             "--config",
             profile.to_str().unwrap(),
-            "--sim",
+            "--sim=",
             "--result",
             "r.json",
         ])

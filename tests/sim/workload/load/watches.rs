@@ -173,7 +173,7 @@ fn faulty_proxy(kubeconfig: &Path, fault: Fault) -> TcpServer {
 /// Patches five ConfigMaps 50 times per second while one watch is open. Returns the report.
 fn run_through_proxy(selector: &str, fault: Fault) -> Value {
     let kperf = kperf!();
-    let sim = kperf.start_sim(&["--objects=configmaps=5"]);
+    let sim = kperf.start_sim(&["--objects=pods=10,configmaps=5"]);
     let proxy = faulty_proxy(&sim.kubeconfig, fault);
     let patch = json!({
         "version": "v1", "resource": "configmaps", "namespace": "ns-1", "name": "cm", "keySpaceSize": 5,
