@@ -1,5 +1,5 @@
 //! Links the binary under test at a fixed address. The tests start it thousands of times, and in the `quick` profile,
-//! applying its relocations takes a quarter of each start.
+//! it has many relocations to apply at each start.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

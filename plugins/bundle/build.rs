@@ -70,7 +70,7 @@ fn bundle() -> Result<()> {
     let target_dir = target_root(&out_dir).join("plugins");
     let mut compiled = compile(&root, &target_dir)?;
     write_artifacts(&target_dir.join("compiled"), &compiled)?;
-    // The size of an unoptimised build does not matter, and without compression it loads a plugin a third faster.
+    // The size of an unoptimised build does not matter, and decompressing the plugins would slow down every start.
     if env::var("OPT_LEVEL")? == "0" {
         remove_compression(&mut compiled)?;
     }

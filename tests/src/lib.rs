@@ -50,7 +50,7 @@ macro_rules! kperf {
     };
 }
 
-/// The initial objects of a simulator in a test that names none. Creating the default 1,000 pods takes two thirds of the
+/// The initial objects of a simulator in a test that names none. Creating the default 1,000 pods takes most of the
 /// CPU time of a short run.
 pub const FEW_PODS: &str = "pods=10";
 
