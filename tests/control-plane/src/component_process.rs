@@ -1,6 +1,7 @@
 //! The process of a running component.
 
 use std::{
+    env,
     ffi::OsStr,
     fs::{self, File},
     path::{Path, PathBuf},
@@ -52,6 +53,8 @@ impl Process {
             .env_clear()
             .env("HOME", directory)
             .env("PATH", "/usr/bin:/bin")
+            // CI trades memory for CPU time with this setting of Go's garbage collector.
+            .envs(env::var_os("GOGC").map(|percent| ("GOGC", percent)))
             .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
