@@ -7,3 +7,6 @@ pub mod object_templates;
 pub mod reconcile_replicas;
 pub mod resolved;
 pub mod tuning_sets;
+
+#[cfg(test)]
+mod tests;

@@ -438,3 +438,6 @@ fn read_template_text(
         text => text.map(Some),
     }
 }
+
+#[cfg(test)]
+mod tests;

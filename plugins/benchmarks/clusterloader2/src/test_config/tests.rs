@@ -1,15 +1,13 @@
 //! Loads complete test configs from files and plans them.
 
-#![allow(clippy::unwrap_used, reason = "a failure here is a failed test")]
-
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clusterloader2::dry_run;
-use clusterloader2::measurements::{Selector, Task, controlled_pods, pod_startup};
-use clusterloader2::test_config::file_loader::Sources;
-use clusterloader2::test_config::resolved::{StepWork, Test};
-use clusterloader2::test_config::tuning_sets::Tuning;
+use crate::dry_run;
+use crate::measurements::{Selector, Task, controlled_pods, pod_startup};
+use crate::test_config::file_loader::Sources;
+use crate::test_config::resolved::{StepWork, Test};
+use crate::test_config::tuning_sets::Tuning;
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
 use serde_json::{Map, Value, json};

@@ -1,9 +1,7 @@
 //! Tests the loading of kube-burner configurations, from text to jobs and objects.
 
-#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
-
+use crate::{Config, LoadedConfig};
 use kperf_sdk::{Failure, benchmark::RunContext};
-use kube_burner::{Config, LoadedConfig};
 use serde_json::json;
 
 const FILE: &str = "\
@@ -48,7 +46,7 @@ fn read(
         dry_run: false,
         labels: Vec::new(),
     };
-    kube_burner::read(&config, &context, Box::leak(Box::new(read_file)))
+    crate::read(&config, &context, Box::leak(Box::new(read_file)))
 }
 
 fn load(config: serde_json::Value, pod: &str) -> Result<LoadedConfig, Failure> {
