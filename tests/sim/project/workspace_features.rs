@@ -45,7 +45,6 @@ fn plugin_projects_lock_the_versions_of_the_workspace() {
         "examples/plugin-third-party",
         "examples/tool-third-party",
         "tests/fixture-plugins",
-        "tests/fixture-plugins/drill",
     ] {
         let lock_file = read_lock_file(project);
         let mut checksums = lock_file

@@ -1,4 +1,4 @@
-//! Builds the plugins that tests use, the same way their authors would. Each project is built once per test process.
+//! Builds the plugins that tests use. Each project is built once per test process.
 
 use std::{
     collections::HashMap,
@@ -44,7 +44,7 @@ pub fn endless_schema() -> PathBuf {
 /// `incident`.
 #[track_caller]
 pub fn incident_fork() -> PathBuf {
-    build(&repo_root().join("tests/fixture-plugins/drill"), "drill")
+    build_packages(&repo_root(), &["--package", "drill"], "drill")
 }
 
 /// The example third-party benchmark.
@@ -74,12 +74,17 @@ pub fn nuttcp() -> PathBuf {
 /// Builds a project outside the workspace, unless it is already built, and returns the path of the named component.
 #[track_caller]
 pub fn build(project: &Path, name: &str) -> PathBuf {
+    build_packages(project, &[], name)
+}
+
+#[track_caller]
+fn build_packages(project: &Path, selection: &[&str], name: &str) -> PathBuf {
     // Hold the lock during the build: concurrent builds would block on Cargo's own lock anyway.
     let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
     let output_dir = built
         .get_or_insert_default()
         .entry(project.to_owned())
-        .or_insert_with(|| cargo_build(project));
+        .or_insert_with(|| cargo_build(project, selection));
     let component = output_dir.join(format!("{name}.wasm"));
     assert!(
         component.is_file(),
@@ -89,9 +94,10 @@ pub fn build(project: &Path, name: &str) -> PathBuf {
     component
 }
 
+/// Uses the profile and the target directory of the built-in plugins, whose dependencies are already compiled.
 #[track_caller]
-fn cargo_build(project: &Path) -> PathBuf {
-    let target = target_dir().join("third-party-plugins");
+fn cargo_build(project: &Path, selection: &[&str]) -> PathBuf {
+    let target = target_dir().join("plugins");
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     let lock_file = project.join("Cargo.lock");
     let is_new_project = !lock_file.is_file();
@@ -101,16 +107,14 @@ fn cargo_build(project: &Path) -> PathBuf {
             .unwrap_or_else(|error| fail(&format!("cannot copy the lock file: {error}")));
     }
     command
-        .args(["build", "--release", "--target", "wasm32-wasip2"])
+        .args(["build", "--profile", "plugin", "--target", "wasm32-wasip2"])
+        .args(selection)
+        // Profiles have the same keys in a manifest and in a configuration file.
+        .arg("--config")
+        .arg(repo_root().join("Cargo.toml"))
         .args((!is_new_project).then_some("--locked"))
         .current_dir(project)
         .env("CARGO_TARGET_DIR", &target)
-        // One profile for all projects, so that they share their dependencies. It is also quicker to build than theirs.
-        .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "s")
-        .env("CARGO_PROFILE_RELEASE_LTO", "off")
-        .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1")
-        .env("CARGO_PROFILE_RELEASE_PANIC", "abort")
-        .env("CARGO_PROFILE_RELEASE_STRIP", "true")
         .env_remove("RUSTFLAGS")
         .env_remove("CARGO_ENCODED_RUSTFLAGS")
         .env_remove("CARGO_BUILD_TARGET");
@@ -119,5 +123,5 @@ fn cargo_build(project: &Path) -> PathBuf {
     let output = output.unwrap_or_else(|error| fail(&format!("cannot start cargo: {error}")));
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{}: {stderr}", project.display());
-    target.join("wasm32-wasip2/release")
+    target.join("wasm32-wasip2/plugin")
 }

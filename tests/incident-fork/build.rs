@@ -2,7 +2,7 @@
 
 use std::{env, fs, io, path::Path};
 
-const SOURCES: &str = "../../../plugins/benchmarks/incident/src";
+const SOURCES: &str = "../../plugins/benchmarks/incident/src";
 
 /// The changes to `config.rs`. Each replaces all occurrences.
 const EDITS: [(&str, &str); 3] = [
@@ -16,7 +16,7 @@ const EDITS: [(&str, &str); 3] = [
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed={SOURCES}");
-    let out_dir = env::var_os("OUT_DIR").expect("cargo sets OUT_DIR");
+    let out_dir = env::var("OUT_DIR").map_err(io::Error::other)?;
     copy_sources(Path::new(SOURCES), Path::new(&out_dir))
 }
 
