@@ -18,3 +18,7 @@ mod project;
 mod relations;
 mod run;
 mod workload;
+
+/// The in-process simulators take less CPU time with the binary's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -32,6 +32,7 @@ pub mod widget_controller;
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::Once,
 };
 
 pub use cluster_command_runner::ClusterCli;
@@ -46,7 +47,9 @@ use tempfile::TempDir;
 #[macro_export]
 macro_rules! kperf {
     () => {
-        $crate::Kperf::new(env!("CARGO_BIN_EXE_kperf-host-under-test")).with_few_pods()
+        $crate::Kperf::new(env!("CARGO_BIN_EXE_kperf-host-under-test"))
+            .with_few_pods()
+            .with_compiled_plugins()
     };
 }
 
@@ -77,6 +80,18 @@ impl Kperf {
     #[must_use]
     pub fn with_few_pods(mut self) -> Self {
         self.has_few_pods = true;
+        self
+    }
+
+    /// Fills the shared cache with the built-in plugins, once per process. Otherwise, concurrent tests would each compile
+    /// the same plugin.
+    #[must_use]
+    pub fn with_compiled_plugins(self) -> Self {
+        static COMPILATION: Once = Once::new();
+        COMPILATION.call_once(|| {
+            // No timeout, because a busy machine is slow to compile. A broken plugin fails only the tests that use it.
+            let _ = self.command(&["plugin", "compile"]).output();
+        });
         self
     }
 

@@ -76,6 +76,8 @@ pub fn find(name: &str) -> Option<&'static BuiltinPlugin> {
 
 #[cfg(test)]
 mod tests {
+    use memchr::memmem;
+
     use super::*;
 
     /// Preamble of a component: `\0asm`, version 13, layer 1.
@@ -120,10 +122,7 @@ mod tests {
     fn plugins_use_only_expected_wit_interfaces() {
         for plugin in all() {
             let wasm = plugin.wasm();
-            let uses = |interface: &str| {
-                let bytes = interface.as_bytes();
-                wasm.windows(bytes.len()).any(|window| window == bytes)
-            };
+            let uses = |interface: &str| memmem::find(&wasm, interface.as_bytes()).is_some();
             let reactive = ["kubelets", "post_del", "replay"].contains(&plugin.name);
             assert_eq!(uses("kperf:workload/feedback@"), reactive, "{plugin:?}");
             let worlds = [
