@@ -1,5 +1,5 @@
 //! Builds the built-in plugins for `wasm32-wasip2` and writes the files that `src/lib.rs` embeds: the components, their
-//! manifests, and the sources that `plugin new` copies into projects.
+//! manifests and digests, and the sources that `plugin new` copies into projects.
 //!
 //! A plugin is any package in `plugins/` with a `cdylib` target. It is bundled under `[package.metadata.kperf] name`,
 //! or else under its package name, and can also be found by its `aliases`. A package with a `plugins` key there
@@ -29,6 +29,8 @@ use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use kperf_toolchain::TARGET;
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use wasm_encoder::{CustomSection, Section as _};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -138,14 +140,19 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
         compiled.insert(file_name, compressed);
         let module = LazyCell::new(|| manifests::CoreModule::from_component(&wasm));
         let describe = |name| module.as_ref().map_err(ToString::to_string)?.describe(name);
+        let code_digest = Sha256::new_with_prefix(&wasm);
+        let code_sha256 = format!("{:x}", code_digest.clone().finalize());
         for name in &component.plugins {
             let manifest_file = format!("{name}-{fingerprint:x}.json.z");
             let manifest = previous(&manifest_file)
                 .or_else(|_| compress(describe(name)?.as_bytes()))
                 .map_err(|error| format!("cannot describe the plugin {name}: {error}"))?;
+            let json = std::io::read_to_string(DeflateDecoder::new(manifest.as_slice()))?;
+            let digest = code_digest.clone().chain_update(manifest_section(&json));
+            let sha256 = format!("{:x}", digest.finalize());
             bundled.push(format!(
-                "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
-                summary(&manifest)?, component.aliases,
+                "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, sha256: {sha256:?}, code_sha256: {code_sha256:?}, deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
+                summary(&json)?, component.aliases,
             ));
             compiled.insert(manifest_file, manifest);
         }
@@ -294,9 +301,19 @@ fn fingerprint(wasm: &[u8]) -> u64 {
     hasher.finish()
 }
 
-fn summary(deflated_manifest: &[u8]) -> Result<String> {
-    let json = std::io::read_to_string(DeflateDecoder::new(deflated_manifest))?;
-    let manifest: Value = serde_json::from_str(&json)?;
+/// The section that `BuiltinPlugin::wasm` appends to the component.
+fn manifest_section(json: &str) -> Vec<u8> {
+    let section = CustomSection {
+        name: "kperf:manifest".into(),
+        data: json.as_bytes().into(),
+    };
+    let mut bytes = Vec::new();
+    section.append_to(&mut bytes);
+    bytes
+}
+
+fn summary(manifest_json: &str) -> Result<String> {
+    let manifest: Value = serde_json::from_str(manifest_json)?;
     Ok(manifest["summary"].as_str().unwrap_or_default().to_owned())
 }
 

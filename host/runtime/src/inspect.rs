@@ -42,6 +42,29 @@ pub struct Inspection {
     pub manifest: Option<PluginManifest>,
 }
 
+/// The digests of a component; see the fields of [`Inspection`].
+#[derive(Clone, Debug)]
+pub struct Digests {
+    pub sha256: String,
+    pub code_sha256: String,
+}
+
+impl Digests {
+    fn compute(parts: &Parts<'_>) -> Self {
+        let [before, after] = parts.code;
+        let mut code_digest = Context::new(&SHA256);
+        code_digest.update(before);
+        let mut file_digest = code_digest.clone();
+        code_digest.update(after);
+        file_digest.update(parts.section);
+        file_digest.update(after);
+        Self {
+            sha256: hex(file_digest.finish().as_ref()),
+            code_sha256: hex(code_digest.finish().as_ref()),
+        }
+    }
+}
+
 /// A `kperf:` interface that a component imports or exports.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InterfaceUse {
@@ -71,6 +94,16 @@ pub fn inspect_with_limits(
     bytes: &[u8],
     limits: &Limits,
 ) -> Result<Inspection, PluginError> {
+    inspect_with_digests(label, bytes, limits, None)
+}
+
+/// Computes the digests only if they are not `known`.
+pub(crate) fn inspect_with_digests(
+    label: &str,
+    bytes: &[u8],
+    limits: &Limits,
+    known: Option<Digests>,
+) -> Result<Inspection, PluginError> {
     let errors = InspectErrorBuilder { label };
     let size_bytes = bytes.len() as u64;
     if size_bytes > limits.component_bytes {
@@ -83,15 +116,7 @@ pub fn inspect_with_limits(
         ));
     }
     let parts = Parts::new(bytes);
-    let [before, after] = parts.code;
-    let mut code_digest = Context::new(&SHA256);
-    code_digest.update(before);
-    let mut file_digest = code_digest.clone();
-    code_digest.update(after);
-    file_digest.update(parts.section);
-    file_digest.update(after);
-    let code_sha256 = hex(code_digest.finish().as_ref());
-    let sha256 = hex(file_digest.finish().as_ref());
+    let digests = known.unwrap_or_else(|| Digests::compute(&parts));
     let signature = Signature::read(&errors, bytes)?;
     let (world, feedback, arrivals) = find_world(&errors, &signature)?;
     let mut interfaces = Vec::new();
@@ -140,8 +165,8 @@ pub fn inspect_with_limits(
         interfaces,
         wasi_imports,
         size_bytes,
-        sha256,
-        code_sha256,
+        sha256: digests.sha256,
+        code_sha256: digests.code_sha256,
         manifest,
     })
 }

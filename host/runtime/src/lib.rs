@@ -55,7 +55,7 @@ pub use exporter_sink::{BoxFuture, Delivery, OpenFile, Receipt, Sinks};
 pub use generator::{GeneratorInstance, OpenContext, SourceHandle};
 pub use host_call_failure::{Failure, failure};
 pub use inspect::{
-    Inspection, InterfaceUse, SUPPORTED_PACKAGES, World, inspect, inspect_with_limits,
+    Digests, Inspection, InterfaceUse, SUPPORTED_PACKAGES, World, inspect, inspect_with_limits,
 };
 pub use key_synonyms::key_for_synonym;
 pub use limited_subprocess::{ProcessLimits, run_as_child};

@@ -20,7 +20,7 @@ use crate::{
     config_schema::Schema,
     denied_imports,
     error::{Phase, PluginError, PluginErrorDetails},
-    inspect::{Inspection, World, inspect_with_limits},
+    inspect::{Digests, Inspection, World, inspect_with_digests, inspect_with_limits},
     instance_state::{self, Guest, LinkedComponent},
     limited_subprocess::SubprocessRunner,
     limits::Limits,
@@ -167,14 +167,16 @@ impl Runtime {
         self.load_with(backend, label, bytes, inspection, Trust::ThirdParty)
     }
 
-    /// Loads a built-in component. It is trusted, so no child process is needed.
+    /// Loads a built-in component. It is trusted, so no child process is needed, and its `digests` are not verified.
     pub fn load_builtin(
         &self,
         name: &str,
         bytes: &[u8],
+        digests: Digests,
         compiler: Compiler,
     ) -> Result<Arc<Plugin>, PluginError> {
-        let inspection = Arc::new(inspect_with_limits(name, bytes, &self.limits)?);
+        let inspection = inspect_with_digests(name, bytes, &self.limits, Some(digests))?;
+        let inspection = Arc::new(inspection);
         // Existing code is cheaper than even the baseline compiler.
         let mut caches = self.backend(Compiler::Optimizing)?.caches();
         let is_optimized = caches.any(|cache| cache.contains(&inspection.code_sha256));

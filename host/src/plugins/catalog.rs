@@ -61,13 +61,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn catalog_has_the_manifest_section_of_every_builtin_plugin() {
+    fn catalog_has_the_manifest_section_and_digests_of_every_builtin_plugin() {
         for builtin in kperf_plugins::all() {
-            let section = kperf_runtime::inspect(builtin.name, &builtin.wasm())
-                .unwrap()
-                .manifest;
+            let inspection = kperf_runtime::inspect(builtin.name, &builtin.wasm()).unwrap();
+            assert_eq!(builtin.sha256, inspection.sha256, "{builtin:?}");
+            assert_eq!(builtin.code_sha256, inspection.code_sha256, "{builtin:?}");
             let entry = builtin_entry(builtin).unwrap();
-            assert_eq!(section.as_ref(), Some(&*entry.manifest));
+            assert_eq!(inspection.manifest.as_ref(), Some(&*entry.manifest));
             assert_eq!(entry.manifest.name.replace('-', "_"), builtin.name);
         }
     }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use kperf_plugins::BuiltinPlugin;
-use kperf_runtime::{Compiler, Limits, Plugin, Runtime, RuntimeConfig};
+use kperf_runtime::{Compiler, Digests, Limits, Plugin, Runtime, RuntimeConfig};
 use parking_lot::Mutex;
 
 use super::cache_dir;
@@ -53,9 +53,13 @@ impl SharedRuntime {
         if let Some((.., plugin)) = self.builtins.lock().iter().find(is_same) {
             return Ok(Arc::clone(plugin));
         }
+        let digests = Digests {
+            sha256: builtin.sha256.to_owned(),
+            code_sha256: builtin.code_sha256.to_owned(),
+        };
         let plugin = self
             .runtime
-            .load_builtin(builtin.name, &builtin.wasm(), compiler)?;
+            .load_builtin(builtin.name, &builtin.wasm(), digests, compiler)?;
         self.builtins
             .lock()
             .push((builtin.name, compiler, Arc::clone(&plugin)));

@@ -20,6 +20,10 @@ pub struct BuiltinPlugin {
     pub summary: &'static str,
     /// Alternative names of the plugin.
     pub aliases: &'static [&'static str],
+    /// SHA-256 of [`Self::wasm`] in lower-case hexadecimal. The build computes the digests, to shorten each start.
+    pub sha256: &'static str,
+    /// SHA-256 of the component without its manifest section.
+    pub code_sha256: &'static str,
     deflated_manifest: &'static [u8],
     /// Several plugins may share a component; the manifest selects one of them.
     deflated_component: &'static [u8],
