@@ -20,7 +20,7 @@ const CREDENTIALS: (&str, &str) = (
 );
 
 fn go_programs() -> Vec<PathBuf> {
-    let module = GoModule::from_directory(&repo_root().join("tests/tools/go"), "tools").unwrap();
+    let module = GoModule::unoptimised(&repo_root().join("tests/tools/go"), "tools").unwrap();
     let packages = [
         ("registry", "kperf-tools/registry"),
         ("oras", "oras.land/oras/cmd/oras"),

@@ -10,7 +10,7 @@ use super::net_run_with_bin_dir;
 #[ignore = "needs Go"]
 fn fortio_measures_tcp_and_http() {
     require_programs(&["go"]);
-    let module = GoModule::from_directory(&repo_root().join("tests/tools/go"), "tools").unwrap();
+    let module = GoModule::unoptimised(&repo_root().join("tests/tools/go"), "tools").unwrap();
     let programs = module.programs(&[("fortio", "fortio.org/fortio")]);
     let program = programs.unwrap().remove(0);
     let kperf = kperf!();

@@ -15,11 +15,17 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{Component, Programs, binary_cache::Cache};
 
+/// The linker strips debug information anyway. Not generating it saves 10% of the build time.
+const OPTIMISED: &str = "-gcflags=all=-dwarf=false";
+/// The flags of `tests/nodes/fixture/install`, so that Go's cache already has the standard library.
+const UNOPTIMISED: &str = "-gcflags=all=-N -l -dwarf=false";
+const STRIP_SYMBOLS: &str = "-s -w";
+
 /// A Go module whose binaries are built once and cached.
 #[derive(Debug)]
 pub struct GoModule {
     directory: PathBuf,
-    linker_flags: String,
+    build_arguments: Vec<String>,
     cache: Cache,
 }
 
@@ -30,12 +36,17 @@ impl GoModule {
         let module = read(&directory.join("go.mod"))?;
         let release = required_version(&module, "k8s.io/kubernetes")
             .ok_or("go.mod does not require k8s.io/kubernetes")?;
-        Self::with_flags(&directory, release, linker_flags(release))
+        Self::with_flags(&directory, release, OPTIMISED, &linker_flags(release))
     }
 
     /// Opens the module in a directory. Its binaries are cached under `name`.
     pub fn from_directory(directory: &Path, name: &str) -> Result<Self, String> {
-        Self::with_flags(directory, name, "-s -w".to_owned())
+        Self::with_flags(directory, name, OPTIMISED, STRIP_SYMBOLS)
+    }
+
+    /// Like [`Self::from_directory`], but quicker to build, for programs whose speed does not matter.
+    pub fn unoptimised(directory: &Path, name: &str) -> Result<Self, String> {
+        Self::with_flags(directory, name, UNOPTIMISED, STRIP_SYMBOLS)
     }
 
     /// Downloads a published module at an exact version. Its binaries are built with the dependencies in its own
@@ -58,18 +69,19 @@ impl GoModule {
         Self::from_directory(Path::new(directory), &format!("{name}-{version}"))
     }
 
-    fn with_flags(directory: &Path, name: &str, linker_flags: String) -> Result<Self, String> {
+    fn with_flags(
+        directory: &Path,
+        name: &str,
+        compiler_flags: &str,
+        linker_flags: &str,
+    ) -> Result<Self, String> {
+        let build_arguments = build_arguments(compiler_flags, linker_flags);
         let module = read(&directory.join("go.mod"))?;
         let sums = read(&directory.join("go.sum"))?;
         let toolchain = toolchain_version(directory)?;
 
         let mut digest = Sha256::new();
-        for part in [
-            &module,
-            &sums,
-            &toolchain,
-            &build_arguments(&linker_flags).join(" "),
-        ] {
+        for part in [&module, &sums, &toolchain, &build_arguments.join(" ")] {
             digest.update(part);
             digest.update([0]);
         }
@@ -81,7 +93,7 @@ impl GoModule {
             .map_err(|error| format!("cannot open the build cache: {error:#}"))?;
         Ok(Self {
             directory: directory.to_owned(),
-            linker_flags,
+            build_arguments,
             cache,
         })
     }
@@ -124,7 +136,7 @@ impl GoModule {
         .ok();
         let start = Instant::now();
         let output = go_command(&self.directory)
-            .args(build_arguments(&self.linker_flags))
+            .args(&self.build_arguments)
             .arg("-o")
             .arg(directory)
             .args(packages.iter().map(|(_, package)| package))
@@ -192,14 +204,13 @@ fn toolchain_version(directory: &Path) -> Result<String, String> {
     }
 }
 
-fn build_arguments(linker_flags: &str) -> Vec<String> {
+fn build_arguments(compiler_flags: &str, linker_flags: &str) -> Vec<String> {
     [
         "build",
         "-mod=readonly",
         "-trimpath",
         "-buildvcs=false",
-        // The linker strips debug information anyway. Not generating it saves 10% of the build time.
-        "-gcflags=all=-dwarf=false",
+        compiler_flags,
         "-ldflags",
         linker_flags,
     ]
@@ -217,7 +228,7 @@ fn linker_flags(release: &str) -> String {
         ("gitMinor", numbers.next().unwrap_or_default()),
         ("gitTreeState", "clean"),
     ];
-    let mut flags = "-s -w".to_owned();
+    let mut flags = STRIP_SYMBOLS.to_owned();
     for package in [
         "k8s.io/component-base/version",
         "k8s.io/client-go/pkg/version",
