@@ -20,7 +20,8 @@ struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts a Prometheus that scrapes the API server every second.
+    /// Starts a Prometheus that scrapes the API server every two seconds. The interval also limits the duration of a
+    /// scrape, and on a busy machine a real server needs more than one second.
     fn start(directory: &Path, url: &str, token: &str, ca_file: Option<&Path>) -> Self {
         let token_file = directory.join("token");
         fs::write(&token_file, token).unwrap();
@@ -30,7 +31,7 @@ impl Prometheus {
             format!("ca_file: {}", file.display())
         });
         let text = format!(
-            "global: {{scrape_interval: 1s, scrape_timeout: 1s}}\nscrape_configs:\n  - job_name: apiserver\n    scheme: https\n    \
+            "global: {{scrape_interval: 2s, scrape_timeout: 2s}}\nscrape_configs:\n  - job_name: apiserver\n    scheme: https\n    \
              authorization: {{credentials_file: {}}}\n    tls_config: {{{tls}}}\n    static_configs: [{{targets: ['{target}']}}]\n",
             token_file.display(),
         );
@@ -53,7 +54,7 @@ impl Prometheus {
 }
 
 fn write_queries_file(name: &str, kperf: &Kperf, queries: &str) -> String {
-    let content = format!("scrapeInterval: 1s\nsettle: 2s\nqueries:\n{queries}");
+    let content = format!("scrapeInterval: 2s\nsettle: 4s\nqueries:\n{queries}");
     path_to_string(&kperf.write(name, &content))
 }
 
@@ -283,11 +284,11 @@ fn assert_query_thresholds(
             &path_to_string(kubeconfig),
             // Few requests and a client for each, so that the load generator keeps up even on a busy machine.
             "--rate",
-            "20",
+            "10",
             "--client",
             "80",
             "--duration",
-            "4s",
+            "8s",
             "--output",
             "json=r.json",
             "--prometheus",
