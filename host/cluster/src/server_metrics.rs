@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! instance_discovery (DNS and EndpointSlice addresses) → address_scrape (until each instance has responded)
-//!   → metrics_request (one GET /metrics) → metrics_response → prometheus_parser, kernel_cpu_stats (of a local server)
+//!   → metrics_request (one GET /metrics) → metrics_response → prometheus_text, kernel_cpu_stats (of a local server)
 //!   → snapshot (one instance, one instant) → instance_registry (names, restarts) → delta (two samples)
 //! ```
 //!
@@ -17,7 +17,6 @@ mod address_scrape;
 mod connection_times;
 mod counters;
 mod delta;
-mod duplicate_series;
 mod error;
 mod histogram;
 pub(crate) mod http_get;
@@ -26,7 +25,6 @@ mod instance_registry;
 mod kernel_cpu_stats;
 mod metrics_request;
 pub(crate) mod metrics_response;
-mod prometheus_parser;
 mod scrape;
 mod snapshot;
 mod start_time;
@@ -45,7 +43,7 @@ pub use histogram::{BoundSide, Buckets, QuantileEstimate};
 pub use instance_discovery::{Origin, Resolve, SystemResolver};
 pub use kernel_cpu_stats::CpuTimes;
 pub use metrics_response::scrape_path;
-pub use prometheus_parser::{MetricType, MetricsParseError, Sample, parse_labels};
+pub use prometheus_text::{MetricType, MetricsParseError, Sample, parse_labels};
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
 pub use snapshot::{Gauges, InstanceSample};
 pub use start_time::is_same_start_time;

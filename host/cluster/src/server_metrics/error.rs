@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
-
-use super::prometheus_parser::MetricsParseError;
+use prometheus_text::MetricsParseError;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ScrapeError {

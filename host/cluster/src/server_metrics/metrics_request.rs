@@ -7,6 +7,7 @@ use std::{
 
 use http::{HeaderMap, StatusCode};
 use kperf_engine::config::Target;
+use prometheus_text::Sample;
 
 use super::{
     error::ScrapeError,
@@ -14,7 +15,6 @@ use super::{
     instance_discovery::{Endpoint, Origin},
     is_same_start_time, kernel_cpu_stats,
     metrics_response::{metrics_request, read_metrics, server_time},
-    prometheus_parser::Sample,
     snapshot::{InstanceSample, is_collected},
 };
 use crate::api::{ApiFailure, Code, Idempotent, retry_transient, transient_status};

@@ -10,13 +10,9 @@ use flate2::write::MultiGzDecoder;
 use http::{HeaderValue, Request, Response, header, request::Builder};
 use http_body_util::BodyExt as _;
 use hyper::body::Body;
+use prometheus_text::{Deduplicator, Parser, Sample};
 
-use super::{
-    duplicate_series::Deduplicator,
-    error::ScrapeError,
-    http_get::connection_error,
-    prometheus_parser::{Parser, Sample},
-};
+use super::{error::ScrapeError, http_get::connection_error};
 use crate::api::{ApiFailure, Cluster, Code};
 
 /// The limit of the decompressed response of any server other than the API server.
@@ -76,8 +72,8 @@ pub(crate) async fn read_metrics(
         if bytes > max_bytes {
             return Err(ScrapeError::TooLarge(max_bytes));
         }
-        let add = |sample: &Sample<'_>| series.add(sample, &mut on_sample);
-        Ok(parser.feed(text, &mut wanted, add)?)
+        let mut add = |sample: &Sample<'_>| series.add(sample, &mut on_sample);
+        Ok(parser.feed(text, &mut wanted, &mut add)?)
     };
     let corrupt =
         |error: std::io::Error| ScrapeError::Connection(format!("invalid gzip data: {error}"));
@@ -107,7 +103,7 @@ pub(crate) async fn read_metrics(
         parse(b"\n")?;
     }
     parser.finish()?;
-    series.finish(on_sample);
+    series.finish(&mut on_sample);
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     counters::{Counters, EtcdKey, RejectedKey, RequestKey, WaitKey, WebhookKey},
-    is_same_start_time, prometheus_parser,
+    is_same_start_time,
 };
 
 /// The metric names that are collected, sorted. `apiserver_watch_cache_read_wait_seconds` exists since 1.30.
@@ -176,7 +176,7 @@ impl InstanceSample {
             && self.counters == Counters::default()
     }
 
-    pub(crate) fn record(&mut self, sample: &prometheus_parser::Sample<'_>) {
+    pub(crate) fn record(&mut self, sample: &prometheus_text::Sample<'_>) {
         let value = sample.value;
         if !value.is_finite() {
             return;
@@ -267,7 +267,7 @@ impl InstanceSample {
     }
 
     /// Records a histogram sample. Where only the mean is needed, the count is collected instead of the buckets.
-    fn record_histogram(&mut self, sample: &prometheus_parser::Sample<'_>) {
+    fn record_histogram(&mut self, sample: &prometheus_text::Sample<'_>) {
         let (counters, truncated) = (&mut self.counters, &mut self.truncated);
         let label = |name: &str| sample.label(name).to_owned();
         let (family, suffix) = sample.name.rsplit_once('_').unwrap_or_default();
@@ -360,14 +360,14 @@ fn add_to_series<K: Ord>(series: &mut BTreeMap<K, f64>, key: K, value: f64, trun
     }
 }
 
-fn webhook_key(sample: &prometheus_parser::Sample<'_>) -> WebhookKey {
+fn webhook_key(sample: &prometheus_text::Sample<'_>) -> WebhookKey {
     WebhookKey {
         webhook: sample.label("name").to_owned(),
         kind: sample.label("type").to_owned(),
     }
 }
 
-fn request_key(sample: &prometheus_parser::Sample<'_>) -> RequestKey {
+fn request_key(sample: &prometheus_text::Sample<'_>) -> RequestKey {
     let (verb, subresource) = (sample.label("verb"), sample.label("subresource"));
     // Some servers report log requests with the verb CONNECT.
     let verb = match (verb, subresource) {
@@ -383,7 +383,7 @@ fn request_key(sample: &prometheus_parser::Sample<'_>) -> RequestKey {
 }
 
 /// Older servers use the label `type="*core.Pod"`; newer servers use `group` and `resource`.
-fn resource_label(sample: &prometheus_parser::Sample<'_>) -> String {
+fn resource_label(sample: &prometheus_text::Sample<'_>) -> String {
     let kind = sample.label("type");
     if !kind.is_empty() {
         return kind.trim_start_matches('*').to_owned();

@@ -4,9 +4,11 @@ use crate::server_metrics::counters::RequestStats;
 /// Parses metrics text into a sample.
 pub(crate) fn sample(instance: &str, text: &str) -> InstanceSample {
     let mut sample = InstanceSample::new(instance.to_owned(), Instant::now(), None);
-    let mut parser = prometheus_parser::Parser::default();
+    let mut parser = prometheus_text::Parser::default();
     parser
-        .feed(text.as_bytes(), is_collected, |line| sample.record(line))
+        .feed(text.as_bytes(), &mut is_collected, &mut |line| {
+            sample.record(line)
+        })
         .unwrap();
     sample
 }
@@ -139,8 +141,10 @@ fn truncates_scrape_with_too_many_time_series() {
     let mut sample = InstanceSample::new("a".to_owned(), Instant::now(), None);
     for number in 0..=MAX_SERIES {
         let line = format!("apiserver_request_total{{resource=\"r{number}\"}} 1\n");
-        prometheus_parser::Parser::default()
-            .feed(line.as_bytes(), is_collected, |line| sample.record(line))
+        prometheus_text::Parser::default()
+            .feed(line.as_bytes(), &mut is_collected, &mut |line| {
+                sample.record(line)
+            })
             .unwrap();
     }
     assert!(sample.truncated);

@@ -46,7 +46,7 @@ impl MetricType {
 
 impl Sample<'_> {
     /// Returns an empty string for a missing label, as Prometheus does.
-    pub(crate) fn label(&self, name: &str) -> &str {
+    pub fn label(&self, name: &str) -> &str {
         self.labels
             .iter()
             .find(|(key, _)| *key == name)
@@ -58,7 +58,7 @@ impl Sample<'_> {
     }
 
     /// As in Prometheus, neither the order of the labels, nor empty labels, nor the notation of a bound matter.
-    pub(crate) fn labels_hash(&self, ignored: Option<&str>) -> u64 {
+    pub fn labels_hash(&self, ignored: Option<&str>) -> u64 {
         self.labels
             .iter()
             .filter(|(key, value)| !value.is_empty() && Some(*key) != ignored)
@@ -87,7 +87,7 @@ pub struct MetricsParseError {
 
 /// Splits the stream into lines and parses those that pass the filter.
 #[derive(Debug, Default)]
-pub(crate) struct Parser {
+pub struct Parser {
     /// The start of an incomplete line.
     partial_line: Vec<u8>,
     line: usize,
@@ -99,18 +99,18 @@ pub(crate) struct Parser {
 }
 
 impl Parser {
-    pub(crate) fn for_content_type(content_type: &[u8]) -> Self {
+    pub fn for_content_type(content_type: &[u8]) -> Self {
         Self {
             is_open_metrics: content_type.starts_with(b"application/openmetrics-text"),
             ..Self::default()
         }
     }
 
-    pub(crate) fn feed(
+    pub fn feed(
         &mut self,
         mut bytes: &[u8],
-        mut wanted: impl FnMut(&str) -> bool,
-        mut on_sample: impl FnMut(&Sample<'_>),
+        wanted: &mut dyn FnMut(&str) -> bool,
+        on_sample: &mut dyn FnMut(&Sample<'_>),
     ) -> Result<(), MetricsParseError> {
         while let Some(end) = memchr(b'\n', bytes) {
             let (line, after) = bytes.split_at(end);
@@ -139,7 +139,7 @@ impl Parser {
                 !self.is_last_name_skipped
             };
             let (declaration, is_open_metrics) = (&self.type_declaration, self.is_open_metrics);
-            parse_line(line, declaration, is_open_metrics, wanted, &mut on_sample).map_err(
+            parse_line(line, declaration, is_open_metrics, wanted, on_sample).map_err(
                 |reason| MetricsParseError {
                     line: self.line,
                     reason,
@@ -158,7 +158,7 @@ impl Parser {
 
     /// Must be called at the end of the input. Every line ends with a newline, so a partial line means that the input
     /// was truncated.
-    pub(crate) fn finish(self) -> Result<(), MetricsParseError> {
+    pub fn finish(self) -> Result<(), MetricsParseError> {
         if self.partial_line.is_empty() {
             return Ok(());
         }
@@ -174,7 +174,7 @@ fn parse_line(
     type_declaration: &str,
     is_open_metrics: bool,
     wanted: impl FnOnce(&str) -> bool,
-    on_sample: &mut impl FnMut(&Sample<'_>),
+    on_sample: &mut dyn FnMut(&Sample<'_>),
 ) -> Result<(), String> {
     let line = line.trim_ascii();
     // Prometheus 3 allows a quoted name inside the braces. No filter selects such a name.

@@ -6,18 +6,14 @@ fn parse_in_chunks(text: &str, chunk_size: usize) -> Result<ParsedSamples, Metri
     let mut parser = Parser::default();
     let mut samples = Vec::new();
     for bytes in text.as_bytes().chunks(chunk_size) {
-        parser.feed(
-            bytes,
-            |name| name != "unwanted",
-            |sample| {
-                let labels = sample
-                    .labels
-                    .iter()
-                    .map(|(key, value)| ((*key).to_owned(), value.to_string()))
-                    .collect();
-                samples.push((sample.name.to_owned(), labels, sample.value));
-            },
-        )?;
+        parser.feed(bytes, &mut |name| name != "unwanted", &mut |sample| {
+            let labels = sample
+                .labels
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), value.to_string()))
+                .collect();
+            samples.push((sample.name.to_owned(), labels, sample.value));
+        })?;
     }
     parser.finish()?;
     Ok(samples)
@@ -74,10 +70,10 @@ fn reads_types_and_timestamps_and_skips_extensions() {
     let text = "# TYPE a gauge\r\na 1 1700000000123\na_total 2\n{\"a.b\",c=\"d\"} 3\n# TYPE b histogram\n\
         b_bucket{le=\"1\"} 4 1700000000.5 # {trace=\"x\"} 0.5\nb_created 5\n# EOF\n";
     let mut samples = Vec::new();
-    let record =
+    let mut record =
         |sample: &Sample<'_>| samples.push((sample.value, sample.metric_type, sample.timestamp_ms));
     Parser::default()
-        .feed(text.as_bytes(), |_| true, record)
+        .feed(text.as_bytes(), &mut |_| true, &mut record)
         .unwrap();
     let expected = [
         (1.0, MetricType::Gauge, Some(1_700_000_000_123)),

@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::prometheus_parser::{MetricType, Sample};
+use crate::parser::{MetricType, Sample};
 
 /// Limits the memory. Of any further series with timestamps, the first sample applies.
 const MAX_DEFERRED_SERIES: usize = 100_000;
 
 #[derive(Default)]
-pub(super) struct Deduplicator {
+pub struct Deduplicator {
     seen: HashSet<u64, foldhash::fast::RandomState>,
     /// The samples with a timestamp, which a later line may supersede.
     deferred: BTreeMap<u64, DeferredSample>,
@@ -25,7 +25,7 @@ struct DeferredSample {
 }
 
 impl Deduplicator {
-    pub(super) fn add(&mut self, sample: &Sample<'_>, mut on_sample: impl FnMut(&Sample<'_>)) {
+    pub fn add(&mut self, sample: &Sample<'_>, on_sample: &mut dyn FnMut(&Sample<'_>)) {
         let series = sample.series_hash();
         if !self.seen.insert(series) {
             if let Some(deferred) = self.deferred.get_mut(&series)
@@ -40,7 +40,7 @@ impl Deduplicator {
         }
     }
 
-    pub(super) fn finish(self, mut on_sample: impl FnMut(&Sample<'_>)) {
+    pub fn finish(self, on_sample: &mut dyn FnMut(&Sample<'_>)) {
         for deferred in self.deferred.values() {
             on_sample(&deferred.as_sample());
         }
