@@ -25,6 +25,7 @@ mod existing_cluster;
 mod grafana_dashboard;
 mod html_report;
 mod ignored_tests;
+mod incidents;
 mod kubectl;
 mod kubelet_load;
 mod kwok_cluster;
@@ -42,7 +43,6 @@ mod pushgateway;
 mod rbac;
 mod shell_completion;
 mod tenant_cleanup;
-mod webhook_apf_incidents;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.
 fn admin_kubeconfig(plane: &kperf_control_plane::ControlPlane) -> String {

@@ -1,5 +1,5 @@
 //! The incident benchmark, built and installed as the third-party plugin `drill`, does everything that the built-in one
-//! does. Webhooks need a real API server: see `tests/cluster/webhook_apf_incidents.rs`.
+//! does. Webhooks need a real API server: see `tests/cluster/incidents.rs`.
 
 use std::{collections::BTreeSet, fs};
 
