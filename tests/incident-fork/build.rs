@@ -2,7 +2,8 @@
 
 use std::{env, fs, io, path::Path};
 
-const SOURCES: &str = "../../plugins/benchmarks/incident/src";
+/// A symbolic link, so that `cargo package` includes the sources.
+const SOURCES: &str = "original";
 
 /// The changes to `config.rs`. Each replaces all occurrences.
 const EDITS: [(&str, &str); 3] = [
