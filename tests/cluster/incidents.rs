@@ -1,5 +1,7 @@
 //! Incidents that need a real API server: admission webhooks, conversion webhooks, and APF priority levels with few
 //! seats.
+//!
+//! Tests start in alphabetical order. This is the longest one, so its module name must not sort last.
 
 use std::fs;
 

@@ -21,7 +21,7 @@ struct Prometheus {
 
 impl Prometheus {
     /// Starts a Prometheus that scrapes the API server every two seconds. The interval also limits the duration of a
-    /// scrape, and on a busy machine a real server needs more than one second.
+    /// scrape, and on a busy machine a real server may need more than one second.
     fn start(directory: &Path, url: &str, token: &str, ca_file: Option<&Path>) -> Self {
         let token_file = directory.join("token");
         fs::write(&token_file, token).unwrap();
