@@ -184,15 +184,24 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
                 .series
                 .iter()
                 .rfind(|series| series.sent > 0 && is_step_of(&series.name, name))?;
-            let has_last_step = stored
+            let last_steps = stored
                 .series
                 .iter()
-                .any(|series| series.name == last_step.name && series.succeeded > 0);
-            let has_finished = has_last_step && elapsed >= Duration::from_nanos(latency.min_ns);
+                .find(|series| series.name == last_step.name)
+                .map_or(0, |series| series.succeeded);
+            let has_finished = workflow.succeeded > 0
+                && last_steps > 0
+                && elapsed >= Duration::from_nanos(latency.min_ns);
             // The retry of a failed step may have succeeded.
-            let fatal_share = workflow.failed() as f64 / failed_steps(&phase.series, name).max(1.0);
+            let all_failed_steps = failed_steps(&phase.series, name);
+            let fatal_share = (workflow.failed() as f64 / all_failed_steps.max(1.0)).min(1.0);
+            // The other iterations failed after a successful request, in a check or a capture.
+            let failed_checks = (workflow.failed() as f64 - all_failed_steps).max(0.0);
+            let check_share = failed_checks / last_step.succeeded.max(1) as f64;
+            let failed = failed_steps(&stored.series, name) * fatal_share
+                + last_steps as f64 * check_share.min(1.0);
             Some(Series {
-                failed: (failed_steps(&stored.series, name) * fatal_share.min(1.0)).round() as u64,
+                failed: failed.round() as u64,
                 succeeded: has_finished.into(),
                 ..Series::empty(name)
             })

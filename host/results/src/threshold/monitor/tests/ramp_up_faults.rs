@@ -219,25 +219,50 @@ fn stored_report(load: &[Interval]) -> Report {
     }
 }
 
+fn assert_stored_result_is_live_result(load: Vec<Interval>, case: &str) {
+    let mut report = stored_report(&load);
+    let load = [load];
+    for (rate, window) in WINDOWS {
+        for limit in [10, 30, 50] {
+            let threshold = format!("{rate} > {limit} over {window}");
+            let stored =
+                evaluate_stored_intervals(&mut report, &ThresholdSpec::parse(&threshold).unwrap());
+            let live = result(&threshold, &load);
+            assert_eq!(
+                decision(&stored),
+                decision(&live),
+                "{case}: {stored:?}, {live:?}"
+            );
+        }
+    }
+}
+
 #[test]
 fn stored_report_has_the_live_result() {
     for fault in Fault::all() {
-        let load = [fault.load()];
-        let mut report = stored_report(&load[0]);
-        for (rate, window) in WINDOWS {
-            for limit in [10, 30, 50] {
-                let threshold = format!("{rate} > {limit} over {window}");
-                let stored = evaluate_stored_intervals(
-                    &mut report,
-                    &ThresholdSpec::parse(&threshold).unwrap(),
-                );
-                let live = result(&threshold, &load);
-                assert_eq!(
-                    decision(&stored),
-                    decision(&live),
-                    "{fault:?}: {stored:?}, {live:?}"
-                );
-            }
+        assert_stored_result_is_live_result(fault.load(), &format!("{fault:?}"));
+    }
+}
+
+/// A failed check leaves its request successful.
+#[test]
+fn stored_report_has_the_live_result_if_the_last_check_always_fails() {
+    for start_ms in [12_000, 16_000, 40_000] {
+        let fault = Fault {
+            effect: Effect::Stall,
+            replicas: 1,
+            start_ms,
+            length_ms: 4_000,
+        };
+        let mut load = fault.load();
+        for interval in &mut load {
+            let workflow = &mut interval.workflows[0];
+            workflow.failed += std::mem::take(&mut workflow.succeeded);
+            workflow.errors = [("check".to_owned(), workflow.failed)].into();
+        }
+        for seconds in [11, 12, 15, 20, 60] {
+            let case = format!("{fault:?}, {seconds} s");
+            assert_stored_result_is_live_result(load[..seconds].to_vec(), &case);
         }
     }
 }
