@@ -267,6 +267,8 @@ pub struct ShardReport {
 /// The watches that a shard held for the whole phase, and reopened if they ended.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HeldWatchUsage {
+    /// Number of watches that were started, whether or not the server accepted them.
+    pub started: u64,
     /// Number of watches that the server accepted at least once before the end of the phase.
     pub opened: u64,
     /// The total time for which watches were waiting to be reopened, also after a failed first attempt.

@@ -430,8 +430,8 @@ fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Find
     else {
         return;
     };
-    // A load of held watches has no more arrivals once all of them are open.
-    let held_watches = result.shards.iter().map(|shard| shard.held_watches.opened);
+    // A load of held watches has no more arrivals once all of them have started.
+    let held_watches = result.shards.iter().map(|shard| shard.held_watches.started);
     let held_watches: u64 = held_watches.sum();
     if result.is_replay || held_watches > 0 && held_watches == iterations(result) {
         return;

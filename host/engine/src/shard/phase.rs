@@ -245,6 +245,7 @@ impl Phase {
             } else if request.is_whole_phase_watch() && !self.feed.owns_arrivals() {
                 // Generators that provide their own arrival times also reopen their own watches.
                 request.reflector = Some(Box::new(Reflector::new(&request)));
+                self.totals.held_watches.started += 1;
             }
             self.clients.rotate(client_id);
             self.clients.assign(client_id, request);

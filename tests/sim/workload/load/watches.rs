@@ -242,6 +242,19 @@ fn watch_that_cannot_be_reopened_backs_off_and_does_not_pass() {
 }
 
 #[test]
+fn rejected_watches_do_not_blame_the_load_generator() {
+    let kperf = kperf!();
+    let run = "run --plugin=watch --set=watchers=2 --rate=50 --duration=1s -o r.json \
+               --sim --sim-faults=respond=500:watch:pods";
+    let output = kperf.run(&Vec::from_iter(run.split(' ')));
+    let _ = output.assert_exit_code(3);
+    let report = kperf.json("r.json");
+    let message = finding(&report, "load/watches-not-held").unwrap();
+    assert!(message.contains("only 0 of 2 watches"), "{message}");
+    assert_eq!(finding(&report, "self-check/rate-missed"), None);
+}
+
+#[test]
 fn reopened_watch_does_not_extend_the_periods_of_its_load() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects=pods=5"]);
