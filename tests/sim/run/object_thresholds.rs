@@ -414,8 +414,13 @@ fn warns_about_a_measurement_that_is_never_gathered() {
     let mut workload = clusterloader2("1s");
     let warns = |workload: &Workload| {
         let (_, text) = run(workload, &[HEALTHY, "--dry-run"], &[]);
-        text.contains("`P` is started but never gathered")
+        text.contains("is started but never gathered")
     };
+    // A method without actions completes in one call.
+    let params = json!({"action": "start", "minDesiredNodeCount": 1, "maxDesiredNodeCount": 100});
+    let wait = json!({"identifier": "N", "method": "WaitForNodes", "params": params});
+    let first_calls = workload.file["steps"][0]["measurements"].as_array_mut();
+    first_calls.unwrap().push(wait);
     assert!(!warns(&workload));
     workload.file["steps"].as_array_mut().unwrap().pop();
     assert!(warns(&workload));

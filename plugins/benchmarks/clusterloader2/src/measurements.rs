@@ -264,6 +264,15 @@ impl Task {
         )
     }
 
+    /// True if a `start` has results only after a `gather`. The methods without actions ignore that parameter.
+    pub(crate) fn needs_gather(&self) -> bool {
+        self.requires_start()
+            || matches!(
+                self,
+                Self::ApiCalls(_) | Self::NodeSync(_) | Self::SystemPods(_)
+            )
+    }
+
     fn needs_prometheus(&self) -> bool {
         matches!(self, Self::Probes(_) | Self::Prometheus(_))
     }

@@ -13,7 +13,7 @@ use super::model::{
 use super::object_templates::ObjectTemplate;
 use super::reconcile_replicas::ObjectSetKey;
 use super::tuning_sets::Tuning;
-use crate::measurements::{Call, Task};
+use crate::measurements::Call;
 
 /// A loaded and validated test config.
 #[derive(Clone, Debug)]
@@ -328,9 +328,7 @@ fn ungathered_notes(steps: &[TestStep]) -> impl Iterator<Item = String> {
         let StepWork::Measurements(calls) = &step.work else {
             continue;
         };
-        let needs_gather =
-            |call: &&Call| !matches!(call.task, Task::Timer(_) | Task::Unsupported { .. });
-        for call in calls.iter().filter(needs_gather) {
+        for call in calls.iter().filter(|call| call.task.needs_gather()) {
             let key = (&call.method, &call.identifier);
             match &*call.action {
                 "start" => running.insert(key),
