@@ -264,7 +264,7 @@ impl Task {
         )
     }
 
-    /// True if a `start` has results only after a `gather`. The methods without actions ignore that parameter.
+    /// True if a `start` has results only after a `gather`. Methods without actions ignore `action`.
     pub(crate) fn needs_gather(&self) -> bool {
         self.requires_start()
             || matches!(

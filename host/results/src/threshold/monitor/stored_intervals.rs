@@ -195,18 +195,31 @@ fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
             // The retry of a failed step may have succeeded.
             let all_failed_steps = failed_steps(&phase.series, name);
             let fatal_share = (workflow.failed() as f64 / all_failed_steps.max(1.0)).min(1.0);
-            // The other iterations failed after a successful request, in a check or a capture.
-            let failed_checks = (workflow.failed() as f64 - all_failed_steps).max(0.0);
-            let check_share = failed_checks / last_step.succeeded.max(1) as f64;
             let failed = failed_steps(&stored.series, name) * fatal_share
-                + last_steps as f64 * check_share.min(1.0);
+                + last_steps as f64 * failed_checks_per_step(workflow, last_step, all_failed_steps);
             Some(Series {
-                failed: failed.round() as u64,
+                failed: (failed.round() as u64).min(MAX_COUNT),
                 succeeded: has_finished.into(),
                 ..Series::empty(name)
             })
         })
         .collect()
+}
+
+/// A check fails an iteration without failing its request. Attributes such failures to the successful requests of the
+/// last step. They matter only if no iteration succeeded, because a success ends the ramp-up.
+fn failed_checks_per_step(
+    workflow: &Workflow,
+    last_step: &report::Series,
+    failed_steps: f64,
+) -> f64 {
+    if workflow.succeeded > 0 || last_step.succeeded == 0 {
+        return 0.0;
+    }
+    let (failed, last_steps) = (workflow.failed() as f64, last_step.succeeded as f64);
+    // Retried and cancelled steps make the difference too small.
+    let failed_checks = (failed - failed_steps).max(last_steps.min(failed));
+    failed_checks / last_steps
 }
 
 fn failed_steps(series: &[report::Series], workflow: &str) -> f64 {

@@ -244,7 +244,37 @@ fn stored_report_has_the_live_result() {
     }
 }
 
-/// A failed check leaves its request successful.
+/// Turns every failed request into a failed check, and also fails the last check. Such requests count as successful.
+fn with_failed_checks(mut load: Vec<Interval>) -> Vec<Interval> {
+    for interval in &mut load {
+        for step in &mut interval.series {
+            step.succeeded += std::mem::take(&mut step.failed);
+            step.errors.clear();
+        }
+        let workflow = &mut interval.workflows[0];
+        workflow.failed += std::mem::take(&mut workflow.succeeded);
+        workflow.errors = [("check".to_owned(), workflow.failed)].into();
+    }
+    load
+}
+
+#[test]
+fn stored_report_has_the_live_result_if_the_first_and_the_last_check_fail() {
+    let fault = Fault {
+        effect: Effect::Errors,
+        replicas: 1,
+        start_ms: 0,
+        length_ms: LOAD_MS,
+    };
+    let mut load = with_failed_checks(fault.load());
+    // The later steps pause long after the ramp-up, so they must get no credit.
+    for interval in &mut load[30..40] {
+        interval.series.truncate(1);
+        interval.workflows[0].failed /= 3;
+    }
+    assert_stored_result_is_live_result(load, "two checks");
+}
+
 #[test]
 fn stored_report_has_the_live_result_if_the_last_check_always_fails() {
     for start_ms in [12_000, 16_000, 40_000] {
@@ -254,12 +284,7 @@ fn stored_report_has_the_live_result_if_the_last_check_always_fails() {
             start_ms,
             length_ms: 4_000,
         };
-        let mut load = fault.load();
-        for interval in &mut load {
-            let workflow = &mut interval.workflows[0];
-            workflow.failed += std::mem::take(&mut workflow.succeeded);
-            workflow.errors = [("check".to_owned(), workflow.failed)].into();
-        }
+        let load = with_failed_checks(fault.load());
         for seconds in [11, 12, 15, 20, 60] {
             let case = format!("{fault:?}, {seconds} s");
             assert_stored_result_is_live_result(load[..seconds].to_vec(), &case);
