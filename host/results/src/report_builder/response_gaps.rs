@@ -13,13 +13,14 @@ pub(super) fn max_gap(result: &PhaseResult) -> Option<Duration> {
     let gap = result.shards.iter().map(|shard| shard.max_gap).min()?;
     let sent = result.counters.get(counter::SENT).copied().unwrap_or(0);
     let watches = result.shards.iter().map(|shard| shard.held_watches);
-    let held: u64 = watches.clone().map(|usage| usage.opened).sum();
+    let held: u64 = watches.clone().map(|usage| usage.started).sum();
+    let has_open_watch = watches.clone().any(|usage| usage.opened > 0);
     let follow_ups: u64 = result
         .series
         .iter()
         .filter_map(|series| series.counters.get(counter::FOLLOW_UP_STEPS))
         .sum();
-    if held == 0 || sent > held + follow_ups {
+    if !has_open_watch || sent > held + follow_ups {
         return Some(gap);
     }
     // A held watch has only one response, so only the time in which it was not open counts. The downtime includes the

@@ -286,6 +286,32 @@ fn failed_first_attempt_of_a_held_watch_is_a_gap() {
 }
 
 #[test]
+fn rejected_watch_beside_open_watches_is_no_outage() {
+    let kperf = kperf!();
+    let watches = |resource: &str, count: u32| {
+        let config = json!({"version": "v1", "resource": resource, "watchers": count});
+        json!({"shares": count, "plugin": "watch", "config": config})
+    };
+    let requests = [watches("configmaps", 9), watches("pods", 1)];
+    let spec = json!({"rate": 100, "duration": 3, "requests": requests});
+    kperf.write(
+        "p.yaml",
+        &json!({"version": 1, "specs": [spec]}).to_string(),
+    );
+    let faults = "--sim-faults=respond=403:watch:pods";
+    let output = kperf.run(&["run", "p.yaml", "--sim", faults, "-o", "r.json"]);
+    assert_stdout_contains(&output, &["only 9 of 10 watches"]);
+    let phase = &kperf.json("r.json")["phases"][0];
+    let opening = phase["overall"]["response_time"]["max_ns"]
+        .as_f64()
+        .unwrap()
+        / 1e9;
+    // The mean time without a watch is a tenth of the load's length.
+    let gap = metric(phase, "longest_gap", &[]).unwrap();
+    assert!(gap <= (opening * 1.01).max(1.0), "{gap}: {output:?}");
+}
+
+#[test]
 fn outage_across_specs_is_one_gap() {
     let kperf = kperf!();
     let spec = |node: &str| json!({"rate": 10, "total": 11, "requests": [{"request": {"path": format!("/api/v1/nodes/{node}")}}]});
