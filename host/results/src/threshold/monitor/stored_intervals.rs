@@ -11,13 +11,16 @@ use kperf_engine::{
     phase_result::{Counters, Interval, Series, counter},
 };
 use kperf_report::{self as report, Report, Threshold};
-use run_result::{rates::is_concurrent, workflow::Workflow};
+use run_result::rates::is_concurrent;
 
-use super::{Monitor, target::is_step_of};
+use self::workflows::{FailureBound, StoredWorkflows};
+use super::Monitor;
 use crate::{
     names::metric,
     threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec},
 };
+
+mod workflows;
 
 /// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
 const MAX_COUNT: u64 = 1 << 40;
@@ -50,13 +53,35 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let lack =
         lack.map(|lack| format!("{lack}; remove the window, or pass the threshold to the run"));
     if let Some(problem) = spec.stored_window_problem().map(str::to_owned).or(lack) {
-        return Threshold {
-            measured: None,
-            passed: false,
-            reason: problem,
-            ..spec.evaluate(&spec.scope(report)).to_threshold()
-        };
+        return not_evaluated(report, spec, problem);
     }
+    let earlier_findings = report.findings.len();
+    let with_most_failures = replay(report, spec, FailureBound::Upper);
+    report.findings.truncate(earlier_findings);
+    let result = replay(report, spec, FailureBound::Lower);
+    let decision = |result: &Threshold| (result.passed, result.measured.is_some());
+    if decision(&result) == decision(&with_most_failures) {
+        return result;
+    }
+    report.findings.truncate(earlier_findings);
+    let reason = "the intervals of the report do not show which of several workflows failed during the ramp-up; pass the \
+                  threshold to the run";
+    not_evaluated(report, spec, reason.to_owned())
+}
+
+fn not_evaluated(report: &Report, spec: &ThresholdSpec, reason: String) -> Threshold {
+    Threshold {
+        measured: None,
+        passed: false,
+        reason,
+        ..spec.evaluate(&spec.scope(report)).to_threshold()
+    }
+}
+
+/// Passes all intervals to a new monitor, and adds its findings to the report.
+fn replay(report: &mut Report, spec: &ThresholdSpec, bound: FailureBound) -> Threshold {
+    let window = spec.options.window.unwrap_or(Duration::MAX);
+    let median = median_length(report.intervals.iter());
     // Requests that were in flight for a whole window, yet have a shorter latency, are held watches.
     let kind_of = |name: &str| {
         let is_fast = |series: &report::Series| {
@@ -69,11 +94,12 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
         }
     };
     let mut monitor = Monitor::new(slice::from_ref(spec), median.unwrap_or_default());
-    if has_concurrent_loads {
-        replay_concurrent_loads(report, &mut monitor, &kind_of);
+    let mut workflows = StoredWorkflows::new(report, bound);
+    if has_concurrent_loads(report) {
+        replay_concurrent_loads(report, &mut monitor, &mut workflows, &kind_of);
     } else {
         for stored in &report.intervals {
-            monitor.observe(&interval(stored, report), &kind_of, false);
+            monitor.observe(&interval(stored, report, &mut workflows), &kind_of, false);
         }
     }
     let earlier = report.thresholds.len();
@@ -130,6 +156,7 @@ fn resolutions(report: &Report) -> Vec<Duration> {
 fn replay_concurrent_loads(
     report: &Report,
     monitor: &mut Monitor,
+    workflows: &mut StoredWorkflows,
     kind_of: &dyn Fn(&str) -> SeriesKind,
 ) {
     let end_us = |stored: &report::Interval| {
@@ -156,80 +183,18 @@ fn replay_concurrent_loads(
         let load = *loads
             .entry(&stored.phase)
             .or_insert_with(|| monitor.start_load());
-        monitor.observe_load(load, &interval(stored, report), kind_of, false);
+        monitor.observe_load(load, &interval(stored, report, workflows), kind_of, false);
         if index == last_indices[&stored.phase] {
             monitor.end_load(load, kind_of, false);
         }
     }
 }
 
-/// Stored intervals have no workflows. Derives only what ends a ramp-up: whether an iteration can have succeeded, and how
-/// many can have failed.
-fn workflows(stored: &report::Interval, report: &Report) -> Vec<Series> {
-    let Some(phase) = report
-        .phases
-        .iter()
-        .find(|phase| phase.name == stored.phase)
-    else {
-        return Vec::new();
-    };
-    let elapsed = Duration::from_micros(stored.start_unix_us.saturating_sub(phase.start_unix_us))
-        + Duration::from_nanos(stored.length_ns);
-    Workflow::from_metrics(&phase.metrics)
-        .iter()
-        .filter_map(|workflow| {
-            let (name, latency) = (&workflow.name, workflow.latency(report)?);
-            // Another phase may have a faster workflow with the same name.
-            let last_step = phase
-                .series
-                .iter()
-                .rfind(|series| series.sent > 0 && is_step_of(&series.name, name))?;
-            let last_steps = stored
-                .series
-                .iter()
-                .find(|series| series.name == last_step.name)
-                .map_or(0, |series| series.succeeded);
-            let has_finished = workflow.succeeded > 0
-                && last_steps > 0
-                && elapsed >= Duration::from_nanos(latency.min_ns);
-            // The retry of a failed step may have succeeded.
-            let all_failed_steps = failed_steps(&phase.series, name);
-            let fatal_share = (workflow.failed() as f64 / all_failed_steps.max(1.0)).min(1.0);
-            let failed = failed_steps(&stored.series, name) * fatal_share
-                + last_steps as f64 * failed_checks_per_step(workflow, last_step, all_failed_steps);
-            Some(Series {
-                failed: (failed.round() as u64).min(MAX_COUNT),
-                succeeded: has_finished.into(),
-                ..Series::empty(name)
-            })
-        })
-        .collect()
-}
-
-/// A check fails an iteration without failing its request. Attributes such failures to the successful requests of the
-/// last step. They matter only if no iteration succeeded, because a success ends the ramp-up.
-fn failed_checks_per_step(
-    workflow: &Workflow,
-    last_step: &report::Series,
-    failed_steps: f64,
-) -> f64 {
-    if workflow.succeeded > 0 || last_step.succeeded == 0 {
-        return 0.0;
-    }
-    let (failed, last_steps) = (workflow.failed() as f64, last_step.succeeded as f64);
-    // Retried and cancelled steps make the difference too small.
-    let failed_checks = (failed - failed_steps).max(last_steps.min(failed));
-    failed_checks / last_steps
-}
-
-fn failed_steps(series: &[report::Series], workflow: &str) -> f64 {
-    let steps = series
-        .iter()
-        .filter(|series| is_step_of(&series.name, workflow));
-    steps.map(|series| series.failed as f64).sum()
-}
-
-fn interval(stored: &report::Interval, report: &Report) -> Interval {
+fn interval(
+    stored: &report::Interval,
+    report: &Report,
+    workflows: &mut StoredWorkflows,
+) -> Interval {
     let series = stored.series.iter().map(|series| Series {
         sent: series.sent.min(MAX_COUNT),
         succeeded: series.succeeded.min(MAX_COUNT),
@@ -244,18 +209,20 @@ fn interval(stored: &report::Interval, report: &Report) -> Interval {
         service_time: with_min_and_mean(&series.service_time),
         ..Series::empty(&series.name)
     });
-    Interval {
+    let mut interval = Interval {
         phase: stored.phase.clone(),
         index: stored.index,
         start: UNIX_EPOCH + Duration::from_micros(stored.start_unix_us),
         length: Duration::from_nanos(stored.length_ns),
         sending: sending(stored, report),
         series: series.collect(),
-        workflows: workflows(stored, report),
+        workflows: Vec::new(),
         counters: parse_counters(&stored.counters),
         in_flight: stored.counters.get("in_flight").copied().unwrap_or(0),
         max_send_lag: Duration::ZERO,
-    }
+    };
+    interval.workflows = workflows.advance(stored, &interval);
+    interval
 }
 
 /// Derives [`Interval::sending`] from the arrival period of the phase.

@@ -16,6 +16,7 @@ use crate::{
 mod aborts;
 mod concurrent_loads;
 mod drain_period;
+mod failing_workflows;
 mod ramp_up;
 mod ramp_up_faults;
 mod stored_intervals;

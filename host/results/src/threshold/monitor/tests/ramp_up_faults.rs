@@ -197,10 +197,12 @@ fn result_is_conclusive_far_from_the_limit() {
     }
 }
 
-fn stored_report(load: &[Interval]) -> Report {
+pub(super) fn stored_report(load: &[Interval]) -> Report {
     let mut total = load[0].clone();
     for interval in &load[1..] {
-        total.workflows[0].merge(&interval.workflows[0]);
+        for (sum, workflow) in total.workflows.iter_mut().zip(&interval.workflows) {
+            sum.merge(workflow);
+        }
         for (sum, step) in total.series.iter_mut().zip(&interval.series) {
             sum.merge(step);
         }
@@ -219,7 +221,7 @@ fn stored_report(load: &[Interval]) -> Report {
     }
 }
 
-fn assert_stored_result_is_live_result(load: Vec<Interval>, case: &str) {
+pub(super) fn assert_stored_result_is_live_result(load: Vec<Interval>, case: &str) {
     let mut report = stored_report(&load);
     let load = [load];
     for (rate, window) in WINDOWS {
@@ -267,12 +269,13 @@ fn stored_report_has_the_live_result_if_the_first_and_the_last_check_fail() {
         length_ms: LOAD_MS,
     };
     let mut load = with_failed_checks(fault.load());
+    assert_stored_result_is_live_result(load.clone(), "two checks");
     // The later steps pause long after the ramp-up, so they must get no credit.
     for interval in &mut load[30..40] {
         interval.series.truncate(1);
         interval.workflows[0].failed /= 3;
     }
-    assert_stored_result_is_live_result(load, "two checks");
+    assert_stored_result_is_live_result(load, "two checks and a pause");
 }
 
 #[test]
