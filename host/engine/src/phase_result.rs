@@ -273,6 +273,8 @@ pub struct HeldWatchUsage {
     pub opened: u64,
     /// The total time for which watches were waiting to be reopened, also after a failed first attempt.
     pub downtime: Duration,
+    /// The part of `downtime` from watches that the server never accepted.
+    pub unopened_time: Duration,
 }
 
 /// The concurrency that a shard needed.

@@ -13,14 +13,14 @@ pub(super) fn max_gap(result: &PhaseResult) -> Option<Duration> {
     let gap = result.shards.iter().map(|shard| shard.max_gap).min()?;
     let sent = result.counters.get(counter::SENT).copied().unwrap_or(0);
     let watches = result.shards.iter().map(|shard| shard.held_watches);
-    let held: u64 = watches.clone().map(|usage| usage.started).sum();
-    let has_open_watch = watches.clone().any(|usage| usage.opened > 0);
+    let started: u64 = watches.clone().map(|usage| usage.started).sum();
+    let opened: u64 = watches.clone().map(|usage| usage.opened).sum();
     let follow_ups: u64 = result
         .series
         .iter()
         .filter_map(|series| series.counters.get(counter::FOLLOW_UP_STEPS))
         .sum();
-    if !has_open_watch || sent > held + follow_ups {
+    if opened == 0 || sent > started + follow_ups {
         return Some(gap);
     }
     // A held watch has only one response, so only the time in which it was not open counts. The downtime includes the
@@ -30,8 +30,11 @@ pub(super) fn max_gap(result: &PhaseResult) -> Option<Duration> {
         .iter()
         .map(|series| series.response_time.max())
         .max()?;
-    let downtime: Duration = watches.map(|usage| usage.downtime).sum();
-    Some(gap.min(Duration::from_nanos(opening_ns).max(downtime.div_f64(held as f64))))
+    // A watch that was never accepted shows no outage of the others.
+    let downtime: Duration = watches
+        .map(|usage| usage.downtime.saturating_sub(usage.unopened_time))
+        .sum();
+    Some(gap.min(Duration::from_nanos(opening_ns).max(downtime.div_f64(opened as f64))))
 }
 
 /// The time since the last successful response of a load, at the end of its latest phase.

@@ -306,9 +306,8 @@ fn rejected_watch_beside_open_watches_is_no_outage() {
         .as_f64()
         .unwrap()
         / 1e9;
-    // The mean time without a watch is a tenth of the load's length.
     let gap = metric(phase, "longest_gap", &[]).unwrap();
-    assert!(gap <= (opening * 1.01).max(1.0), "{gap}: {output:?}");
+    assert!(gap <= opening * 1.01, "{gap}: {output:?}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use kperf_control_plane::Client;
 use kperf_tests::{
     fault_injection::tcp_server::TcpServer,
     kperf,
-    report_assertions::{distribution, finding},
+    report_assertions::{distribution, finding, metric},
 };
 use serde_json::{Value, json};
 
@@ -269,6 +269,20 @@ fn reopened_watch_does_not_extend_the_periods_of_its_load() {
     assert!(output.stdout.contains("watches held for"), "{output:?}");
     assert_eq!(finding(&report, "self-check/rate-missed"), None);
     assert_eq!(finding(&report, "target/backlog"), None);
+}
+
+#[test]
+fn watches_that_start_during_an_outage_do_not_shorten_its_gap() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects=pods=5"]);
+    // The proxy ends the first watch at once, and rejects all later requests.
+    let proxy = faulty_proxy(&sim.kubeconfig, Fault::Cut(0, 503));
+    let server = format!("--server=http://127.0.0.1:{}", proxy.port());
+    let run = "run --plugin=watch --set=watchers=20 --rate=4 --duration=5s -o r.json";
+    let output = kperf.run(&Vec::from_iter(run.split(' ').chain([&*server])));
+    let gap = metric(&kperf.json("r.json")["phases"][0], "longest_gap", &[]);
+    // The mean time for which the 20 watches were missing is about 2.6 s.
+    assert!(gap > Some(3.0), "{gap:?}: {output:?}");
 }
 
 #[test]

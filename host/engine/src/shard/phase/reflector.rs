@@ -213,9 +213,14 @@ impl Phase {
         if let Some(watch) = &request.tracked_watch {
             watch.end(is_cancelled);
         }
-        let reflector = request.reflector.as_ref();
-        if let Some(closed_at) = reflector.and_then(|reflector| reflector.closed_at) {
-            self.totals.held_watches.downtime += closed_at.elapsed();
+        if let Some(reflector) = &request.reflector
+            && let Some(closed_at) = reflector.closed_at
+        {
+            let (totals, downtime) = (&mut self.totals.held_watches, closed_at.elapsed());
+            totals.downtime += downtime;
+            if !reflector.has_opened {
+                totals.unopened_time += downtime;
+            }
         }
     }
 }
