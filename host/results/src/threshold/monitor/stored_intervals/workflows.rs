@@ -71,9 +71,11 @@ impl<'a> StoredWorkflows<'a> {
         let all_started = all_started.fold(0, u64::saturating_add);
         let mut workflows = Vec::new();
         for workflow in &mut progress.workflows {
+            // The few failures of a long, healthy load must not be taken for a failed start.
+            let fails_mostly = workflow.totals.failed() > workflow.totals.succeeded;
             let started = match self.bound {
-                FailureBound::Lower => workflow.started,
-                FailureBound::Upper => all_started,
+                FailureBound::Upper if fails_mostly => all_started,
+                _ => workflow.started,
             };
             let ended = started.saturating_sub(running).min(workflow.started);
             let failed = ended.min(workflow.totals.failed());

@@ -1,13 +1,11 @@
-//! Stored reports of workflows that never succeed, and whose failed requests differ from their failed iterations.
-
-use std::slice;
+//! Stored reports of workflows whose failed requests differ from their failed iterations.
 
 use super::{
     ramp_up_faults::{assert_stored_result_is_live_result, stored_report},
     *,
 };
 
-const LOAD_SECONDS: usize = 60;
+const LOAD_SECONDS: usize = 300;
 const ITERATIONS_PER_SECOND: usize = 20;
 const THINK_SECONDS: usize = 20;
 const STEPS: usize = 2;
@@ -76,29 +74,64 @@ fn retried_requests_do_not_end_the_ramp_up() {
 }
 
 #[test]
+fn other_requests_in_flight_are_not_iterations() {
+    let mut load = load(&[("flow", early_checks)]);
+    load[0].series.push(Series {
+        sent: 500,
+        ..Series::empty("watch")
+    });
+    for interval in &mut load {
+        interval.in_flight += 500;
+    }
+    assert_shortfall_fails_live_and_stored(load);
+}
+
+#[test]
 fn last_request_may_have_the_name_of_the_first() {
     let script: Script = |_| vec![(0, 0, false), (1, 0, false), (0, THINK_SECONDS, true)];
     assert_stored_result_is_live_result(load(&[("flow", script)]), "same name");
 }
 
+/// The first check fails in three of four iterations, so the ramp-up ends after 29 s.
+fn early_checks(iteration: usize) -> Vec<Request> {
+    let mut requests = vec![(0, 0, false)];
+    if iteration.is_multiple_of(4) {
+        requests.push((1, THINK_SECONDS, false));
+        // For some seconds, the check of the second request fails instead of that of the last.
+        if !(15..21).contains(&(iteration / ITERATIONS_PER_SECOND)) {
+            requests.extend([(1, 0, false); 7]);
+        }
+    }
+    requests
+}
+
+fn assert_shortfall_fails_live_and_stored(load: Vec<Interval>) {
+    let threshold = "achieved_rate > 50 over 5s";
+    let spec = ThresholdSpec::parse(threshold).unwrap();
+    let stored = evaluate_stored_intervals(&mut stored_report(&load), &spec);
+    for result in [result(threshold, &[load]), stored] {
+        assert_eq!((result.passed, result.measured), (false, Some(25.0)));
+    }
+}
+
 #[test]
 fn early_checks_end_the_ramp_up_before_a_later_shortfall() {
-    let script: Script = |iteration| {
-        let start = iteration / ITERATIONS_PER_SECOND;
-        let mut requests = vec![(0, 0, false)];
-        if iteration % 4 == 0 {
-            requests.push((1, THINK_SECONDS, false));
-            // For some seconds, the check of the second request fails instead of that of the last.
-            if !(12..18).contains(&start) {
-                requests.extend([(1, 0, false); 7]);
-            }
+    assert_shortfall_fails_live_and_stored(load(&[("flow", early_checks)]));
+}
+
+#[test]
+fn few_failures_beside_a_fast_workflow_do_not_void_a_pass() {
+    let mut load = load(&[
+        ("fast", |_| vec![(0, 0, false)]),
+        ("slow", |_| vec![(0, 0, false), (1, THINK_SECONDS, false)]),
+    ]);
+    // One iteration of each workflow fails per second, and the others succeed.
+    for workflow in load.iter_mut().flat_map(|interval| &mut interval.workflows) {
+        if workflow.failed > 0 {
+            *workflow = series(&workflow.name, workflow.failed - 1, 1, 0);
         }
-        requests
-    };
-    let load = load(&[("flow", script)]);
-    let live = result("achieved_rate > 50 over 5s", slice::from_ref(&load));
-    assert_eq!((live.passed, live.measured), (false, Some(25.0)));
-    assert_stored_result_is_live_result(load, "early check");
+    }
+    assert_stored_result_is_live_result(load, "few failures");
 }
 
 #[test]
