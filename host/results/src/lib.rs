@@ -28,6 +28,7 @@ pub mod component_metrics;
 pub mod estimate;
 pub mod histogram;
 pub mod interval_buffer;
+mod iteration_counters;
 pub mod lower_bound;
 pub mod merge;
 pub mod names;

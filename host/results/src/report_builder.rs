@@ -25,6 +25,7 @@ pub(crate) use self::{
 };
 use crate::{
     histogram::{DecodeCache, histogram},
+    iteration_counters,
     ordered_map::OrderedMap,
     series_aggregation::{self, HistogramSum},
     user_results, workflow_results,
@@ -242,12 +243,14 @@ pub fn distribution(
 pub fn interval(measured: &Interval) -> report::Interval {
     let mut counters = counters(&measured.counters);
     counters.insert("in_flight".to_owned(), measured.in_flight);
+    let mut series = Vec::from_iter(measured.series.iter().map(series));
+    iteration_counters::record(&mut series, &measured.workflows);
     report::Interval {
         phase: measured.phase.clone(),
         index: 0,
         start_unix_us: unix_us(measured.start),
         length_ns: nanos(measured.length),
-        series: measured.series.iter().map(series).collect(),
+        series,
         counters,
     }
 }

@@ -143,6 +143,42 @@ fn window_in_a_ramp_up_passes_live_and_stored() {
     });
 }
 
+/// The first check of `flow` fails for 12 s, which ends its ramp-up. Most of its iterations succeed later.
+#[test]
+fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
+    let path = "/api/v1/nodes/node-0";
+    let mut steps = vec![json!({
+        "path": "/api/v1/namespaces/ns-0/configmaps/cm-0",
+        "expect": [200, 404],
+        "capture": {"kind": "/kind"},
+        "check": {"kind": {"equals": "ConfigMap"}},
+    })];
+    steps.push(json!({"think": "1s"}));
+    steps.extend((1..=6).map(|step| json!({"name": format!("later-{step}"), "path": path})));
+    let slow = json!([{"path": path}, {"think": "14s"}, {"name": "later", "path": path}]);
+    let requests = json!([{"name": "flow", "steps": steps}, {"name": "slow", "steps": slow}]);
+    let spec = json!({"rate": 20, "duration": "28s", "client": 400, "requests": requests});
+    let kperf = binary();
+    kperf.write(
+        "load.yaml",
+        &json!({"version": 1, "specs": [spec]}).to_string(),
+    );
+    let live = kperf.run(&[
+        "run",
+        "load.yaml",
+        "--sim=nodes=1,pods=0",
+        "--sim-faults=respond=404:get:configmaps:120",
+        "--threshold=achieved_rate > 45 over 3s",
+        "--output=live.json",
+    ]);
+    assert_eq!(live.code, Some(3), "{live:?}");
+    let threshold = "--threshold=achieved_rate >= 45 over 3s";
+    let stored = kperf.run(&["merge", "live.json", threshold, "--output=stored.json"]);
+    let report = kperf.json("stored.json");
+    let passed = Vec::from_iter(items(&report["thresholds"]).map(|result| &result["passed"]));
+    assert_eq!(passed, [false; 2], "{stored:?}");
+}
+
 /// The simulator stalls for the last 2.5 s of the load, so the last window has no response.
 #[test]
 fn outage_in_the_last_window_fails_live_and_stored() {

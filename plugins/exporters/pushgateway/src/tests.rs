@@ -398,11 +398,13 @@ fn rejected_push_reports_status_and_response_body() {
 }
 
 fn interval(index: u32, values_ns: &[u64]) -> Interval {
+    let mut series = series(LIST, values_ns);
+    series.counters.insert("failed_iterations".to_owned(), 1);
     Interval {
         phase: "spec-0".to_owned(),
         index,
         length_ns: 1_000_000_000,
-        series: vec![series(LIST, values_ns)],
+        series: vec![series],
         counters: counts([("late", 1), ("in_flight", 5)]),
         ..Interval::default()
     }
@@ -440,6 +442,7 @@ fn interval_pushes_send_running_totals_and_tolerate_failures() {
         !second.contains("in_flight"),
         "a gauge has no total: {second}"
     );
+    assert!(!second.contains("failed_iterations"), "{second}");
     assert!(
         second
             .lines()

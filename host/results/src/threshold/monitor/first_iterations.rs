@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use kperf_engine::phase_result::Interval;
 
-use super::target::{is_step_of, started_iterations};
+use super::target::started_iterations;
+use crate::iteration_counters::is_step_of;
 
 /// A short burst of errors at the start of a phase fails most iterations so far, but must not end the ramp-up.
 const MIN_FAILED_RAMP_UP: Duration = Duration::from_secs(10);

@@ -9,13 +9,10 @@ use std::{collections::BTreeMap, time::Duration};
 use kperf_engine::phase_result::{Interval, Series};
 
 use self::work::{Work, measure};
-use super::{
-    in_flight::Waiting,
-    target::{finished, is_step_of},
-    timeline::Step,
-    window::Slice,
+use super::{in_flight::Waiting, target::finished, timeline::Step, window::Slice};
+use crate::{
+    estimate::MIN_LAG, iteration_counters::is_step_of, names::metric, threshold::ThresholdSpec,
 };
-use crate::{estimate::MIN_LAG, names::metric, threshold::ThresholdSpec};
 
 mod work;
 

@@ -13,7 +13,7 @@ use kperf_engine::{
 use kperf_report::{self as report, Report, Threshold};
 use run_result::rates::is_concurrent;
 
-use self::workflows::{FailureBound, StoredWorkflows};
+use self::workflows::{StoredWorkflows, UncountedFailures};
 use super::Monitor;
 use crate::{
     names::metric,
@@ -56,16 +56,15 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
         return not_evaluated(report, spec, problem);
     }
     let earlier_findings = report.findings.len();
-    let with_most_failures = replay(report, spec, FailureBound::Upper);
+    let with_early_failures = replay(report, spec, UncountedFailures::Earliest);
     report.findings.truncate(earlier_findings);
-    let result = replay(report, spec, FailureBound::Lower);
+    let result = replay(report, spec, UncountedFailures::Latest);
     let decision = |result: &Threshold| (result.passed, result.measured.is_some());
-    if decision(&result) == decision(&with_most_failures) {
+    if decision(&result) == decision(&with_early_failures) {
         return result;
     }
     report.findings.truncate(earlier_findings);
-    let reason = "the intervals of the report do not show which of several workflows failed during the ramp-up; pass the \
-                  threshold to the run";
+    let reason = "the intervals of the report do not show whether iterations failed during the ramp-up; repeat the run";
     not_evaluated(report, spec, reason.to_owned())
 }
 
@@ -79,7 +78,7 @@ fn not_evaluated(report: &Report, spec: &ThresholdSpec, reason: String) -> Thres
 }
 
 /// Passes all intervals to a new monitor, and adds its findings to the report.
-fn replay(report: &mut Report, spec: &ThresholdSpec, bound: FailureBound) -> Threshold {
+fn replay(report: &mut Report, spec: &ThresholdSpec, failures: UncountedFailures) -> Threshold {
     let window = spec.options.window.unwrap_or(Duration::MAX);
     let median = median_length(report.intervals.iter());
     // Requests that were in flight for a whole window, yet have a shorter latency, are held watches.
@@ -94,7 +93,7 @@ fn replay(report: &mut Report, spec: &ThresholdSpec, bound: FailureBound) -> Thr
         }
     };
     let mut monitor = Monitor::new(slice::from_ref(spec), median.unwrap_or_default());
-    let mut workflows = StoredWorkflows::new(report, bound);
+    let mut workflows = StoredWorkflows::new(report, failures);
     if has_concurrent_loads(report) {
         replay_concurrent_loads(report, &mut monitor, &mut workflows, &kind_of);
     } else {

@@ -8,6 +8,7 @@ use run_result::rates::Rates;
 
 use super::{in_flight::Waiting, timeline::Step, window::Slice};
 use crate::{
+    iteration_counters::is_step_of,
     names::metric,
     report_builder,
     threshold::{ApiCall, SeriesKind, ThresholdSpec},
@@ -183,10 +184,4 @@ pub(super) fn finished(series: &Series) -> u64 {
 pub(super) fn started_iterations(series: &Series) -> u64 {
     let follow_ups = series.counters.get(counter::FOLLOW_UP_STEPS);
     series.sent.saturating_sub(follow_ups.copied().unwrap_or(0))
-}
-
-/// The series of a step is called `WORKFLOW/STEP`.
-pub(super) fn is_step_of(series: &str, workflow: &str) -> bool {
-    let step = series.strip_prefix(workflow);
-    step.is_some_and(|step| step.starts_with('/'))
 }

@@ -61,7 +61,7 @@ pub(super) enum Location {
     PhaseCounters,
     /// `series[].counters`
     SeriesCounters,
-    /// `intervals[].counters`, and nowhere else.
+    /// `intervals[].counters` or `intervals[].series[].counters`, and nowhere else.
     Intervals,
     /// `distributions`
     Distributions,

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use kperf_engine::phase_result::{Interval, Series};
 
-use crate::threshold::monitor::{
-    target::{is_step_of, started_iterations},
-    timeline::Step,
+use crate::{
+    iteration_counters::is_step_of,
+    threshold::monitor::{target::started_iterations, timeline::Step},
 };
 
 /// The requests of one workflow in one or more intervals.

@@ -1,8 +1,6 @@
-//! Stored intervals have no workflows. This module derives what ends a ramp-up: the first successful iteration, and the
-//! failed iterations before it.
+//! Restores what ends a ramp-up from stored intervals: the first successful iteration, and the failed iterations before it.
 //!
-//! A failed request does not show a failed iteration, because of checks and retries. However, an iteration occupies a
-//! client until it ends, so the busy clients show how many iterations have ended. Before the first success, they all failed.
+//! The intervals of an earlier build do not count iterations. Their first success is estimated, and their failures are bounded.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,39 +8,40 @@ use kperf_engine::phase_result::{Interval, Series};
 use kperf_report::{self as report, Report};
 use run_result::workflow::Workflow;
 
-use crate::threshold::monitor::target::{finished, is_step_of, started_iterations};
+use super::MAX_COUNT;
+use crate::{
+    iteration_counters::{self, FAILED, SUCCEEDED, is_step_of},
+    threshold::monitor::target::started_iterations,
+};
 
-/// The busy clients do not show to which of several workflows an iteration belongs. With one workflow, both bounds are equal.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum FailureBound {
-    Lower,
-    Upper,
+/// When the failed iterations that no interval counts are assumed to have ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum UncountedFailures {
+    /// They were the first iterations, and failed immediately.
+    Earliest,
+    /// They failed after the ramp-up.
+    Latest,
 }
 
 pub(super) struct StoredWorkflows<'a> {
     report: &'a Report,
-    bound: FailureBound,
-    phases: BTreeMap<&'a str, PhaseProgress>,
-}
-
-struct PhaseProgress {
-    workflows: Vec<WorkflowProgress>,
-    /// The requests in flight that belong to no workflow.
-    other_requests: u64,
+    assumption: UncountedFailures,
+    phases: BTreeMap<&'a str, Vec<WorkflowProgress>>,
 }
 
 struct WorkflowProgress {
     /// The counts of the whole phase.
     totals: Workflow,
-    started: u64,
-    failed: u64,
+    has_counted_successes: bool,
+    /// The failed iterations that no interval counts, and that have not been assigned to an interval yet.
+    uncounted_failures: u64,
 }
 
 impl<'a> StoredWorkflows<'a> {
-    pub(super) fn new(report: &'a Report, bound: FailureBound) -> Self {
+    pub(super) fn new(report: &'a Report, assumption: UncountedFailures) -> Self {
         Self {
             report,
-            bound,
+            assumption,
             phases: BTreeMap::new(),
         }
     }
@@ -61,29 +60,23 @@ impl<'a> StoredWorkflows<'a> {
         else {
             return Vec::new();
         };
-        let progress = self
-            .phases
-            .entry(&phase.name)
-            .or_insert_with(|| PhaseProgress::new(phase));
-        progress.count_requests(interval);
-        let running = interval.in_flight.saturating_sub(progress.other_requests);
-        let all_started = progress.workflows.iter().map(|workflow| workflow.started);
-        let all_started = all_started.fold(0, u64::saturating_add);
+        let progress = self.phases.entry(&phase.name).or_insert_with(|| {
+            let workflows = Workflow::from_metrics(&phase.metrics).into_iter();
+            Vec::from_iter(workflows.map(|totals| WorkflowProgress::new(totals, phase, report)))
+        });
         let mut workflows = Vec::new();
-        for workflow in &mut progress.workflows {
-            // The few failures of a long, healthy load must not be taken for a failed start.
-            let fails_mostly = workflow.totals.failed() > workflow.totals.succeeded;
-            let started = match self.bound {
-                FailureBound::Upper if fails_mostly => all_started,
-                _ => workflow.started,
+        for workflow in progress {
+            let mut failed = iteration_counters::count(stored, &workflow.totals.name, FAILED);
+            if self.assumption == UncountedFailures::Earliest {
+                failed = failed.saturating_add(workflow.take_uncounted_failures(interval));
+            }
+            let succeeded = match workflow.has_counted_successes {
+                true => iteration_counters::count(stored, &workflow.totals.name, SUCCEEDED),
+                false => may_have_succeeded(&workflow.totals, stored, phase, report).into(),
             };
-            let ended = started.saturating_sub(running).min(workflow.started);
-            let failed = ended.min(workflow.totals.failed());
-            let new_failures = failed.saturating_sub(workflow.failed);
-            workflow.failed += new_failures;
             workflows.push(Series {
-                failed: new_failures,
-                succeeded: may_have_succeeded(&workflow.totals, stored, phase, report).into(),
+                succeeded: succeeded.min(MAX_COUNT),
+                failed: failed.min(MAX_COUNT),
                 ..Series::empty(&workflow.totals.name)
             });
         }
@@ -91,33 +84,34 @@ impl<'a> StoredWorkflows<'a> {
     }
 }
 
-impl PhaseProgress {
-    fn new(phase: &report::Phase) -> Self {
-        let workflows = Workflow::from_metrics(&phase.metrics).into_iter();
-        let workflows = workflows.map(|totals| WorkflowProgress {
-            totals,
-            started: 0,
-            failed: 0,
-        });
+impl WorkflowProgress {
+    fn new(totals: Workflow, phase: &report::Phase, report: &Report) -> Self {
+        let counted = |counter| {
+            report
+                .intervals
+                .iter()
+                .filter(|stored| stored.phase == phase.name)
+                .map(|stored| iteration_counters::count(stored, &totals.name, counter))
+                .fold(0, u64::saturating_add)
+        };
         Self {
-            workflows: workflows.collect(),
-            other_requests: 0,
+            has_counted_successes: counted(SUCCEEDED) > 0,
+            uncounted_failures: totals.failed().saturating_sub(counted(FAILED)),
+            totals,
         }
     }
 
-    fn count_requests(&mut self, interval: &Interval) {
-        for series in &interval.series {
-            let mut workflows = self.workflows.iter_mut();
-            match workflows.find(|workflow| is_step_of(&series.name, &workflow.totals.name)) {
-                Some(workflow) => {
-                    workflow.started = workflow.started.saturating_add(started_iterations(series));
-                }
-                None => {
-                    let requests = self.other_requests.saturating_add(series.sent);
-                    self.other_requests = requests.saturating_sub(finished(series));
-                }
-            }
-        }
+    /// Takes one uncounted failure for each iteration that started in the interval, as long as any remain.
+    fn take_uncounted_failures(&mut self, interval: &Interval) -> u64 {
+        let started = interval
+            .series
+            .iter()
+            .filter(|step| is_step_of(&step.name, &self.totals.name))
+            .map(started_iterations)
+            .fold(0, u64::saturating_add);
+        let failed = started.min(self.uncounted_failures);
+        self.uncounted_failures -= failed;
+        failed
     }
 }
 

@@ -1,7 +1,9 @@
 //! Stored reports of workflows whose failed requests differ from their failed iterations.
 
 use super::{
-    ramp_up_faults::{assert_stored_result_is_live_result, stored_report},
+    ramp_up_faults::{
+        assert_stored_result_is_live_result, report_without_iteration_counters, stored_report,
+    },
     *,
 };
 
@@ -74,19 +76,6 @@ fn retried_requests_do_not_end_the_ramp_up() {
 }
 
 #[test]
-fn other_requests_in_flight_are_not_iterations() {
-    let mut load = load(&[("flow", early_checks)]);
-    load[0].series.push(Series {
-        sent: 500,
-        ..Series::empty("watch")
-    });
-    for interval in &mut load {
-        interval.in_flight += 500;
-    }
-    assert_shortfall_fails_live_and_stored(load);
-}
-
-#[test]
 fn last_request_may_have_the_name_of_the_first() {
     let script: Script = |_| vec![(0, 0, false), (1, 0, false), (0, THINK_SECONDS, true)];
     assert_stored_result_is_live_result(load(&[("flow", script)]), "same name");
@@ -105,18 +94,15 @@ fn early_checks(iteration: usize) -> Vec<Request> {
     requests
 }
 
-fn assert_shortfall_fails_live_and_stored(load: Vec<Interval>) {
+#[test]
+fn early_checks_end_the_ramp_up_before_a_later_shortfall() {
+    let load = load(&[("flow", early_checks)]);
     let threshold = "achieved_rate > 50 over 5s";
     let spec = ThresholdSpec::parse(threshold).unwrap();
     let stored = evaluate_stored_intervals(&mut stored_report(&load), &spec);
     for result in [result(threshold, &[load]), stored] {
         assert_eq!((result.passed, result.measured), (false, Some(25.0)));
     }
-}
-
-#[test]
-fn early_checks_end_the_ramp_up_before_a_later_shortfall() {
-    assert_shortfall_fails_live_and_stored(load(&[("flow", early_checks)]));
 }
 
 #[test]
@@ -134,17 +120,42 @@ fn few_failures_beside_a_fast_workflow_do_not_void_a_pass() {
     assert_stored_result_is_live_result(load, "few failures");
 }
 
+const FAILING_SECONDS: usize = 15;
+
+/// The first check of `fast` fails in the first seconds. All other iterations succeed.
+fn load_with_failed_start() -> Vec<Interval> {
+    let fast: Script = |iteration| match iteration / ITERATIONS_PER_SECOND < FAILING_SECONDS {
+        true => vec![(0, 0, false)],
+        false => vec![(0, 0, false), (1, 0, false), (1, 0, false)],
+    };
+    let slow: Script = |_| vec![(0, 0, false), (1, THINK_SECONDS, false)];
+    let mut load = load(&[("fast", fast), ("slow", slow)]);
+    for interval in &mut load[FAILING_SECONDS..] {
+        for workflow in &mut interval.workflows {
+            *workflow = series(&workflow.name, workflow.failed, 0, 0);
+        }
+    }
+    load
+}
+
 #[test]
-fn several_workflows_are_inconclusive_only_if_it_matters_which_one_failed() {
-    let load = load(&[
-        ("fast", |_| vec![(0, 0, false)]),
-        ("slow", retried_first_step),
-    ]);
-    let mut report = stored_report(&load);
+fn failed_start_of_a_mostly_successful_workflow_fails_live_and_stored() {
+    let threshold = "achieved_rate > 70 over 5s";
+    let load = load_with_failed_start();
+    let spec = ThresholdSpec::parse(threshold).unwrap();
+    let stored = evaluate_stored_intervals(&mut stored_report(&load), &spec);
+    for result in [result(threshold, &[load]), stored] {
+        assert_eq!((result.passed, result.measured), (false, Some(40.0)));
+    }
+}
+
+#[test]
+fn earlier_report_is_inconclusive_only_if_it_matters_when_iterations_failed() {
+    let mut report = report_without_iteration_counters(&load_with_failed_start());
     for (limit, expected) in [
         (50, (true, true)),
         (70, (false, false)),
-        (90, (false, true)),
+        (110, (false, true)),
     ] {
         let spec = ThresholdSpec::parse(&format!("achieved_rate > {limit} over 5s")).unwrap();
         let result = evaluate_stored_intervals(&mut report, &spec);
@@ -153,7 +164,21 @@ fn several_workflows_are_inconclusive_only_if_it_matters_which_one_failed() {
             expected,
             "{result:?}"
         );
-        let is_explained = result.reason.contains("which of several workflows failed");
-        assert_eq!(is_explained, result.measured.is_none(), "{result:?}");
+        assert_eq!(
+            result.reason.contains("whether iterations failed"),
+            result.measured.is_none(),
+            "{result:?}"
+        );
     }
+}
+
+#[test]
+fn earlier_report_of_a_healthy_workflow_gets_its_ramp_up_credit() {
+    let mut load = load(&[("flow", |_| vec![(0, 0, false), (1, THINK_SECONDS, false)])]);
+    for workflow in load.iter_mut().flat_map(|interval| &mut interval.workflows) {
+        *workflow = series(&workflow.name, workflow.failed, 0, 0);
+    }
+    let spec = ThresholdSpec::parse("achieved_rate > 30 over 5s").unwrap();
+    let result = evaluate_stored_intervals(&mut report_without_iteration_counters(&load), &spec);
+    assert_eq!((result.passed, result.measured), (true, Some(40.0)));
 }

@@ -1,7 +1,7 @@
 //! The same fault during and after the ramp-up of a workflow, in a model of three API servers.
 
 use super::*;
-use crate::workflow_results;
+use crate::{iteration_counters, workflow_results};
 
 const STEPS: usize = 3;
 const REPLICAS: usize = 3;
@@ -221,19 +221,39 @@ pub(super) fn stored_report(load: &[Interval]) -> Report {
     }
 }
 
+/// The report of an earlier build, whose intervals do not count iterations.
+pub(super) fn report_without_iteration_counters(load: &[Interval]) -> Report {
+    let mut report = stored_report(load);
+    for step in report
+        .intervals
+        .iter_mut()
+        .flat_map(|interval| &mut interval.series)
+    {
+        step.counters.remove(iteration_counters::SUCCEEDED);
+        step.counters.remove(iteration_counters::FAILED);
+    }
+    report
+}
+
 pub(super) fn assert_stored_result_is_live_result(load: Vec<Interval>, case: &str) {
     let mut report = stored_report(&load);
+    let mut earlier_report = report_without_iteration_counters(&load);
     let load = [load];
     for (rate, window) in WINDOWS {
         for limit in [10, 30, 50] {
             let threshold = format!("{rate} > {limit} over {window}");
-            let stored =
-                evaluate_stored_intervals(&mut report, &ThresholdSpec::parse(&threshold).unwrap());
+            let spec = ThresholdSpec::parse(&threshold).unwrap();
+            let stored = evaluate_stored_intervals(&mut report, &spec);
             let live = result(&threshold, &load);
             assert_eq!(
                 decision(&stored),
                 decision(&live),
                 "{case}: {stored:?}, {live:?}"
+            );
+            let earlier = evaluate_stored_intervals(&mut earlier_report, &spec);
+            assert!(
+                decision(&earlier) == decision(&live) || earlier.measured.is_none(),
+                "{case}, without iteration counters: {earlier:?}, {live:?}"
             );
         }
     }

@@ -1,0 +1,38 @@
+//! The intervals of a report have no workflows. Instead, the series of a step counts the iterations that ended in an interval.
+
+use kperf_engine::phase_result::Series;
+use kperf_report as report;
+
+pub(crate) const SUCCEEDED: &str = "succeeded_iterations";
+pub(crate) const FAILED: &str = "failed_iterations";
+
+/// Adds the counts of each workflow to one of its steps. An iteration ends with a request, so the interval has a step.
+pub(crate) fn record(series: &mut [report::Series], workflows: &[Series]) {
+    for workflow in workflows {
+        let mut steps = series.iter_mut();
+        let Some(step) = steps.find(|step| is_step_of(&step.name, &workflow.name)) else {
+            continue;
+        };
+        for (counter, count) in [(SUCCEEDED, workflow.succeeded), (FAILED, workflow.failed)] {
+            if count > 0 {
+                step.counters.insert(counter.to_owned(), count);
+            }
+        }
+    }
+}
+
+/// Sums a counter over the steps of a workflow, because the parts of a merged interval may have used different steps.
+pub(crate) fn count(interval: &report::Interval, workflow: &str, counter: &str) -> u64 {
+    interval
+        .series
+        .iter()
+        .filter(|step| is_step_of(&step.name, workflow))
+        .filter_map(|step| step.counters.get(counter).copied())
+        .fold(0, u64::saturating_add)
+}
+
+/// The series of a step is called `WORKFLOW/STEP`.
+pub(crate) fn is_step_of(series: &str, workflow: &str) -> bool {
+    let step = series.strip_prefix(workflow);
+    step.is_some_and(|step| step.starts_with('/'))
+}
