@@ -126,8 +126,8 @@
     - {name: connection_errors, in: [series-counters], meaning: "Requests that lost their connection or stream after they were sent, or whose dial timed out."}
     - {name: credential_waits, in: [series-counters], meaning: "Requests that waited while credentials were renewed."}
     - {name: in_flight, in: [intervals], meaning: "Requests in flight at the end of an interval. Only in `intervals`, so thresholds cannot use it."}
-    - {name: succeeded_iterations, in: [intervals], meaning: "Iterations of a workflow that succeeded in an interval, in the series of one of its steps. Only in `intervals`."}
-    - {name: failed_iterations, in: [intervals], meaning: "Iterations of a workflow that failed in an interval, in the series of one of its steps. Only in `intervals`."}
+    - {name: "succeeded_iterations:NAME", in: [intervals], meaning: "Iterations of the workflow NAME that succeeded in an interval, if any. Only in `intervals[].series`; sum it over the series."}
+    - {name: "failed_iterations:NAME", in: [intervals], meaning: "Iterations of the workflow NAME that failed in an interval, if any. Only in `intervals[].series`; sum it over the series."}
 
 - title: Latency breakdown
   reported_in: load tests

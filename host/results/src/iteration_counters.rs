@@ -15,20 +15,25 @@ pub(crate) fn record(series: &mut [report::Series], workflows: &[Series]) {
         };
         for (counter, count) in [(SUCCEEDED, workflow.succeeded), (FAILED, workflow.failed)] {
             if count > 0 {
-                step.counters.insert(counter.to_owned(), count);
+                step.counters.insert(key(counter, &workflow.name), count);
             }
         }
     }
 }
 
-/// Sums a counter over the steps of a workflow, because the parts of a merged interval may have used different steps.
+/// Sums a counter over all series, because the parts of a merged interval may have used different steps.
 pub(crate) fn count(interval: &report::Interval, workflow: &str, counter: &str) -> u64 {
+    let key = key(counter, workflow);
     interval
         .series
         .iter()
-        .filter(|step| is_step_of(&step.name, workflow))
-        .filter_map(|step| step.counters.get(counter).copied())
+        .filter_map(|step| step.counters.get(&key).copied())
         .fold(0, u64::saturating_add)
+}
+
+/// The name of a step does not identify its workflow, because `pods/get/0` may belong to `pods` or to `pods/get`.
+fn key(counter: &str, workflow: &str) -> String {
+    format!("{counter}:{workflow}")
 }
 
 /// The series of a step is called `WORKFLOW/STEP`.

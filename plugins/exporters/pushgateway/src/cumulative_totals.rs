@@ -14,8 +14,8 @@ use crate::latency_histogram::Latency;
 
 /// A gauge among the counters of an interval. Its sum has no meaning.
 const IN_FLIGHT: &str = "in_flight";
-/// Series counters that only intervals have. They would disappear with the final totals.
-const ITERATION_COUNTERS: [&str; 2] = ["succeeded_iterations", "failed_iterations"];
+/// Prefixes of the series counters that only intervals have. They would disappear with the final totals.
+const ITERATION_COUNTERS: [&str; 2] = ["succeeded_iterations:", "failed_iterations:"];
 
 #[derive(Debug, Default)]
 pub(crate) struct PhaseTotals {
@@ -83,8 +83,8 @@ fn add_series(
         series.received_bytes = series.received_bytes.saturating_add(source.received_bytes);
         add_counters(&mut series.errors, &source.errors);
         add_counters(&mut series.counters, &source.counters);
-        for name in ITERATION_COUNTERS {
-            series.counters.remove(name);
+        for prefix in ITERATION_COUNTERS {
+            series.counters.retain(|name, _| !name.starts_with(prefix));
         }
         series
             .response_time

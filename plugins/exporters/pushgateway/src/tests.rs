@@ -399,7 +399,9 @@ fn rejected_push_reports_status_and_response_body() {
 
 fn interval(index: u32, values_ns: &[u64]) -> Interval {
     let mut series = series(LIST, values_ns);
-    series.counters.insert("failed_iterations".to_owned(), 1);
+    series
+        .counters
+        .insert("failed_iterations:flow".to_owned(), 1);
     Interval {
         phase: "spec-0".to_owned(),
         index,

@@ -17,7 +17,7 @@ use crate::{
 /// When the failed iterations that no interval counts are assumed to have ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UncountedFailures {
-    /// They were the first iterations, and failed immediately.
+    /// They ended the ramp-up as early as their number allows.
     Earliest,
     /// They failed after the ramp-up.
     Latest,
@@ -33,8 +33,8 @@ struct WorkflowProgress {
     /// The counts of the whole phase.
     totals: Workflow,
     has_counted_successes: bool,
-    /// The failed iterations that no interval counts, and that have not been assigned to an interval yet.
-    uncounted_failures: u64,
+    /// The failures that [`UncountedFailures::Earliest`] has not assigned to an interval yet.
+    assumed_failures: u64,
 }
 
 impl<'a> StoredWorkflows<'a> {
@@ -68,7 +68,7 @@ impl<'a> StoredWorkflows<'a> {
         for workflow in progress {
             let mut failed = iteration_counters::count(stored, &workflow.totals.name, FAILED);
             if self.assumption == UncountedFailures::Earliest {
-                failed = failed.saturating_add(workflow.take_uncounted_failures(interval));
+                failed = failed.saturating_add(workflow.take_assumed_failures(interval));
             }
             let succeeded = match workflow.has_counted_successes {
                 true => iteration_counters::count(stored, &workflow.totals.name, SUCCEEDED),
@@ -94,23 +94,25 @@ impl WorkflowProgress {
                 .map(|stored| iteration_counters::count(stored, &totals.name, counter))
                 .fold(0, u64::saturating_add)
         };
+        let uncounted_failures = totals.failed().saturating_sub(counted(FAILED));
         Self {
             has_counted_successes: counted(SUCCEEDED) > 0,
-            uncounted_failures: totals.failed().saturating_sub(counted(FAILED)),
+            // Failures of half of the iterations can end the ramp-up if they occur late. Early failures have to cover all.
+            assumed_failures: uncounted_failures.saturating_mul(2),
             totals,
         }
     }
 
-    /// Takes one uncounted failure for each iteration that started in the interval, as long as any remain.
-    fn take_uncounted_failures(&mut self, interval: &Interval) -> u64 {
+    /// Takes one assumed failure for each iteration that started in the interval, as long as any remain.
+    fn take_assumed_failures(&mut self, interval: &Interval) -> u64 {
         let started = interval
             .series
             .iter()
             .filter(|step| is_step_of(&step.name, &self.totals.name))
             .map(started_iterations)
             .fold(0, u64::saturating_add);
-        let failed = started.min(self.uncounted_failures);
-        self.uncounted_failures -= failed;
+        let failed = started.min(self.assumed_failures);
+        self.assumed_failures -= failed;
         failed
     }
 }

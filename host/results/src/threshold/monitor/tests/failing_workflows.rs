@@ -66,6 +66,16 @@ fn add_iteration(intervals: &mut [Interval], workflow: usize, requests: &[Reques
     }
 }
 
+/// Turns the iterations that end in these intervals into successes.
+fn make_successful(intervals: &mut [Interval]) {
+    for workflow in intervals
+        .iter_mut()
+        .flat_map(|interval| &mut interval.workflows)
+    {
+        *workflow = series(&workflow.name, workflow.failed, 0, 0);
+    }
+}
+
 fn retried_first_step(_iteration: usize) -> Vec<Request> {
     vec![(0, 0, true), (0, 0, false), (1, THINK_SECONDS, false)]
 }
@@ -130,11 +140,7 @@ fn load_with_failed_start() -> Vec<Interval> {
     };
     let slow: Script = |_| vec![(0, 0, false), (1, THINK_SECONDS, false)];
     let mut load = load(&[("fast", fast), ("slow", slow)]);
-    for interval in &mut load[FAILING_SECONDS..] {
-        for workflow in &mut interval.workflows {
-            *workflow = series(&workflow.name, workflow.failed, 0, 0);
-        }
-    }
+    make_successful(&mut load[FAILING_SECONDS..]);
     load
 }
 
@@ -175,10 +181,30 @@ fn earlier_report_is_inconclusive_only_if_it_matters_when_iterations_failed() {
 #[test]
 fn earlier_report_of_a_healthy_workflow_gets_its_ramp_up_credit() {
     let mut load = load(&[("flow", |_| vec![(0, 0, false), (1, THINK_SECONDS, false)])]);
-    for workflow in load.iter_mut().flat_map(|interval| &mut interval.workflows) {
-        *workflow = series(&workflow.name, workflow.failed, 0, 0);
-    }
+    make_successful(&mut load);
     let spec = ThresholdSpec::parse("achieved_rate > 30 over 5s").unwrap();
     let result = evaluate_stored_intervals(&mut report_without_iteration_counters(&load), &spec);
     assert_eq!((result.passed, result.measured), (true, Some(40.0)));
+}
+
+#[test]
+fn late_failures_of_few_iterations_end_the_ramp_up() {
+    // The iterations of the first 7 s fail after 4 s.
+    let script: Script = |iteration| match iteration / ITERATIONS_PER_SECOND < 7 {
+        true => vec![(0, 0, false), (0, 4, false)],
+        false => vec![(0, 0, false), (1, THINK_SECONDS, false)],
+    };
+    let mut load = load(&[("flow", script)]);
+    make_successful(&mut load[THINK_SECONDS..]);
+    assert_stored_result_is_live_result(load, "late failures");
+}
+
+#[test]
+fn name_of_a_workflow_may_start_with_that_of_another() {
+    let mut load = load(&[
+        ("pods/get", |_| vec![(0, 0, false)]),
+        ("pods", |_| vec![(0, 0, false), (1, THINK_SECONDS, false)]),
+    ]);
+    make_successful(&mut load);
+    assert_stored_result_is_live_result(load, "nested names");
 }

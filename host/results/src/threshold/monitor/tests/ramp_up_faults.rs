@@ -1,7 +1,7 @@
 //! The same fault during and after the ramp-up of a workflow, in a model of three API servers.
 
 use super::*;
-use crate::{iteration_counters, workflow_results};
+use crate::workflow_results;
 
 const STEPS: usize = 3;
 const REPLICAS: usize = 3;
@@ -229,8 +229,8 @@ pub(super) fn report_without_iteration_counters(load: &[Interval]) -> Report {
         .iter_mut()
         .flat_map(|interval| &mut interval.series)
     {
-        step.counters.remove(iteration_counters::SUCCEEDED);
-        step.counters.remove(iteration_counters::FAILED);
+        step.counters
+            .retain(|name, _| !name.contains("_iterations:"));
     }
     report
 }
