@@ -286,7 +286,7 @@ fn failed_first_attempt_of_a_held_watch_is_a_gap() {
 }
 
 #[test]
-fn rejected_watch_beside_open_watches_is_no_outage() {
+fn one_rejected_watch_is_not_an_outage() {
     let kperf = kperf!();
     let watches = |resource: &str, count: u32| {
         let config = json!({"version": "v1", "resource": resource, "watchers": count});

@@ -116,7 +116,7 @@ fn early_checks_end_the_ramp_up_before_a_later_shortfall() {
 }
 
 #[test]
-fn few_failures_beside_a_fast_workflow_do_not_void_a_pass() {
+fn occasional_failures_of_two_workflows_keep_the_live_result() {
     let mut load = load(&[
         ("fast", |_| vec![(0, 0, false)]),
         ("slow", |_| vec![(0, 0, false), (1, THINK_SECONDS, false)]),
