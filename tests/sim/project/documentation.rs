@@ -6,4 +6,5 @@ mod conclusion;
 mod generated_blocks;
 mod links;
 mod page_parser;
+mod screenshot;
 mod shell_session;

@@ -9,6 +9,7 @@ use kperf_tests::{kperf, repo_root};
 
 use super::{
     page_parser::{Marker, Page, Step},
+    screenshot,
     shell_session::Session,
 };
 
@@ -72,7 +73,7 @@ fn update(page: &Page, mut session: Session) -> Result<(), String> {
             _ => {
                 let start = after(&text, position, "](")?;
                 let image = text.get(start..after(&text, start, ")")? - 1).unwrap();
-                session.screenshot(&arguments[0], arguments.get(1), &path.with_file_name(image))?;
+                screenshot::take(&session, arguments, &path.with_file_name(image))?;
                 continue;
             }
         };

@@ -46,14 +46,14 @@ pub(super) struct Session {
     kperf: Kperf,
     /// Earlier commands that change the state of the shell.
     exports: String,
-    /// The example projects for which the page has shown `cargo build`.
+    /// The plugin projects for which the page has shown `cargo build`.
     cargo_projects: Vec<PathBuf>,
     current_context: Option<SimServer>,
     /// The simulators that the page has started.
     simulators: Vec<ChildProcess>,
     /// Whether the current context is a real control plane, and the outputs go into the manual.
     is_for_outputs: bool,
-    /// The standard output and the standard error of the last command.
+    /// The standard output and the standard error of the last command other than `cargo`.
     pub(super) last_output: (String, String),
 }
 
@@ -95,44 +95,17 @@ impl Session {
         fs::read_to_string(self.kperf.path(file)).map_err(|error| format!("{file}: {error}"))
     }
 
-    /// The image starts at the charts that include `heading`, or else at the top of the page.
-    pub(super) fn screenshot(
-        &self,
-        file: &str,
-        heading: Option<&String>,
-        image: &Path,
-    ) -> Result<(), String> {
-        let mut html = self.without_directory(&self.read(file)?);
-        if let Some(heading) = heading {
-            let position = html
-                .find(heading)
-                .ok_or(format!("{file} lacks {heading:?}"))?;
-            let end = html
-                .split_at(position)
-                .0
-                .rfind(r#"<div class="row">"#)
-                .ok_or("the heading is not that of a chart")?;
-            html.replace_range(html.find("<main>").unwrap()..end, "<main>");
-        }
-        self.kperf.write(file, &html);
-        // Chromium does not start as root with its sandbox.
-        let mut chromium = self.shell(
-            "chromium --headless --disable-gpu --no-first-run --disable-sync --disable-background-networking \
-             $([ $(id -u) != 0 ] || echo --no-sandbox) --hide-scrollbars --window-size=1100,975 \
-             --screenshot=\"$IMAGE\" \"file://$PWD/$PAGE\"",
-        );
-        chromium.env("IMAGE", image).env("PAGE", file);
-        let output = ChildProcess::start(chromium).wait();
-        (output.code == Some(0)).then_some(()).ok_or(output.stderr)
+    pub(super) fn write(&self, file: &str, text: &str) {
+        self.kperf.write(file, text);
     }
 
-    fn without_directory(&self, text: &str) -> String {
+    pub(super) fn without_directory(&self, text: &str) -> String {
         text.replace(self.kperf.dir().to_str().unwrap(), "~")
     }
 
     pub(super) fn perform(&mut self, step: &Step) -> Result<(), String> {
         match step {
-            Step::Save { file, text } => drop(self.kperf.write(file, text)),
+            Step::Save { file, text } => self.write(file, text),
             Step::Append { file, text } => {
                 let existing = fs::read_to_string(self.kperf.path(file))
                     .map_err(|error| format!("cannot append to {file}: {error}"))?;
@@ -149,8 +122,10 @@ impl Session {
     fn enter(&mut self, command: &ShellCommand) -> Result<(), String> {
         let words = command.words();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        self.provide_example_plugins(&words);
-        self.last_output = Default::default();
+        self.provide_built_plugins(&words);
+        if words.first() != Some(&"cargo") {
+            self.last_output = Default::default();
+        }
         let prerequisite = command.prerequisite.as_deref().unwrap_or_default();
         let is_provided = self.is_for_outputs && PROVIDED_FOR_OUTPUTS.contains(&prerequisite);
         match words.as_slice() {
@@ -164,8 +139,8 @@ impl Session {
         Ok(())
     }
 
-    /// Stands in for `cargo build` of an example, with the build that all tests share.
-    fn provide_example_plugins(&mut self, words: &[&str]) {
+    /// Stands in for `cargo build` of an example or a new project, with the target directory that all tests share.
+    fn provide_built_plugins(&mut self, words: &[&str]) {
         if let ["cargo", "build", .., "--manifest-path", manifest] = words {
             self.cargo_projects
                 .extend(Path::new(manifest).parent().map(Path::to_owned));
@@ -175,7 +150,12 @@ impl Session {
             for path in words.iter().map(Path::new) {
                 if path.parent() == Some(&output_directory) {
                     let name = path.file_stem().unwrap().to_str().unwrap();
-                    let plugin = plugin_build::build(&repo_root().join(project), name);
+                    let root = if project.starts_with("examples") {
+                        repo_root()
+                    } else {
+                        self.kperf.dir().to_owned()
+                    };
+                    let plugin = plugin_build::build(&root.join(project), name);
                     fs::create_dir_all(self.kperf.dir().join(&output_directory)).unwrap();
                     fs::copy(plugin, self.kperf.dir().join(path)).unwrap();
                 }
@@ -356,7 +336,7 @@ impl Session {
     }
 
     /// A shell with the isolated environment of every test, and with the binary under test in its `PATH`.
-    fn shell(&self, script: &str) -> Command {
+    pub(super) fn shell(&self, script: &str) -> Command {
         let mut shell = Command::new("sh");
         for (name, value) in self.kperf.command(&[]).get_envs() {
             match value {
