@@ -48,7 +48,9 @@ def rewrite_links(text: str, source: str, sources: set[str]) -> str:
         if not (ROOT / target).exists():
             sys.exit(f"{source}: broken link to {match['file']}")
         media_type = mimetypes.guess_type(target)[0] or ""
-        if target in sources or (target.startswith("docs/") and (ROOT / target).is_file()):
+        # The table of contents is the site's sidebar, not one of its pages.
+        is_copied = target.startswith("docs/") and target != "docs/SUMMARY.md" and (ROOT / target).is_file()
+        if target in sources or is_copied:
             url = posixpath.relpath(site_path(target), posixpath.dirname(site_path(source)) or ".")
         elif media_type.startswith("image/"):
             url = f"data:{media_type};base64,{base64.b64encode((ROOT / target).read_bytes()).decode()}"

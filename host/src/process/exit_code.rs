@@ -1,4 +1,4 @@
-//! Exit codes. The README has a copy of their table.
+//! Exit codes. Their table in `docs/reference/cli.md` is generated from this module.
 
 use std::{fmt, process::ExitCode};
 
@@ -25,7 +25,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// The meaning of each code, for `--help` and the README.
+    /// The meaning of each code, for `--help` and the reference.
     pub const TABLE: &[(Exit, &str)] = &[
         (Exit::Success, "success"),
         (Exit::Failure, "an error that has no more specific code"),

@@ -19,7 +19,7 @@ use super::{
 
 pub(super) type Row = (Kind, &'static [Event]);
 
-/// The README's order of precedence. The test does not use the binary's own function for it.
+/// The documented order of precedence. The test does not use the binary's own function for it.
 const PRECEDENCE: [Exit; 8] = [
     Exit::Usage,
     Exit::Plugin,

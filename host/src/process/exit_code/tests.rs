@@ -39,22 +39,3 @@ fn combined_code_follows_documented_precedence() {
         }
     }
 }
-
-#[test]
-fn readme_exit_code_table_matches_code() {
-    let readme =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md")).unwrap();
-    let rows: Vec<_> = readme
-        .lines()
-        .skip_while(|line| *line != "## Exit codes")
-        .skip_while(|line| *line != "| --- | --- |")
-        .skip(1)
-        .take_while(|line| line.starts_with('|'))
-        .map(str::to_owned)
-        .collect();
-    let table: Vec<_> = Exit::TABLE
-        .iter()
-        .map(|(exit, meaning)| format!("| {} | {meaning} |", *exit as u8))
-        .collect();
-    assert_eq!(rows, table);
-}
