@@ -8,6 +8,7 @@ mod footnote;
 mod gate;
 mod inference;
 mod noise;
+mod round_trip;
 mod slopes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,9 @@ use run_result::{
 };
 
 pub use self::columns::ColumnSpec;
-use self::{columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor};
+use self::{
+    columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor, round_trip::RoundTrips,
+};
 use crate::compare::{
     Measure, Tolerance, effect::Effect, metric_extraction::measures, run_selection,
     samples::is_quorum, tolerance, tolerates_failures, trim, unused_tolerance_findings,
@@ -50,6 +53,7 @@ pub struct TableBuilder {
     compared: BTreeMap<Vec<String>, Vec<Report>>,
     /// The file names of the readable reports.
     reports: BTreeSet<String>,
+    round_trips: RoundTrips,
     has_thresholds: bool,
     /// Includes the thresholds that a benchmark evaluates itself.
     has_any_thresholds: bool,
@@ -76,6 +80,9 @@ impl TableBuilder {
     /// Adds a run. Its report, if there is one, determines its status.
     pub fn add(&mut self, levels: Vec<String>, mut run: Run, report: Option<&Report>) {
         let readings = report.and_then(|report| self.measure(&mut run, report));
+        if let Some(report) = report.filter(|_| readings.is_some()) {
+            self.round_trips.add(&levels, report);
+        }
         self.reports.extend(report.map(|_| run.report.clone()));
         if let Some(report) = report.filter(|_| self.chosen == 0 && !self.tolerances.is_empty()) {
             let mut report = report.clone();
@@ -131,6 +138,9 @@ impl TableBuilder {
             records.any(|(_, readings)| (1..self.columns.len()).contains(&readings.len()));
         self.variants.retain(|_, _| !is_incomplete);
         self.compared.retain(|_, _| !is_incomplete);
+        if is_incomplete {
+            self.round_trips = RoundTrips::default();
+        }
         is_incomplete
     }
 
@@ -196,8 +206,12 @@ impl TableBuilder {
             is_resumable: self.is_resumable,
             rows: &table.rows,
         };
-        table.conclusions = conclusion::statements(&table, baseline.0, &effects, advisor);
+        let round_trips = self.round_trips.changes(&table);
+        table.conclusions =
+            conclusion::statements(&table, baseline.0, &effects, &round_trips, advisor);
         let mut gate = Gate::evaluate(&table, &effects, advisor);
+        let explanations = round_trips.into_iter().map(|change| change.statement);
+        table.conclusions.splice(..0, explanations);
         gate.add_comparisons(&table, &self.compared, &self.tolerances);
         let mut labels = Labels::new();
         if gate.undecided > 0 {
@@ -375,7 +389,9 @@ impl TableBuilder {
             false => Outcome::Completed,
         };
         let headline = table.conclusions.first().cloned();
-        let notes = [gate.noise_note, headline, gate.comparison_note];
+        // Both notes would recommend more runs.
+        let comparison_note = gate.comparison_note.filter(|_| gate.noise_note.is_none());
+        let notes = [gate.noise_note, headline, comparison_note];
         let mut parts = match problem {
             Some(problem) => vec![problem],
             None => notes.into_iter().flatten().collect(),
@@ -383,7 +399,10 @@ impl TableBuilder {
         // The note on the noise of the first column may be the headline.
         parts.dedup();
         parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
-        Answer::new(outcome, parts.join("; "))
+        for sentence in parts.iter_mut().skip(1) {
+            *sentence = kperf_text::capitalise(sentence);
+        }
+        Answer::new(outcome, parts.join(". "))
     }
 }
 

@@ -19,11 +19,12 @@ use crate::{
             report_facts::{Sensitivity, is_plain, variable_uses},
         },
     },
-    output::url_redaction::redact_urls,
+    output::url_redaction::{is_url, redact_urls},
     plugins::file_access::FileAccess,
 };
 
 const PLACEHOLDER: &str = "[redacted]";
+const ALLOW_TOKEN: &str = "--allow-token";
 const MAX_LEVEL_CHARS: usize = 80;
 /// A shorter value is a part of too many other words.
 const MIN_EMBEDDED_BYTES: usize = 4;
@@ -286,13 +287,26 @@ fn is_credential_flag(word: &str) -> bool {
     word.starts_with('-') && !word.contains('=') && names_credential(word)
 }
 
+/// The value of `--allow-token` is no token, but `NAMESPACE/NAME=URL`. Any other value may be a token by mistake.
+fn is_token_permission(previous: &str, word: &str) -> bool {
+    let value = match word.split_once('=') {
+        Some((ALLOW_TOKEN, value)) => value,
+        _ if previous == ALLOW_TOKEN => word,
+        _ => return false,
+    };
+    let (account, url) = value.split_once('=').unwrap_or_default();
+    account.contains('/') && is_url(url)
+}
+
 /// Also hides the value in `--token VALUE`.
 fn redact_words(words: &[impl AsRef<str>]) -> Vec<String> {
     let words = words.iter().map(AsRef::as_ref);
     let pairs = std::iter::once("").chain(words.clone()).zip(words);
     pairs
         .map(|(previous, word)| {
-            if is_credential_flag(previous) {
+            if is_token_permission(previous, word) {
+                redact_urls(word)
+            } else if is_credential_flag(previous) {
                 PLACEHOLDER.to_owned()
             } else {
                 redact_text(word)

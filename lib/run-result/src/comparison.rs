@@ -13,6 +13,10 @@ use crate::{
 
 /// Larger factors are not shown exactly.
 const MAX_FACTOR: f64 = 10_000.0;
+/// A confidence interval says nothing if its ends are further apart than this factor.
+pub(crate) const MAX_INTERVAL_SPAN: f64 = 10.0;
+/// Stands for a confidence interval that says nothing.
+pub const TOO_FEW_RUNS: &str = "too few runs";
 /// The measure whose changes are absolute differences.
 pub(crate) const ERROR_RATIO: &str = "failed";
 
@@ -33,6 +37,7 @@ pub struct Change<'a> {
     pub high: Option<f64>,
     /// True if the metric does not affect the result.
     pub is_informational: bool,
+    is_bound: bool,
 }
 
 impl<'a> Change<'a> {
@@ -44,7 +49,8 @@ impl<'a> Change<'a> {
             let find = |name: &str| metrics.iter().find(|metric| metric.name == name);
             let value = |name| find(name).map(|metric| metric.value);
             let first = find(metric::BEFORE).or(find(metric::AFTER))?;
-            let suffix = Bound::from_metric(first).map_or("", Bound::title_suffix);
+            let bound = Bound::from_metric(first);
+            let suffix = bound.map_or("", Bound::title_suffix);
             let (number, measure) = (first.label("number")?, first.label("measure")?);
             Some(Self {
                 name: row_title(number, measure) + suffix,
@@ -58,6 +64,7 @@ impl<'a> Change<'a> {
                 low: value(metric::CHANGE_LOW),
                 high: value(metric::CHANGE_HIGH),
                 is_informational: first.label("informational").is_some(),
+                is_bound: bound.is_some(),
             })
         });
         let mut changes = Vec::from_iter(changes);
@@ -66,6 +73,10 @@ impl<'a> Change<'a> {
             (!is_regression, change.is_informational, !change.is_main)
         });
         changes.into_iter()
+    }
+
+    pub fn interval_text(&self) -> Option<String> {
+        format_cell_interval(self.low.zip(self.high)?, self.measure, self.is_bound)
     }
 }
 
@@ -110,8 +121,29 @@ pub fn format_row_change(change: f64, measure: &str) -> String {
     }
 }
 
-/// Formats the confidence interval of a row's change: `-1.6% to +0.8%`, or `30× to 34× lower`.
+/// Returns true if the confidence interval of a change shows neither its direction nor its order of magnitude.
+pub fn is_uninformative((low, high): (f64, f64), measure: &str) -> bool {
+    let is_wide = match measure {
+        ERROR_RATIO => high - low >= 1.0,
+        _ => 1.0 + high > MAX_INTERVAL_SPAN * (1.0 + low),
+    };
+    is_wide && low < 0.0 && high > 0.0 && !is_open_ended((low, high))
+}
+
+/// A value that is only a lower bound leaves the upper end open, however many runs there are. JSON has the largest
+/// number in place of infinity.
+fn is_open_ended((low, high): (f64, f64)) -> bool {
+    low > -1.0 && high >= f64::MAX
+}
+
+/// Formats the confidence interval of a row's change: `-1.6% to +0.8%`, `30× to 34× lower`, or `too few runs`.
 pub fn format_interval((low, high): (f64, f64), measure: &str) -> String {
+    if is_uninformative((low, high), measure) {
+        return TOO_FEW_RUNS.to_owned();
+    }
+    if is_open_ended((low, high)) {
+        return format!("{} or more", format_row_change(low, measure));
+    }
     let (from, to) = match (as_factor(low), as_factor(high)) {
         _ if measure == ERROR_RATIO => (format_hundredths(low, ""), high),
         (Some((factor, _)), _) if low > 0.0 => (factor, high),
@@ -119,6 +151,16 @@ pub fn format_interval((low, high): (f64, f64), measure: &str) -> String {
         _ => (format_hundredths(low, "%"), high),
     };
     format!("{from} to {}", format_row_change(to, measure))
+}
+
+/// Like [`format_interval`], but omits an uninformative interval of values with bounds, which more runs do not narrow.
+pub fn format_cell_interval(
+    interval: (f64, f64),
+    measure: &str,
+    has_bounds: bool,
+) -> Option<String> {
+    let is_omitted = has_bounds && is_uninformative(interval, measure);
+    (!is_omitted).then(|| format_interval(interval, measure))
 }
 
 /// Returns the factor and the direction of a change by a factor of at least two.

@@ -70,6 +70,14 @@ impl<'a> Step<'a> {
             .map(|distribution| &distribution.times)
     }
 
+    /// Returns the number of scheduled requests that the step never sent. Thresholds count them as errors.
+    pub fn dropped(&self, report: &Report) -> u64 {
+        let phases = report.phases.iter().filter(|phase| phase.name == self.name);
+        phases
+            .map(|phase| phase.counter("dropped"))
+            .fold(0, u64::saturating_add)
+    }
+
     /// Returns true if a table of steps shows the metric.
     pub fn covers(metric: &Metric) -> bool {
         Step::from_metric(metric).is_some()

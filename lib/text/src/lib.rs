@@ -21,6 +21,16 @@ pub use number_format::{Amount, bytes, seconds, time};
 pub use plural::{count, count_as};
 pub use shell_quoting::{flag, shell_quote};
 
+/// Capitalises the first word, unless it is a setting such as `cache=true`.
+pub fn capitalise(text: &str) -> String {
+    let mut text = text.to_owned();
+    let starts_with_setting = text.split(' ').take(1).any(|word| word.contains('='));
+    if let Some(first) = text.get_mut(..1).filter(|_| !starts_with_setting) {
+        first.make_ascii_uppercase();
+    }
+    text
+}
+
 /// Replaces invisible characters, and control characters except for newlines and tabs.
 pub fn printable(text: &str) -> String {
     text.replace("\r\n", "\n")

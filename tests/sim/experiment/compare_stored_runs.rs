@@ -334,7 +334,7 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
         let strict = [mode, &["--fail-on-inconclusive"]].concat();
         let output = compare(&slower, &strict).assert_exit_code(3);
         for expected in [
-            "a regression cannot be ruled out in `overall latency`, `load p50`, `load p99`;",
+            "a regression cannot be ruled out in `overall latency`, `load p50`, `load p99`.",
             "inconclusive: the runs vary too much to rule out a regression",
             "RESULT: INCONCLUSIVE (a regression cannot be ruled out, exit code 3)",
         ] {
@@ -378,7 +378,7 @@ fn error_ratio_is_inconclusive_only_after_a_material_increase() {
     }
     let kperf = write_failures(0, 16);
     let output = compare(&kperf, &strict).assert_exit_code(3);
-    let expected = "in `load error ratio`; add runs, make them longer, or raise the tolerance with `--tolerance 'failed N%'`";
+    let expected = "in `load error ratio`. Add runs, make them longer, or raise the tolerance with `--tolerance 'failed N%'`";
     assert!(output.text().contains(expected), "{}", output.stdout);
     let tolerant = ["--fail-on-inconclusive", "--tolerance", "failed 20%"];
     let _ = compare(&kperf, &tolerant).assert_exit_code(0);

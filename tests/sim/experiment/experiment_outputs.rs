@@ -251,6 +251,19 @@ fn saved_table_of_an_experiment_has_named_cells_and_renders_again() {
 }
 
 #[test]
+fn command_shows_the_accounts_of_allow_token() {
+    let command = "run --sim --plugin stale_get --total 5 --vary client=1,2 --column run_duration \
+                   --allow-token ns/token=https://localhost:1 --allow-token=ns/b=https://me:hidden@localhost:2 \
+                   --allow-token hidden";
+    let [_, markdown, ..] = export(&kperf!(), command, 0);
+    assert_contains(
+        &markdown,
+        &["ns/token=https://localhost:1", "ns/b=https://localhost:2"],
+    );
+    assert!(!markdown.contains("hidden"), "{markdown}");
+}
+
+#[test]
 fn markdown_has_the_hardware_and_the_effective_settings_of_named_values() {
     let kperf = kperf!();
     kperf.write("p.yaml", "version: 1

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{
     gate_evidence::{compare, with_failures},
-    report_tables::{BASELINE, load, tabulate, write_runs},
+    report_tables::{BASELINE, load, tabulate, with_metric, write_runs},
     table_uncertainty::{deviation, with_phase},
 };
 
@@ -57,7 +57,7 @@ fn conclusion_quotes_the_interval_of_the_table() {
     let table = tabulate(&noisy(0.1), &[], 0);
     let interval = table.rows[1].cells[0].change.unwrap().interval.unwrap();
     let interval = format_interval((interval.low, interval.high), "");
-    let expected = format!("could hide a change of {interval};");
+    let expected = format!("could hide a change of {interval}.");
     assert!(table.conclusions[0].contains(&expected), "{table:?}");
 
     let table = tabulate(&noisy(0.0175), &[], 0);
@@ -199,4 +199,82 @@ fn table_warns_if_its_rows_differ_in_another_setting() {
     assert!(warnings(&kperf)[0].starts_with("the rows also differ in rate;"));
     tabulate(&kperf, &["rate"], 0);
     assert_eq!(warnings(&kperf), [""; 0]);
+}
+
+#[test]
+fn interval_that_says_nothing_is_too_few_runs() {
+    let kperf = write_runs(&["a", "b"], |_, noise| {
+        with_phase(load(20.0 * (3.0 * deviation(noise)).exp()))
+    });
+    let table = ["report", "runs", "--by=x", "--column=response p50"];
+    for flags in [&[][..], &["--output=markdown"], &["--output=html"]] {
+        let text = kperf.run(&[&table, flags].concat()).text();
+        // Both values, and the change.
+        assert!(text.matches("(too few runs)").count() >= 3, "{text}");
+        assert!(
+            text.contains("too few runs to estimate the change"),
+            "{text}"
+        );
+        let comparison = compare(&kperf, flags).text();
+        assert!(comparison.contains("too few runs"), "{comparison}");
+        assert!(!(text + &comparison).contains("× higher"), "{comparison}");
+    }
+}
+
+#[test]
+fn noisy_gate_concludes_in_short_sentences() {
+    let kperf = write_runs(&["a", "b"], |_, noise| {
+        with_phase(load(20.0 * (0.05 * deviation(noise)).exp()))
+    });
+    let table = tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 0);
+    let report = serde_json::from_value(kperf.json("runs/table.json")).unwrap();
+    assert_eq!(table.further_conclusions(&report), [""; 0]);
+    let message = &report.answer.message;
+    assert!(
+        message.ends_with(". The gate compared x=b with x=a"),
+        "{message}"
+    );
+    assert!(
+        message.split(". ").all(|sentence| sentence.len() < 80),
+        "{message}"
+    );
+}
+
+#[test]
+fn round_trip_explains_an_equal_difference() {
+    for (round_trip, is_explained) in [(0.1, true), (0.03, false), (0.0002, false)] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            let report = load([2.0, 102.0][index] * noise);
+            with_metric(
+                report,
+                "round_trip",
+                [0.0002, round_trip][index],
+                "seconds",
+                &json!({}),
+            )
+        });
+        let table = tabulate(&kperf, &[], 0);
+        let expected = "the network round trip explains the difference in response p50. \
+                        The round trip is 100 ms with x=b, and 200 us with x=a";
+        assert_eq!(table.conclusions[0] == expected, is_explained, "{table:?}");
+        // The p99 has grown by twice the round trip.
+        assert!(
+            table.conclusions.concat().contains("raises response p99"),
+            "{table:?}"
+        );
+    }
+}
+
+#[test]
+fn many_metrics_share_one_table() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        load([2.0, 102.0][index] * noise)
+    });
+    let columns = Vec::from_iter((1..=6).map(|n| format!("--column=response p50 as latency {n}")));
+    let mut arguments = vec!["report", "runs", "--by=x"];
+    arguments.extend(columns.iter().map(String::as_str));
+    let summary = kperf.run(&arguments).stdout;
+    let (table, _) = summary.split_once("n counts").unwrap();
+    assert_eq!(table.matches("change").count(), 1, "{table}");
+    assert_eq!(table.matches("51× higher").count(), 6, "{table}");
 }

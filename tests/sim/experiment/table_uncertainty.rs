@@ -165,7 +165,7 @@ fn noise_is_not_reported_as_no_difference() {
         load(20.0 * (0.05 * deviation(noise)).exp())
     });
     let expected =
-        "too noisy to tell whether response p50 differs: the runs could hide a change of -";
+        "too noisy to tell whether response p50 differs. The runs could hide a change of -";
     let table = tabulate(&kperf, &[], 0);
     assert!(table.conclusions[0].starts_with(expected), "{table:?}");
     // Stored reports without a journal cannot be resumed.

@@ -94,9 +94,9 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
         "`--tolerance N%`"
     };
     let cause = rows.iter().filter_map(|row| row.verdict.cause()).min();
-    let remedy = cause.map_or("add runs, make them longer", Cause::remedy);
+    let remedy = kperf_text::capitalise(cause.map_or("add runs, make them longer", Cause::remedy));
     let message = format!(
-        "a regression cannot be ruled out in {}; {remedy}, or raise the tolerance with {flags}",
+        "a regression cannot be ruled out in {}. {remedy}, or raise the tolerance with {flags}",
         titles(&rows)?
     );
     Some(Finding::warning(code::COMPARE_INCONCLUSIVE, message))

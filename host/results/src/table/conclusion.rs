@@ -5,7 +5,10 @@ use run_result::{
     group_by,
 };
 
-use super::noise::{self, Advisor, digits};
+use super::{
+    noise::{self, Advisor, digits},
+    round_trip::RoundTripChange,
+};
 use crate::{
     compare::effect::{ALPHA_PER_TAIL, Effect},
     terminal_summary::format_value,
@@ -13,16 +16,22 @@ use crate::{
 
 const MAX_STATEMENTS_PER_COLUMN: usize = 3;
 
-/// Returns a statement on the first column, and the significant changes and slopes of each column.
+/// Returns a statement on the first column, and the significant changes and slopes of each column that the round
+/// trips do not explain.
 pub(super) fn statements(
     table: &Table,
     factor: usize,
     tests: &[Vec<Option<Effect>>],
+    round_trips: &[RoundTripChange],
     advisor: Advisor<'_>,
 ) -> Vec<String> {
     let mut statements = Vec::new();
     for (index, column) in table.columns.iter().enumerate() {
         let compared = table.rows.iter().filter(|row| row.baseline_row.is_some());
+        let explained = round_trips.iter().filter(|change| change.explains(index));
+        if index > 0 && !round_trips.is_empty() && explained.count() == compared.clone().count() {
+            continue;
+        }
         let changes = compared.map(|row| (row, row.cells[index].change.unwrap_or_default()));
         let mut effects = group_by(changes.clone(), |(row, change)| {
             let key = (row.levels[factor].clone(), change.absolute > 0.0);
@@ -94,9 +103,9 @@ fn describe_lack_of_change(
             );
         }
         Some(extent) if is_coarse => {
-            format!("too imprecise to tell whether {title} differs: {extent}")
+            format!("too imprecise to tell whether {title} differs. {extent}")
         }
-        Some(extent) => format!("too noisy to tell whether {title} differs: {extent}"),
+        Some(extent) => format!("too noisy to tell whether {title} differs. {extent}"),
         None => match noise::widest(effects.iter().flatten())
             .filter(|effect| !looks_equivalent(effect))
         {
@@ -109,7 +118,7 @@ fn describe_lack_of_change(
     };
     match untested {
         0 => statement,
-        _ => format!("{statement}; {untested} of {total} not tested"),
+        _ => format!("{statement}. {untested} of {total} comparisons could not be tested"),
     }
 }
 

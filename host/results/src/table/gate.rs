@@ -121,7 +121,7 @@ impl Gate {
                         .get_or_insert(format!("{context}, {reason}"));
                 }
                 _ if self.comparison_note.is_none() => {
-                    self.comparison_note = reason.map(|reason| format!("{context}, {reason}"));
+                    self.comparison_note = reason.map(|reason| format!("with {variant}, {reason}"));
                     let undecided = changes.iter().find(|change| change.may_hide_regression);
                     self.undecided_measure = undecided.map(|change| change.measure);
                 }
@@ -208,13 +208,13 @@ fn noise_note(
     match is_headline {
         true => table.conclusions.first().cloned(),
         false => Some(format!(
-            "a regression of {} cannot be ruled out: {extent}",
+            "a regression of {} cannot be ruled out. {extent}",
             column.title
         )),
     }
 }
 
-/// Returns `compared release=1.34 with release=1.33, separately for each contentType`.
+/// Returns `the gate compared release=1.34 with release=1.33, separately for each contentType`.
 pub(super) fn describe_comparison(table: &Table) -> Option<String> {
     let baseline = table.baseline.as_ref()?;
     let varied = table
@@ -229,7 +229,10 @@ pub(super) fn describe_comparison(table: &Table) -> Option<String> {
         .iter()
         .filter(|level| **level != baseline.level);
     let (name, levels) = (&baseline.factor, abbreviate_list(levels.cloned().collect()));
-    let text = format!("compared {name}={levels} with {name}={}", baseline.level);
+    let text = format!(
+        "the gate compared {name}={levels} with {name}={}",
+        baseline.level
+    );
     Some(
         match Vec::from_iter(others.iter().map(|factor| factor.name.as_str())).join(" and ") {
             others if others.is_empty() => text,

@@ -1,7 +1,7 @@
 //! States how large a change the runs could hide, and what would settle the question.
 
 use run_result::{
-    comparison::format_interval,
+    comparison::{TOO_FEW_RUNS, format_interval, is_uninformative},
     experiment::{Column, Row},
 };
 
@@ -24,11 +24,21 @@ impl Advisor<'_> {
     /// Quotes the widest interval, as the table shows it. `effects` are the undecided effects of a column.
     pub(super) fn describe(self, column: &Column, effects: &[&Effect]) -> Option<String> {
         let widest = widest(effects.iter().copied())?;
-        let size = describe_interval(column, widest, widest.criteria.alpha);
-        Some(format!(
-            "the runs could hide a change of {size}; {}",
-            self.remedy(effects)
-        ))
+        let alpha = widest.criteria.alpha;
+        let is_vague = widest.criteria.is_logarithmic
+            && is_uninformative(relative_interval(widest, alpha), "");
+        let extent = match is_vague {
+            true if widest.is_limited_by_bounds() => {
+                "The runs could hide a change of any size".to_owned()
+            }
+            true => format!("There are {TOO_FEW_RUNS} to estimate the change"),
+            false => format!(
+                "The runs could hide a change of {}",
+                describe_interval(column, widest, alpha)
+            ),
+        };
+        let remedy = kperf_text::capitalise(&self.remedy(effects));
+        Some(format!("{extent}. {remedy}"))
     }
 
     pub(super) fn remedy(self, effects: &[&Effect]) -> String {
@@ -104,10 +114,14 @@ pub(super) fn describe_interval(column: &Column, effect: &Effect, alpha: f64) ->
     match effect.largest_change(alpha) {
         size if size.is_infinite() => "any size".to_owned(),
         _ if effect.criteria.is_logarithmic => {
-            format_interval(effect.interval(alpha).map(f64::exp_m1).into(), "")
+            format_interval(relative_interval(effect, alpha), "")
         }
         size => format!("up to {}", absolute_size(size, column)),
     }
+}
+
+fn relative_interval(effect: &Effect, alpha: f64) -> (f64, f64) {
+    effect.interval(alpha).map(f64::exp_m1).into()
 }
 
 /// One decimal place for values that round to less than 10.

@@ -1,10 +1,11 @@
-//! Renders the table of an experiment. Columns that do not fit continue in further tables.
+//! Renders the table of an experiment. Columns that do not fit continue in further tables, or become the rows of
+//! one table.
 
 use kperf_report::Report;
 use run_result::{
     RunResult,
     experiment::{
-        RunStatus, Table, Verdict,
+        Row, RunStatus, Table, Verdict,
         formatting::{FormattedCell, FormattedTable},
     },
 };
@@ -29,25 +30,20 @@ const RESERVED_WIDTH: usize = 11;
 /// Leaves space for a hanging indent, and for the quotes around a keyword.
 const MAX_WORD_WIDTH: usize = WIDTH - 6;
 const MAX_CONCLUSIONS: usize = 12;
+/// In place of more tables, one table has a row for each metric and variant.
+const MAX_TABLES: usize = 3;
 
 pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     let formatted = FormattedTable::new(table, number_format::value);
-    let groups = |max_width| {
-        let columns = table.columns.iter().zip(&formatted.columns);
-        columns.map(move |(column, cells)| value_columns(&column.title, cells, max_width))
-    };
-    // An interval on a line of its own is easier to read than a broken name, so the names get their space first.
-    let needed = groups(0).map(|group| GridColumn::total_width(&group)).max();
-    let mut columns = variant_columns(table, WIDTH.saturating_sub(needed.unwrap_or(0)));
-    let repeated = columns.len();
-    for group in groups(WIDTH.saturating_sub(GridColumn::total_width(&columns))) {
-        if GridColumn::total_width(&columns) + GridColumn::total_width(&group) > WIDTH {
-            out.grid(&columns);
-            columns.truncate(repeated);
-        }
-        columns.extend(group);
+    let mut grids = grids_by_variant(&formatted);
+    if grids.len() > MAX_TABLES
+        && let Some(grid) = grid_by_metric(&formatted)
+    {
+        grids = vec![grid];
     }
-    out.grid(&columns);
+    for grid in &grids {
+        out.grid(grid);
+    }
 
     let fit = |text: &str| break_words(text, MAX_WORD_WIDTH);
     for footnote in &formatted.footnotes {
@@ -64,7 +60,9 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     if !report.answer.message.is_empty() {
         out.heading("Conclusion");
     }
-    out.item(&fit(&report.answer.message), Tone::Plain);
+    for sentence in report.answer.message.split_inclusive(". ") {
+        out.item(&fit(sentence), Tone::Plain);
+    }
     let conclusions = table.further_conclusions(report);
     let shown = out.limit(MAX_CONCLUSIONS);
     for conclusion in conclusions.iter().take(shown) {
@@ -74,9 +72,53 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     out.end_block();
 }
 
+/// Returns as many grids as the metrics need, each with a row for each variant.
+fn grids_by_variant(formatted: &FormattedTable<'_>) -> Vec<Vec<GridColumn>> {
+    let table = formatted.table;
+    let groups = |max_width| {
+        let columns = table.columns.iter().zip(&formatted.columns);
+        columns.map(move |(column, cells)| {
+            value_columns(&column.title, &Vec::from_iter(cells), max_width)
+        })
+    };
+    // An interval on a line of its own is easier to read than a broken name, so the names get their space first.
+    let needed = groups(0).map(|group| GridColumn::total_width(&group)).max();
+    let names = variant_columns(
+        table,
+        &Vec::from_iter(&table.rows),
+        WIDTH.saturating_sub(needed.unwrap_or(0)),
+    );
+    let (mut grids, mut columns) = (Vec::new(), names.clone());
+    for group in groups(WIDTH.saturating_sub(GridColumn::total_width(&names))) {
+        if GridColumn::total_width(&columns) + GridColumn::total_width(&group) > WIDTH {
+            grids.push(std::mem::replace(&mut columns, names.clone()));
+        }
+        columns.extend(group);
+    }
+    grids.push(columns);
+    grids
+}
+
+/// Returns one grid with a row for each metric and variant, or `None` if that is too wide.
+fn grid_by_metric(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> {
+    let table = formatted.table;
+    let cells = Vec::from_iter(formatted.columns.iter().flatten());
+    let rows = Vec::from_iter(cells.iter().map(|cell| cell.row));
+    let titles = table.columns.iter().flat_map(|column| {
+        let mut titles = vec![(String::new(), Tone::Plain); table.rows.len().saturating_sub(1)];
+        titles.insert(0, (column.title.clone(), Tone::Plain));
+        titles
+    });
+    let mut columns = vec![GridColumn::new("metric", MAX_VALUE_WIDTH, titles)?.align_left()];
+    columns.extend(variant_columns(table, &rows, WIDTH));
+    let remaining = WIDTH.saturating_sub(GridColumn::total_width(&columns));
+    columns.extend(value_columns("value", &cells, remaining));
+    (GridColumn::total_width(&columns) <= WIDTH).then_some(columns)
+}
+
 /// Returns a column for each factor or, if those exceed `max_width`, one column for all factors.
-fn variant_columns(table: &Table, max_width: usize) -> Vec<GridColumn> {
-    let rows = || table.rows.iter();
+fn variant_columns(table: &Table, rows: &[&Row], max_width: usize) -> Vec<GridColumn> {
+    let rows = || rows.iter();
     let plain = |text: String| (text, Tone::Plain);
     let mut columns = Vec::new();
     for (index, factor) in table.factors.iter().enumerate() {
@@ -93,7 +135,7 @@ fn variant_columns(table: &Table, max_width: usize) -> Vec<GridColumn> {
     columns
 }
 
-fn value_columns(title: &str, cells: &[FormattedCell<'_>], max_width: usize) -> Vec<GridColumn> {
+fn value_columns(title: &str, cells: &[&FormattedCell<'_>], max_width: usize) -> Vec<GridColumn> {
     let estimates = cells
         .iter()
         .map(|cell| (cell.estimate.clone(), Tone::Plain));

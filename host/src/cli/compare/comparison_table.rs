@@ -5,7 +5,7 @@ use kperf_results::{
     terminal_summary::{self, Layout, Table, Tone, format_value, write_breakdown},
 };
 use kperf_text::TextBuilder;
-use run_result::{Breakdown, comparison::format_interval};
+use run_result::{Breakdown, comparison::format_cell_interval};
 
 const COLUMNS: [&str; 6] = [
     "metric",
@@ -74,8 +74,12 @@ pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
 }
 
 fn interval_cell(row: &Row) -> String {
-    let format = |interval| format_interval(interval, row.measure.name());
-    row.interval.map_or_else(|| "-".to_owned(), format)
+    let has_bounds =
+        row.bound.is_some() || matches!(row.verdict, Verdict::Masked(_) | Verdict::Widened(_));
+    let format = |interval| format_cell_interval(interval, row.measure.name(), has_bounds);
+    row.interval
+        .and_then(format)
+        .unwrap_or_else(|| "-".to_owned())
 }
 
 pub(super) fn render_markdown(comparison: &Comparison) -> String {
@@ -126,9 +130,9 @@ fn write_markdown_breakdown(breakdown: &Breakdown<'_>, text: &mut TextBuilder) {
     for part in &breakdown.parts {
         let name = part.component.title();
         let cause = if part.is_cause { " (cause)" } else { "" };
-        let [before, added] = [part.baseline.unwrap_or(f64::NAN), part.added]
-            .map(|seconds| format_cell(seconds, "seconds"));
+        let before = format_cell(part.baseline.unwrap_or(f64::NAN), "seconds");
         let sign = if part.added > 0.0 { "+" } else { "" };
+        let added = part.added_text(|seconds| format_cell(seconds, "seconds"));
         let share = part.share_text();
         writeln!(
             text,

@@ -39,6 +39,26 @@ fn interval_names_its_direction_once() {
 }
 
 #[test]
+fn interval_without_direction_or_magnitude_is_too_few_runs() {
+    for (interval, measure, expected) in [
+        ((-0.88, 7.01), "p50", TOO_FEW_RUNS),
+        ((-1.0, f64::INFINITY), "p50", TOO_FEW_RUNS),
+        ((-0.6, 0.7), "failed", TOO_FEW_RUNS),
+        ((-0.2, 0.7), "failed", "-20 to +70 pp"),
+        ((1.0, 99.0), "p50", "2.0× to 100× higher"),
+        ((-0.05, f64::MAX), "p50", "-5.0% or more"),
+    ] {
+        assert_eq!(format_interval(interval, measure), expected);
+    }
+}
+
+#[test]
+fn bounds_are_not_blamed_on_too_few_runs() {
+    assert_eq!(format_cell_interval((-1.0, 50.0), "p50", true), None);
+    assert!(format_cell_interval((-0.1, 0.1), "p50", true).is_some());
+}
+
+#[test]
 fn released_row_names_get_readable_titles() {
     for (number, measure, expected) in [
         ("all times", "together", "overall latency"),

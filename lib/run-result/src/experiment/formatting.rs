@@ -7,7 +7,10 @@ use super::{
     Verdict, document,
 };
 use crate::{
-    comparison::{ERROR_RATIO, format_change, format_interval, format_row_change},
+    comparison::{
+        ERROR_RATIO, MAX_INTERVAL_SPAN, TOO_FEW_RUNS, format_cell_interval, format_change,
+        format_row_change,
+    },
     group_by,
 };
 
@@ -33,7 +36,7 @@ pub struct FormattedCell<'a> {
     pub cell: &'a Cell,
     /// `12.3 ms`, `≥ 5.00 s`, or the reason why there is no estimate, such as `invalid`.
     pub estimate: String,
-    /// `±3%`, `+160/-62%`, or `±0.3 pp` for a ratio.
+    /// `±3%`, `+160/-62%`, `±0.3 pp` for a ratio, or `(too few runs)`.
     pub interval: String,
     /// The markers of footnotes: `[1,2]`.
     pub markers: String,
@@ -70,7 +73,7 @@ impl<'a> FormattedTable<'a> {
                     interval: interval_text(cell, unit).unwrap_or_default(),
                     markers: markers.unwrap_or_default(),
                     change: change.unwrap_or_default(),
-                    change_interval: change_interval_text(cell).unwrap_or_default(),
+                    change_interval: change_interval_text(cell, is_bound).unwrap_or_default(),
                 });
             }
         }
@@ -127,11 +130,19 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
     let (estimate, interval) = (cell.estimate?, cell.interval?);
     // The interval of a geometric mean is asymmetric. Like benchstat, show its wider side, unless the sides differ much.
     let margin = (interval.high - estimate).max(estimate - interval.low);
-    let (size, suffix) = match unit {
+    let reach = 1.0 + margin / estimate.abs();
+    let is_too_wide = match unit {
         _ if margin == 0.0 && estimate == 0.0 => return None,
+        "ratio" => interval.high - interval.low >= 1.0,
+        "percent" => interval.high - interval.low >= 100.0,
+        // The interval of a geometric mean extends by the same factor in both directions.
+        _ => reach * reach > MAX_INTERVAL_SPAN,
+    };
+    let (size, suffix) = match unit {
+        _ if is_too_wide => return Some(format!("({TOO_FEW_RUNS})")),
         "ratio" => (100.0 * margin, " pp"),
         "percent" => (margin, " pp"),
-        _ if interval.low > 0.0 && (1.5..11.0).contains(&(interval.high / estimate)) => {
+        _ if interval.low > 0.0 && reach >= 1.5 => {
             let [high, low] =
                 [interval.high, interval.low].map(|end| 100.0 * (end / estimate - 1.0));
             return Some(format!("{high:+.0}/{low:.0}%"));
@@ -139,18 +150,15 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
         _ => (100.0 * margin / estimate.abs(), "%"),
     };
     Some(match size {
-        999.0.. => format!("±>999{suffix}"),
         0.05..0.95 => format!("±{size:.1}{suffix}"),
         _ => format!("±{size:.0}{suffix}"),
     })
 }
 
-fn change_interval_text(cell: &Cell) -> Option<String> {
+fn change_interval_text(cell: &Cell, is_bound: bool) -> Option<String> {
     let interval = cell.change?.interval?;
-    Some(format!(
-        "({})",
-        format_interval((interval.low, interval.high), "")
-    ))
+    let text = format_cell_interval((interval.low, interval.high), "", is_bound)?;
+    Some(format!("({text})"))
 }
 
 fn change_text(
@@ -238,8 +246,10 @@ impl Table {
 
     /// Returns the conclusions that the message of the result does not contain.
     pub fn further_conclusions(&self, report: &Report) -> Vec<&str> {
+        // The message capitalises its sentences.
+        let message = report.answer.message.to_ascii_lowercase();
         let all = self.conclusions.iter().map(String::as_str);
-        all.filter(|text| !report.answer.message.contains(text))
+        all.filter(|text| !message.contains(&text.to_ascii_lowercase()))
             .collect()
     }
 

@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::Report;
 use maud::Markup;
-use run_result::comparison::{Change, format_interval, format_row_change};
+use run_result::comparison::{Change, format_row_change};
 
 use crate::{
     chart::{Estimate, IntervalPlot, Line, Point},
@@ -102,9 +102,14 @@ impl<'a> Comparison<'a> {
         let rows = self.changes.iter().map(|(verdict, change)| {
             let values = [change.before, change.after];
             let values = values.map(|value| Cell::value(value, change.unit));
-            let changes = [change.change, change.low, change.high]
-                .map(|value| Cell::new(value.unwrap_or(0.0), format_change(value, change)));
-            let cells = values.into_iter().chain(changes);
+            let interval = change.interval_text();
+            let cells = values.into_iter().chain([
+                Cell::new(change.change.unwrap_or(0.0), format_change(change)),
+                Cell::new(
+                    change.low.unwrap_or(0.0),
+                    interval.unwrap_or_else(|| MISSING.to_owned()),
+                ),
+            ]);
             let cells = cells.chain([Cell::verdict(*verdict)]);
             (change.name.clone(), cells.collect())
         });
@@ -113,8 +118,7 @@ impl<'a> Comparison<'a> {
             "before",
             "after",
             "change",
-            "CI lower bound",
-            "CI upper bound",
+            "confidence interval",
             "result",
         ];
         table("Changes", &headers, &rows.collect::<Vec<_>>())
@@ -136,23 +140,21 @@ fn verdict(change: &Change<'_>, report: &Report) -> Verdict {
 fn estimate(((word, status), change): &(Verdict, Change<'_>)) -> Estimate {
     let [before, after] = [change.before, change.after]
         .map(|value| value.map_or(MISSING.to_owned(), |value| format_value(value, change.unit)));
-    let interval = change.low.zip(change.high);
-    let bounds = interval.map_or_else(String::new, |interval| {
-        let interval = format_interval(interval, change.measure);
-        format!("\nconfidence interval {interval}")
+    let bounds = change.interval_text().map_or_else(String::new, |interval| {
+        format!("\nconfidence interval: {interval}")
     });
     Estimate {
         name: change.name.clone(),
         value: change.change,
-        interval,
+        interval: change.low.zip(change.high),
         status: *status,
-        text: format!("{} {word}", format_change(change.change, change)),
+        text: format!("{} {word}", format_change(change)),
         details: format!("{before} before, {after} after{bounds}"),
     }
 }
 
-fn format_change(value: Option<f64>, change: &Change<'_>) -> String {
-    value.map_or(MISSING.to_owned(), |value| {
+fn format_change(change: &Change<'_>) -> String {
+    change.change.map_or(MISSING.to_owned(), |value| {
         format_row_change(value, change.measure)
     })
 }

@@ -1,12 +1,13 @@
 //! Renders the top of the page: the result, and the thresholds and warnings that explain it.
 
 use kperf_sdk::report::Report;
+use kperf_text::capitalise;
 use maud::{Markup, html};
 use run_result::{GeneratorState, ThresholdRow};
 
 use crate::{
     status::{self, Status},
-    units::{capitalise, format_against_threshold},
+    units::format_against_threshold,
     warnings::{self, Warning},
 };
 

@@ -3,13 +3,14 @@
 mod tables;
 
 use kperf_sdk::report::Report;
+use kperf_text::capitalise;
 use run_result::network::{CLIENT, PATH, PREFIX, Pair, SERVER, VARIANT, main_metric};
 
 use crate::{
     chart::{Estimate, IntervalPlot},
     status::Status,
     tiles::Tile,
-    units::{MISSING, capitalise, format_value, format_with_interval},
+    units::{MISSING, format_value, format_with_interval},
 };
 
 /// Maximum number of rows in the plot.

@@ -89,15 +89,6 @@ pub(crate) fn plain_name(name: &str) -> String {
     name.replace('_', " ")
 }
 
-pub(crate) fn capitalise(text: &str) -> String {
-    let mut text = text.to_owned();
-    let starts_with_setting = text.split(' ').take(1).any(|word| word.contains('='));
-    if let Some(first) = text.get_mut(..1).filter(|_| !starts_with_setting) {
-        first.make_ascii_uppercase();
-    }
-    text
-}
-
 /// Separates thousands with commas, and joins the unit to the number with a non-breaking space.
 fn typeset(amount: &Amount) -> String {
     let (sign, digits) = match amount.digits.strip_prefix('-') {

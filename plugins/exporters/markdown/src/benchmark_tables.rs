@@ -3,10 +3,8 @@
 
 use kperf_sdk::report::{Metric, Report, Series};
 use run_result::{
-    Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus,
-    comparison::{format_interval, format_row_change},
-    names::metric,
-    user, workflow,
+    Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus, comparison::format_row_change,
+    names::metric, user, workflow,
 };
 
 use crate::{
@@ -39,7 +37,9 @@ fn phase_requests<'a>(report: &'a Report, name: &str) -> Option<&'a Series> {
 
 pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
     let latency_name = Step::latency_name(report);
-    let rows: Vec<Row> = Step::from_report(report)
+    let steps = Step::from_report(report);
+    let has_drops = steps.iter().any(|step| step.dropped(report) > 0);
+    let rows: Vec<Row> = steps
         .iter()
         .map(|step| {
             let status = match step.passed {
@@ -48,6 +48,7 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
                 false => ThresholdStatus::Failed,
             };
             let requests = phase_requests(report, step.name);
+            let dropped = has_drops.then(|| step.dropped(report));
             let times = step.latency(report, latency_name);
             let quantile = |q| times.map_or_else(String::new, |times| inline::quantile(times, q));
             vec![
@@ -55,6 +56,7 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
                 inline::code(step.name),
                 requests.map_or_else(String::new, |requests| inline::count(requests.sent)),
                 requests.map_or_else(String::new, |requests| inline::count(requests.failed)),
+                dropped.map_or_else(String::new, inline::count),
                 quantile(0.5),
                 quantile(0.99),
                 inline::message(step.reason),
@@ -66,6 +68,7 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
         Text("Step"),
         Number("Sent"),
         Number("Failed"),
+        Number("Dropped"),
         Number("p50"),
         Number("p99"),
         Text("Reason"),
@@ -99,13 +102,12 @@ pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {
 pub(crate) fn write_comparison(report: &Report, document: &mut Document) {
     let rows: Vec<Row> = Change::from_report(report)
         .map(|change| {
-            let (measure, interval) = (change.measure, change.low.zip(change.high));
             vec![
                 inline::code(&change.name),
                 value(change.before, change.unit),
                 value(change.after, change.unit),
-                format_row_change(change.change.unwrap_or(f64::NAN), measure),
-                interval.map_or_else(String::new, |interval| format_interval(interval, measure)),
+                format_row_change(change.change.unwrap_or(f64::NAN), change.measure),
+                change.interval_text().unwrap_or_default(),
             ]
         })
         .collect();

@@ -274,7 +274,7 @@ fn shows_changes_of_a_comparison() {
     assert_renders(&report, ": comparison\n");
     assert_renders(
         &report,
-        "| `load p50` | 10.0 ms | 20.0 ms | 2.0× higher | +50% to >10000× higher |\n\n<sub>",
+        "| `load p50` | 10.0 ms | 20.0 ms | 2.0× higher | +50% or more |\n\n<sub>",
     );
 }
 

@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::Metric;
+use kperf_text::capitalise;
 use maud::{Markup, html};
 use run_result::network::{CLIENT, PATH, Pair, SERVER, VARIANT, tool_metrics};
 
 use super::{NetworkResults, display_name};
-use crate::{
-    table::{Cell, table},
-    units::capitalise,
-};
+use crate::table::{Cell, table};
 
 /// Maximum number of workers in a matrix. With more workers, the matrix is omitted.
 const MAX_MATRIX_WORKERS: usize = 24;
