@@ -8,6 +8,7 @@ mod markdown_output;
 pub(crate) mod merge_command;
 mod output_url_redaction;
 mod report_command;
+mod report_layout;
 mod terminal_sanitising;
 mod terminal_summary;
 mod workflow_outputs;

@@ -76,6 +76,10 @@ pub fn render_report(report: &Report, style: Style) -> String {
         thresholds::write(report, &mut out);
     }
     findings::write_conclusion(report, &mut out);
+    if let Some(seats) = run_result::describe_free_seats(report) {
+        out.item(&seats, Tone::Caution);
+        out.end_block();
+    }
     out.into_text()
 }
 

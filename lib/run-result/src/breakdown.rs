@@ -9,6 +9,8 @@ use crate::names::metric;
 
 /// The value of the label `load` for all requests of a run.
 const OVERALL: &str = "overall";
+/// A decrease below this fraction of the added latency is an error of the attribution, and no improvement.
+const MIN_DECREASE: f64 = 0.02;
 
 /// The mean latency of one load, by component.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,6 +30,7 @@ pub struct Part {
     /// The share of the added latency. `None` if the component added nothing, or if the total did not grow.
     pub share: Option<f64>,
     pub is_cause: bool,
+    is_negligible_decrease: bool,
 }
 
 /// The values of one load, by metric name and component.
@@ -87,6 +90,7 @@ impl<'a> Breakdown<'a> {
                 added,
                 share: cause.or((has_grown && added > 0.0).then_some(added / growth)),
                 is_cause: cause.is_some(),
+                is_negligible_decrease: added < 0.0 && -added < MIN_DECREASE * growth,
             }
         });
         Self {
@@ -116,6 +120,14 @@ impl Part {
     /// Returns the time in the measured period.
     pub fn measured(&self) -> f64 {
         self.baseline.unwrap_or(0.0) + self.added
+    }
+
+    /// Formats the added time with `format`. A negligible decrease is `≈ 0`.
+    pub fn added_text(&self, format: impl Fn(f64) -> String) -> String {
+        match self.is_negligible_decrease {
+            true => "≈ 0".to_owned(),
+            false => format(self.added),
+        }
     }
 
     /// Formats the share as a whole percentage. Empty if there is no share.
@@ -184,6 +196,21 @@ mod tests {
         assert_eq!(parts, expected);
         assert_eq!(breakdowns[0].added(), 2.0);
         assert_eq!(breakdowns[0].baseline(), None);
+    }
+
+    #[test]
+    fn negligible_decrease_has_no_figure() {
+        let report = report(vec![
+            metric("added_latency", "reads", "network", -0.000_15),
+            metric("added_latency", "reads", "etcd", -0.05),
+            metric("added_latency", "reads", "apiserver", 0.111),
+        ]);
+        let breakdowns = Breakdown::from_report(&report);
+        let texts = breakdowns[0]
+            .parts
+            .iter()
+            .map(|part| part.added_text(|seconds| seconds.to_string()));
+        assert_eq!(Vec::from_iter(texts), ["≈ 0", "-0.05", "0.111"]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Typed readers of a report, which the terminal summary and the exporters share.
 
+mod apf_seats;
 mod breakdown;
 pub mod comparison;
 pub mod component;
@@ -23,6 +24,7 @@ use kperf_report::{EndState, Metric, Outcome, Report, Threshold};
 
 use self::names::code;
 pub use self::{
+    apf_seats::describe_free_seats,
     breakdown::{Breakdown, Part},
     comparison::{Change, is_comparison, is_inconclusive_comparison},
     generator_state::GeneratorState,
@@ -33,15 +35,20 @@ pub use self::{
     threshold_row::{ThresholdRow, finding_subjects},
 };
 
-/// Returns the message of the result, followed by a benchmark's own conclusion if something else decided the result.
+/// Returns the message of the result, followed by a benchmark's own conclusion if something else decided the result,
+/// and by [`describe_free_seats`].
 pub fn conclusion(report: &Report) -> String {
     let message = &report.answer.message;
     let mut findings = report.findings.iter();
-    match findings.find(|finding| finding.code == code::BENCHMARK_PASSED) {
+    let conclusion = match findings.find(|finding| finding.code == code::BENCHMARK_PASSED) {
         Some(own) if !message.is_empty() && own.message != *message => {
             format!("{message}. {}", own.message)
         }
         _ => message.clone(),
+    };
+    match describe_free_seats(report) {
+        Some(seats) if !conclusion.is_empty() => format!("{conclusion}. {seats}"),
+        seats => seats.unwrap_or(conclusion),
     }
 }
 

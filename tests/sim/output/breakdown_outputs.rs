@@ -18,12 +18,12 @@ fn stored_report(name: &str) -> Value {
     serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap()
 }
 
-fn add_metric(report: &mut Value, name: &str, value: f64, unit: &str, labels: &Value) {
+pub(super) fn add_metric(report: &mut Value, name: &str, value: f64, unit: &str, labels: &Value) {
     let metric = json!({"name": name, "value": value, "unit": unit, "labels": labels});
     report["metrics"].as_array_mut().unwrap().push(metric);
 }
 
-fn add_components(report: &mut Value, name: &str, load: &str, values: &[(&str, f64)]) {
+pub(super) fn add_components(report: &mut Value, name: &str, load: &str, values: &[(&str, f64)]) {
     let unit = if name == "latency_cause" {
         "ratio"
     } else {
@@ -36,7 +36,7 @@ fn add_components(report: &mut Value, name: &str, load: &str, values: &[(&str, f
 }
 
 /// An incident with two degraded loads and one unaffected load.
-fn incident() -> Value {
+pub(super) fn incident() -> Value {
     let mut report = stored_report("incident");
     report["answer"]["message"] = "incident: reads degraded".into();
     report["findings"][0]["message"] = "incident: reads degraded".into();
@@ -109,7 +109,7 @@ fn plain_load(components: &[(&str, f64)]) -> Value {
 }
 
 /// Returns the standard output of `report`, with non-breaking spaces replaced.
-fn render(kperf: &Kperf, report: &Value, args: &[&str]) -> String {
+pub(super) fn render(kperf: &Kperf, report: &Value, args: &[&str]) -> String {
     kperf.write("r.json", &report.to_string());
     let output = kperf.run(&[&["report", "r.json"], args].concat());
     output.stdout.replace('\u{a0}', " ")
@@ -154,10 +154,7 @@ fn plain_load_lists_its_largest_components() {
         &["### Latency", table, "| etcd | 9.00 ms | 75% |"],
     );
     let html = render(&kperf, &report, &["--output", "html"]);
-    assert_in_order(
-        &html,
-        &["Response time", "<strong>Mean latency by component"],
-    );
+    assert_in_order(&html, &["Response time", "<strong>Latency breakdown"]);
 }
 
 /// A plain load with 76 successes, 4 rejections, and 24 failures that the breakdown includes.

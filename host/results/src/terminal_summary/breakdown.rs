@@ -84,14 +84,16 @@ fn plain_field(breakdown: &Breakdown<'_>, report: &Report, verbose: bool) -> Fie
 }
 
 fn rows(breakdown: &Breakdown<'_>, has_baseline: bool) -> Vec<Row> {
-    let row = |name: &str, baseline: Option<f64>, added: f64, share: String| {
-        let time = number_format::seconds(added);
+    let format_added = |added: f64| {
+        let sign = if has_baseline && added > 0.0 { "+" } else { "" };
+        format!("{sign}{}", number_format::seconds(added))
+    };
+    let row = |name: &str, baseline: Option<f64>, added: String, share: String| {
         let cells = if has_baseline {
-            let sign = if added > 0.0 { "+" } else { "" };
             let baseline = baseline.map_or_else(|| NO_VALUE.to_owned(), number_format::seconds);
-            vec![baseline, format!("{sign}{time}"), share]
+            vec![baseline, added, share]
         } else {
-            vec![time, share]
+            vec![added, share]
         };
         Row {
             group: Some((breakdown.load.to_owned(), Tone::Plain)),
@@ -103,14 +105,14 @@ fn rows(breakdown: &Breakdown<'_>, has_baseline: bool) -> Vec<Row> {
         ..row(
             part.component.title(),
             part.baseline,
-            part.added,
+            part.added_text(format_added),
             part.share_text(),
         )
     });
     let total = row(
         "total",
         breakdown.baseline(),
-        breakdown.added(),
+        format_added(breakdown.added()),
         String::new(),
     );
     parts.chain([total]).collect()

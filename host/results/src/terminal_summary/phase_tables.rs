@@ -3,7 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use kperf_report::{Counts, Phase, Report};
-use run_result::{Impact, Step, rates::Rates};
+use run_result::{
+    Impact, Step,
+    rates::{Rates, measured},
+};
 
 use super::{
     layout::{Layout, Row, Table, Tone},
@@ -13,6 +16,8 @@ use super::{
 use crate::{ordered_map::OrderedMap, report_builder::per_second};
 
 const HEADERS: [&str; 5] = ["sent", "failed", "req/s", "p50", "p99"];
+/// The index of the column `dropped`, which steps have if any of them dropped requests.
+const DROPPED_COLUMN: usize = 2;
 const QUANTILES: [f64; 2] = [0.5, 0.99];
 const MAX_TITLE_CHARS: usize = 24;
 const MAX_ROWS: usize = 16;
@@ -27,6 +32,7 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
     let impacts = Impact::by_phase(report);
     let phases_by_name: HashMap<_, _> = group_by_name(&report.phases, &[]).into_iter().collect();
     let latency_name = Step::latency_name(report);
+    let has_drops = steps.iter().any(|step| step.dropped(report) > 0);
     let rows = steps.iter().map(|step| {
         let phases = phases_by_name.get(step.name).map_or(&[][..], Vec::as_slice);
         let mut cells = cells(phases, impacts.get(step.name));
@@ -37,6 +43,9 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
                 .cloned()
                 .unwrap_or_default();
             cells.extend(number_format::quantiles(&times, &QUANTILES));
+        }
+        if has_drops {
+            cells.insert(DROPPED_COLUMN, number_format::count(step.dropped(report)));
         }
         Row {
             // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
@@ -53,7 +62,11 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
         || "Steps".to_owned(),
         |name| format!("Steps ({})", kperf_text::one_line(name, MAX_TITLE_CHARS)),
     );
-    out.limited_table(Table::new(&title, &HEADERS, rows), MAX_STEPS);
+    let mut headers = HEADERS.to_vec();
+    if has_drops {
+        headers.insert(DROPPED_COLUMN, "dropped");
+    }
+    out.limited_table(Table::new(&title, &headers, rows), MAX_STEPS);
     let loads = loads(report);
     if loads.len() > 1 {
         let groups = group_by_name(loads, &steps);
@@ -72,8 +85,12 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
 }
 
 pub(super) fn write_bulks(report: &Report, out: &mut Layout) {
-    let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
-    let groups = group_by_name(bulks, &Step::from_report(report));
+    let (setup, others) = measured::split_setup(report);
+    let bulks = others.iter().filter(|phase| phase.is_bulk());
+    let mut groups = group_by_name(bulks, &Step::from_report(report));
+    if !setup.is_empty() {
+        groups.insert(0, (measured::SETUP, setup.iter().collect()));
+    }
     let rows = groups.iter().map(|(name, phases)| {
         let mut errors = Counts::new();
         for (class, count) in phases.iter().flat_map(|phase| &phase.overall.errors) {

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use kperf_report::{Phase, Report, Series};
 
+use crate::Step;
+
 /// Setting of a phase that created objects of the run's `setup`.
 pub const SETUP: &str = "setup";
 
@@ -14,6 +16,36 @@ pub fn is_setup(phase: &Phase) -> bool {
 /// Returns the phases without those of the set-up.
 pub fn phases<'a>(all: impl IntoIterator<Item = &'a Phase>) -> impl Iterator<Item = &'a Phase> {
     all.into_iter().filter(|phase| !is_setup(phase))
+}
+
+/// Splits off the unmeasured phases at the start of the run, which share one row in a table of phases. Later unmeasured
+/// phases, such as deletions, keep their names, and so do the steps of a search.
+pub fn split_setup(report: &Report) -> (&[Phase], &[Phase]) {
+    let steps = Step::from_report(report);
+    let is_step = |phase: &Phase| steps.iter().any(|step| step.name == phase.name);
+    let setup = report
+        .phases
+        .iter()
+        .take_while(|phase| is_setup(phase) && !is_step(phase));
+    report.phases.split_at(setup.count())
+}
+
+/// Returns true if each measured phase has a series of its own, so that a table of the series would repeat the table of
+/// the phases.
+pub fn has_one_series_per_phase(report: &Report) -> bool {
+    report.phases.len() > 1
+        && phases(&report.phases).all(|phase| phase.series.len() == 1)
+        && phases(&report.phases).count() == series(report).count()
+}
+
+/// Returns the numbers of sent and of failed requests.
+pub fn request_counts(phases: &[Phase]) -> [u64; 2] {
+    phases.iter().fold([0, 0], |[sent, failed], phase| {
+        [
+            sent.saturating_add(phase.overall.sent),
+            failed.saturating_add(phase.overall.failed),
+        ]
+    })
 }
 
 /// Returns the series of the run without those that only the set-up has.

@@ -30,8 +30,12 @@ pub(crate) fn render(breakdowns: &[Breakdown<'_>]) -> Markup {
         let loads = kperf_text::count(omitted, "more load");
         note.push_str(&format!(" The JSON report has {loads}."));
     }
+    let title = match breakdowns {
+        [only] if only.is_plain() => "Latency breakdown",
+        _ => "Latency breakdown by load",
+    };
     let chart = StackedBars {
-        title: TITLE.to_owned(),
+        title: title.to_owned(),
         groups: groups.collect(),
         note,
     };
@@ -93,23 +97,28 @@ fn bar_group(breakdown: &Breakdown<'_>, min_negative: f64) -> BarGroup {
 
 fn load_table(breakdown: &Breakdown<'_>) -> Markup {
     let has_baseline = breakdown.baseline().is_some();
-    let cells = |baseline: Option<f64>, added: f64, share: Cell| {
+    let format_added = if has_baseline {
+        format_change
+    } else {
+        format_seconds
+    };
+    let cells = |baseline: Option<f64>, added: Cell, share: Cell| {
         if has_baseline {
-            let added = Cell::new(added, format_change(added));
             vec![Cell::value(baseline, SECONDS), added, share]
         } else {
-            vec![Cell::value(Some(added), SECONDS), share]
+            vec![added, share]
         }
     };
     let parts = breakdown.parts.iter().map(|part| {
         let suffix = if part.is_cause { " (cause)" } else { "" };
         let share = Cell::new(part.share.unwrap_or(0.0), part.share_text());
         let name = format!("{}{suffix}", part.component.title());
-        (name, cells(part.baseline, part.added, share))
+        let added = Cell::new(part.added, part.added_text(format_added));
+        (name, cells(part.baseline, added, share))
     });
     let total = cells(
         breakdown.baseline(),
-        breakdown.added(),
+        Cell::new(breakdown.added(), format_added(breakdown.added())),
         Cell::new(1.0, String::new()),
     );
     let rows: Vec<_> = parts.chain([("total".to_owned(), total)]).collect();

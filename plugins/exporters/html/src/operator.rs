@@ -42,14 +42,11 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         let mut distributions = report.distributions.iter();
         let distribution = distributions.find(|distribution| distribution.name == name)?;
         let detail = match distribution.missing {
-            0 => format!(
-                "p99; p50 {}",
-                format_nanos(distribution.times.quantile_ns(0.5))
-            ),
-            missing => format!("p99; {} missing", format_count(missing)),
+            0 => format!("p50 {}", format_nanos(distribution.times.quantile_ns(0.5))),
+            missing => format!("{} missing", format_count(missing)),
         };
         Some(Tile::new(
-            title,
+            &format!("{title} p99"),
             format_nanos(distribution.times.quantile_ns(0.99)),
             detail,
         ))

@@ -93,7 +93,7 @@ fn run_content(report: &Report) -> Markup {
         (incident::impact_table(report))
         @if let Some(search) = &search { (search.table()) (chart_grid(&[search.chart()], Section::Workload)) }
         (breakdown::render(&diagnosed))
-        @if !search.as_ref().is_some_and(Search::covers_all_phases) { (report_tables::phase_table(report)) }
+        (report_tables::phase_table(report, search.as_ref()))
         (report_tables::distribution_table(report))
         (report_tables::series_table(report))
         (workflow_tables::render(report))

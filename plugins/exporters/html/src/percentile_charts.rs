@@ -76,7 +76,7 @@ pub(crate) fn object_distributions(report: &Report) -> Chart {
     });
     Chart {
         thresholds: thresholds.collect(),
-        ..distribution_chart("Latency distributions", lines.collect())
+        ..distribution_chart("Latency by percentile", lines.collect())
     }
 }
 

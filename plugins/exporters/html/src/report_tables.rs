@@ -1,11 +1,17 @@
 //! Renders the tables of a report: requests, phases, distributions, and the metrics of benchmarks and API servers.
 
-use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
+use kperf_sdk::report::{Distribution, Histogram, Labels, Metric, Phase, Report, Series};
 use maud::{Markup, html};
-use run_result::{Breakdown, Impact, names::metric, rates::Rates, user, workflow};
+use run_result::{
+    Breakdown, Impact,
+    names::metric,
+    rates::{Rates, measured},
+    user, workflow,
+};
 
 use crate::{
     comparison,
+    search::Search,
     table::{Cell, table},
     units::{format_nanos, format_value, plain_name},
 };
@@ -14,8 +20,12 @@ use crate::{
 const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
 /// Maximum number of benchmark metrics shown.
 const MAX_METRICS: usize = 40;
+/// Fewer cores would be rounded to 0.
+const MIN_CORES: f64 = 0.005;
 /// Metrics that other parts of the page show.
-const SHOWN_ELSEWHERE: [&str; 3] = [
+const SHOWN_ELSEWHERE: [&str; 5] = [
+    metric::ACHIEVED_RATE.as_str(),
+    metric::REQUEST_THROUGHPUT.as_str(),
     metric::THRESHOLD.as_str(),
     metric::SEARCH_STEP.as_str(),
     metric::LATENCY_THRESHOLD.as_str(),
@@ -43,9 +53,10 @@ fn request_cells(series: &Series) -> Vec<Cell> {
 }
 
 pub(crate) fn series_table(report: &Report) -> Markup {
-    let rows: Vec<_> = report
-        .series
-        .iter()
+    if measured::has_one_series_per_phase(report) {
+        return html! {};
+    }
+    let rows: Vec<_> = measured::series(report)
         .map(|series| (series.name.clone(), request_cells(series)))
         .collect();
     table(
@@ -55,23 +66,38 @@ pub(crate) fn series_table(report: &Report) -> Markup {
     )
 }
 
-/// Lists the phases, except for those in the table of an incident's impact.
-pub(crate) fn phase_table(report: &Report) -> Markup {
+/// Percentiles cannot be summed, so several phases have none.
+fn phase_cells(phases: &[Phase]) -> Vec<Cell> {
+    let rate = Rates::from_phases(&Vec::from_iter(phases)).throughput;
+    let mut cells = vec![Cell::value(Some(rate), "")];
+    cells.extend(measured::request_counts(phases).map(Cell::count));
+    match phases {
+        [phase] => cells.extend(percentile_cells(&phase.overall.response_time)),
+        _ => cells.extend(QUANTILES.map(|_| Cell::value(None, ""))),
+    }
+    cells
+}
+
+/// Lists the phases, except for those in the tables of an incident's impact and of a search's steps.
+pub(crate) fn phase_table(report: &Report, search: Option<&Search<'_>>) -> Markup {
     if report.phases.len() < 2 {
         return html! {};
     }
     let impacts = Impact::by_phase(report);
-    let rows: Vec<_> = report
-        .phases
+    let is_shown_elsewhere = |name: &str| {
+        impacts.contains_key(name) || search.is_some_and(|search| search.has_step(name))
+    };
+    let (setup, others) = measured::split_setup(report);
+    let mut rows = Vec::new();
+    if !setup.is_empty() {
+        rows.push((measured::SETUP.to_owned(), phase_cells(setup)));
+    }
+    for phase in others
         .iter()
-        .filter(|phase| !impacts.contains_key(phase.name.as_str()))
-        .map(|phase| {
-            let rate = Rates::from_phases(&[phase]).throughput;
-            let rate = Cell::value(Some(rate), "");
-            let cells = [rate].into_iter().chain(request_cells(&phase.overall));
-            (phase.name.clone(), cells.collect())
-        })
-        .collect();
+        .filter(|phase| !is_shown_elsewhere(&phase.name))
+    {
+        rows.push((phase.name.clone(), phase_cells(std::slice::from_ref(phase))));
+    }
     table(
         "Phases",
         &with_percentile_columns(&["phase", "req/s", "sent", "failed"]),
@@ -163,6 +189,17 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
     table("Metrics", &["metric", "value"], &rows)
 }
 
+/// Omits the units that the column headers name.
+fn server_cell(metric: &Metric) -> Cell {
+    let value = metric.value;
+    match &*metric.unit {
+        "cores" if value > 0.0 && value < MIN_CORES => Cell::new(value, "< 0.01".to_owned()),
+        "cores" => Cell::new(value, format_value((value * 100.0).round() / 100.0, "")),
+        unit @ ("bytes" | "ratio" | "seconds") => Cell::value(Some(value), unit),
+        _ => Cell::value(Some(value), ""),
+    }
+}
+
 /// Builds a row for each series of the first metric, with the values of the other metrics that have the same labels.
 /// Each entry of `metrics` is a metric name and an additional label value that the metric must have (empty for none).
 fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell>)> {
@@ -176,9 +213,7 @@ fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Ce
                     && labels.all(|(key, text)| metric.labels.get(key) == Some(text))
                     && (label.is_empty() || metric.labels.values().any(|text| text == label))
             });
-            let unit = found.map(|metric| &*metric.unit);
-            let unit = unit.filter(|unit| matches!(*unit, "bytes" | "ratio" | "seconds"));
-            Cell::value(found.map(|metric| metric.value), unit.unwrap_or_default())
+            found.map_or_else(|| Cell::value(None, ""), server_cell)
         });
         let labels: Vec<&str> = row.labels.values().map(String::as_str).collect();
         (labels.join(", "), cells.collect())

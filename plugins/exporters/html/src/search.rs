@@ -66,10 +66,8 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Returns true if the table of steps covers all phases.
-    pub(crate) fn covers_all_phases(&self) -> bool {
-        let is_step = |phase: &Phase| self.steps.iter().any(|step| step.name == phase.name);
-        self.report.phases.iter().all(is_step)
+    pub(crate) fn has_step(&self, name: &str) -> bool {
+        self.steps.iter().any(|step| step.name == name)
     }
 
     fn phase(&self, step: &Step<'_>) -> Option<&'a Phase> {
@@ -165,6 +163,7 @@ impl<'a> Search<'a> {
 
     pub(crate) fn table(&self) -> Markup {
         let has_reasons = self.steps.iter().any(|step| !step.reason.is_empty());
+        let has_drops = self.steps.iter().any(|step| step.dropped(self.report) > 0);
         let no_samples = Histogram::default();
         let rows = self.steps.iter().map(|step| {
             let requests = self.phase(step).map(|phase| &phase.overall);
@@ -174,11 +173,14 @@ impl<'a> Search<'a> {
                 Cell::count(requests.map_or(0, |requests| requests.sent)),
                 Cell::count(requests.map_or(0, |requests| requests.failed)),
             ];
+            cells.extend(has_drops.then(|| Cell::count(step.dropped(self.report))));
             cells.extend(percentile_cells(times));
             cells.extend(has_reasons.then(|| Cell::text(step.reason)));
             (step.name.to_owned(), cells)
         });
-        let mut headers = with_percentile_columns(&["step", "result", "sent", "failed"]);
+        let mut counts = vec!["step", "result", "sent", "failed"];
+        counts.extend(has_drops.then_some("dropped"));
+        let mut headers = with_percentile_columns(&counts);
         headers.extend(has_reasons.then_some("reason"));
         let title = self
             .latency_name

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_sdk::report::Report;
+use kperf_sdk::report::{Phase, Report};
 use run_result::{names::metric, rates::measured};
 
 use crate::{
@@ -268,16 +268,21 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
     // Unlike a single load, a single bulk operation covers only a part of the run.
     let has_only_bulks = report.intervals.is_empty();
     let min_phases = if has_only_bulks { 1 } else { 2 };
-    if (min_phases..=MAX_PHASE_BANDS).contains(&report.phases.len()) {
-        bands.extend(report.phases.iter().filter_map(|phase| {
-            let span = Span::of(report, phase.start_unix_us, phase.length_ns);
-            match &search {
-                Some(search) => search.band(&phase.name, span),
-                None => is_sequential.then(|| Band {
-                    kind: BandKind::Phase(Status::Neutral),
-                    ..event(span, &phase.name)
-                }),
-            }
+    let span_of = |phase: &Phase| Span::of(report, phase.start_unix_us, phase.length_ns);
+    let (setup, others) = measured::split_setup(report);
+    let setup_span = setup.first().zip(setup.last()).map(|(first, last)| Span {
+        end: span_of(last).end,
+        ..span_of(first)
+    });
+    let mut phases = Vec::from_iter(setup_span.map(|span| (measured::SETUP, span)));
+    phases.extend(others.iter().map(|phase| (&*phase.name, span_of(phase))));
+    if (min_phases..=MAX_PHASE_BANDS).contains(&phases.len()) {
+        bands.extend(phases.into_iter().filter_map(|(name, span)| match &search {
+            Some(search) => search.band(name, span),
+            None => is_sequential.then(|| Band {
+                kind: BandKind::Phase(Status::Neutral),
+                ..event(span, name)
+            }),
         }));
     }
     bands.sort_by(|a, b| a.span.start.total_cmp(&b.span.start));

@@ -59,12 +59,15 @@ pub(crate) fn write_breakdowns(breakdowns: &[Breakdown<'_>], document: &mut Docu
 
 fn write_breakdown(breakdown: &Breakdown<'_>, document: &mut Document) {
     let has_baseline = breakdown.baseline().is_some();
-    let row = |name: String, baseline: Option<f64>, added: f64, share: String| {
+    let format_added = |added: f64| {
         let sign = if has_baseline && added > 0.0 { "+" } else { "" };
+        format!("{sign}{}", inline::value(added, "seconds"))
+    };
+    let row = |name: String, baseline: Option<f64>, added: String, share: String| {
         vec![
             name,
             baseline.map_or_else(String::new, |baseline| inline::value(baseline, "seconds")),
-            format!("{sign}{}", inline::value(added, "seconds")),
+            added,
             share,
         ]
     };
@@ -73,12 +76,17 @@ fn write_breakdown(breakdown: &Breakdown<'_>, document: &mut Document) {
             title if part.is_cause => format!("**{title} (cause)**"),
             title => title.to_owned(),
         };
-        row(name, part.baseline, part.added, part.share_text())
+        row(
+            name,
+            part.baseline,
+            part.added_text(format_added),
+            part.share_text(),
+        )
     });
     let total = row(
         "total".to_owned(),
         breakdown.baseline(),
-        breakdown.added(),
+        format_added(breakdown.added()),
         String::new(),
     );
     let rows: Vec<Row> = parts.chain([total]).collect();

@@ -1,7 +1,7 @@
 //! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
 
 use kperf_sdk::report::{Distribution, Histogram, Report, Series};
-use run_result::{Impact, names::metric, user, workflow};
+use run_result::{Impact, names::metric, rates::measured, user, workflow};
 
 use crate::{
     document::{
@@ -21,17 +21,12 @@ pub(crate) fn write(report: &Report, document: &mut Document) {
     }
     // The tables of a search's steps and of an incident's impact have the latencies of their phases.
     if report.phases.len() > 1 && !is_search {
-        let phases = report.phases.iter();
-        let impacts = Impact::by_phase(report);
-        let rows: Vec<Row> = phases
-            .filter(|phase| !impacts.contains_key(phase.name.as_str()))
-            .map(|phase| series_row(&phase.name, &phase.overall))
-            .collect();
-        document.table("Response time by phase", &series_columns("Phase"), &rows);
+        write_phases(report, document);
     }
-    if has_totals && report.series.len() > 1 {
-        let series = report.series.iter();
+    let series = Vec::from_iter(measured::series(report));
+    if has_totals && series.len() > 1 && !measured::has_one_series_per_phase(report) {
         let rows: Vec<Row> = series
+            .iter()
             .map(|series| series_row(&series.name, series))
             .collect();
         let columns = series_columns("Request");
@@ -42,6 +37,27 @@ pub(crate) fn write(report: &Report, document: &mut Document) {
         .map(|(class, count)| vec![inline::code(class), inline::count(*count)])
         .collect();
     document.table("Errors", &[Text("Error"), Number("Requests")], &rows);
+}
+
+fn write_phases(report: &Report, document: &mut Document) {
+    let (setup, others) = measured::split_setup(report);
+    let setup_row = match setup {
+        [] => None,
+        [phase] => Some(series_row(measured::SETUP, &phase.overall)),
+        // Percentiles cannot be summed.
+        _ => {
+            let [sent, failed] = measured::request_counts(setup).map(inline::count);
+            let cells = vec![inline::code(measured::SETUP), sent, failed];
+            Some(with_percentiles(cells, &Histogram::default()))
+        }
+    };
+    let impacts = Impact::by_phase(report);
+    let other_rows = others
+        .iter()
+        .filter(|phase| !impacts.contains_key(phase.name.as_str()))
+        .map(|phase| series_row(&phase.name, &phase.overall));
+    let rows = Vec::from_iter(setup_row.into_iter().chain(other_rows));
+    document.table("Response time by phase", &series_columns("Phase"), &rows);
 }
 
 fn write_overall(overall: &Series, document: &mut Document) {

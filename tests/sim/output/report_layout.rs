@@ -1,0 +1,184 @@
+//! The rows, titles and caveats that the summary, Markdown and HTML show for stored reports.
+
+use std::{collections::BTreeSet, fs};
+
+use kperf_tests::{kperf, repo_root};
+use serde_json::{Value, json};
+
+use super::breakdown_outputs::{add_components, add_metric, incident, render};
+
+const OPERATOR: &str = "released/2026-12-29/reports/operator";
+
+fn stored(name: &str) -> Value {
+    let path = repo_root().join(format!("tests/data/{name}.json"));
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// Returns the summary, the Markdown and the HTML, each with its whitespace collapsed.
+fn render_all(report: &Value) -> [String; 3] {
+    let kperf = kperf!();
+    [&[][..], &["--output=markdown"], &["--output=html"]].map(|flags| {
+        let text = render(&kperf, report, flags);
+        Vec::from_iter(text.split_whitespace()).join(" ")
+    })
+}
+
+fn html_titles(html: &str) -> Vec<&str> {
+    let starts = ["<h2>", "<figcaption><strong>"];
+    let rests = starts
+        .into_iter()
+        .flat_map(|start| html.split(start).skip(1));
+    rests
+        .map(|rest| rest.split('<').next().unwrap().trim())
+        .collect()
+}
+
+#[test]
+fn no_title_occurs_twice() {
+    let kperf = kperf!();
+    let mut reports = Vec::from(
+        [
+            "summary/benchmark",
+            "summary/runner-group",
+            "summary/search",
+            "released/2026-12-26/reports/network",
+            "released/2026-12-27/reports/ramp",
+            "released/2026-12-27/reports/workflow",
+            "released/2026-12-29/reports/incident",
+            "released/2026-12-29/reports/loads",
+            "released/2026-12-29/reports/observed",
+            "released/2026-12-29/experiment/table",
+            OPERATOR,
+        ]
+        .map(stored),
+    );
+    let mut load = stored("summary/load");
+    add_components(&mut load, "added_latency", "overall", &[("etcd", 0.009)]);
+    let _ = kperf.run(&["check", "--sim=pods=0", "--duration=2s", "-o", "check.json"]);
+    kperf.write("before.json", &load.to_string());
+    load["run_id"] = json!("after");
+    kperf.write("after.json", &load.to_string());
+    let _ = kperf.run(&[
+        "compare",
+        "before.json",
+        "after.json",
+        "--output=json=comparison.json",
+    ]);
+    reports.extend([
+        load,
+        incident(),
+        kperf.json("check.json"),
+        kperf.json("comparison.json"),
+    ]);
+    for report in &reports {
+        let [markdown, html] =
+            ["--output=markdown", "--output=html"].map(|flag| render(&kperf, report, &[flag]));
+        let headings = Vec::from_iter(markdown.lines().filter(|line| line.starts_with("##")));
+        for titles in [headings, html_titles(&html)] {
+            assert!(titles.len() > 1, "{titles:?}");
+            assert_eq!(
+                BTreeSet::from_iter(&titles).len(),
+                titles.len(),
+                "{titles:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn setup_is_one_row() {
+    let mut report = stored(OPERATOR);
+    let phases = report["phases"].as_array_mut().unwrap();
+    phases.retain(|phase| phase["settings"]["setup"].is_null());
+    let mut setup = phases[0].clone();
+    setup["settings"]["setup"] = json!("true");
+    setup["overall"]["sent"] = json!(7);
+    for entry in 1..=14 {
+        setup["name"] = json!(format!("objects {entry}"));
+        phases.insert(0, setup.clone());
+    }
+    let rows = [" setup 98 0 ", "| `setup` | 98 | 0 |", "<td>setup</td>"];
+    for (text, row) in render_all(&report).iter().zip(rows) {
+        assert_eq!(text.matches(row).count(), 1, "{text}");
+        assert!(!text.contains("objects 14"), "{text}");
+    }
+}
+
+#[test]
+fn operator_report_shows_each_figure_once() {
+    let mut report = stored(OPERATOR);
+    let instance = json!({"instance": "a"});
+    add_metric(&mut report, "server_answered", 9.0, "requests", &instance);
+    add_metric(
+        &mut report,
+        "server_cores_used",
+        0.009_21,
+        "cores",
+        &instance,
+    );
+    let [_, markdown, html] = render_all(&report);
+    assert!(
+        markdown.contains("by phase") && !markdown.contains("by request"),
+        "{markdown}"
+    );
+    for shown in ["<h2>Phases", "<dt>Create to ready p99</dt>", ">0.01</td>"] {
+        assert!(html.contains(shown), "{shown}: {html}");
+    }
+    for hidden in [
+        "by request type",
+        "<td>request throughput",
+        "<td>achieved rate",
+        "p99; ",
+    ] {
+        assert!(!html.contains(hidden), "{hidden}: {html}");
+    }
+}
+
+#[test]
+fn search_step_shows_its_dropped_requests() {
+    let mut report = stored("summary/search");
+    assert!(!render_all(&report)[0].contains("dropped"));
+    report["phases"][1]["counters"]["dropped"] = json!(417);
+    let [summary, markdown, html] = render_all(&report);
+    assert!(summary.contains("sent failed dropped req/s"), "{summary}");
+    assert!(summary.contains("fail 16/s 32 0 417 16.0"), "{summary}");
+    assert!(markdown.contains("| `16/s` | 32 | 0 | 417 |"), "{markdown}");
+    assert!(
+        html.contains(">dropped<") && html.contains(">417</td>"),
+        "{html}"
+    );
+}
+
+#[test]
+fn harmless_incident_states_that_apf_seats_stayed_free() {
+    let level = json!({"priority_level": "global-default"});
+    for (used, queue_length, degraded, is_stated) in [
+        (0.14, 0.0, 0.0, true),
+        // The incident takes a third of the run, so it may have used all seats.
+        (0.3, 0.0, 0.0, false),
+        (0.14, 5.0, 0.0, false),
+        (0.14, 0.0, 1.0, false),
+    ] {
+        let mut report = stored("summary/incident");
+        report["metrics"] = json!([]);
+        for (name, value, labels) in [
+            ("incident_begin", 10.0, &json!({})),
+            ("incident_end", 20.0, &json!({})),
+            ("incident_slowdown", 1.0, &json!({"load": "reads"})),
+            ("incident_degraded", degraded, &json!({"load": "reads"})),
+            ("server_observed_time", 30.0, &json!({"instance": "a"})),
+            ("server_seats_used", used, &level),
+            ("server_queue_length", queue_length, &level),
+        ] {
+            add_metric(&mut report, name, value, "", labels);
+        }
+        for text in render_all(&report) {
+            assert_eq!(
+                text.contains("did not fill the APF seats"),
+                is_stated,
+                "{text}"
+            );
+            assert_eq!(text.contains("used 14% of its seats"), is_stated, "{text}");
+        }
+    }
+}
