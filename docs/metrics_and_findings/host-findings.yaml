@@ -205,7 +205,7 @@
   findings:
     - code: server/metrics-forbidden
       severity: [info, warning]
-      meaning: "The user may not read `/metrics`. The run continues without server metrics."
+      meaning: "The user lacks the permission to read `/metrics`. The run continues without server metrics."
       fix: "Allow `get` on the non-resource URL `/metrics`, or set `--server-metrics=off`."
     - code: server/metrics-missing
       severity: [info, warning]

@@ -89,7 +89,7 @@
       fix: "Check their spelling."
     - code: nodes-not-counted
       severity: [info]
-      meaning: "`.Nodes` is 1, because the run may not list nodes."
+      meaning: "`.Nodes` is 1, because the run lacks the permission to list nodes."
       fix: "Set `nodes`."
     - code: other-namespaces
       severity: [warning]
