@@ -1,11 +1,14 @@
-//! Detects successful responses that do not come from an API server, such as the sign-in page of a gateway.
+//! Detects responses that do not come from an API server, such as the sign-in page of a gateway.
 
-use std::fmt;
+use std::{error::Error, fmt, io};
 
 use http::Method;
 
 /// The error class of such responses.
 pub const ERROR_CLASS: &str = "content-type";
+
+/// The next step after an error for which [`is_non_tls_response`] is true.
+pub const NON_TLS_HINT: &str = "the server does not respond with TLS; for a plain HTTP server such as `kubectl proxy`, start the server URL with http://";
 
 pub(crate) const JSON: &[u8] = b"application/json";
 pub(crate) const PROTOBUF: &[u8] = b"application/vnd.kubernetes.protobuf";
@@ -143,6 +146,21 @@ impl ExpectedContent {
             | (_, Some(b'{' | b'k' | 0 | 0xd9 | 0x1f)) => Ok(()),
             _ => Err(UnexpectedType::new(b"")),
         }
+    }
+}
+
+/// Returns whether the server responded to a TLS handshake with data that is not TLS.
+pub fn is_non_tls_response(error: &(dyn Error + 'static)) -> bool {
+    if let Some(rustls::Error::InvalidMessage(_)) = error.downcast_ref() {
+        return true;
+    }
+    // An io::Error hides the error that it wraps, so unwrap it here.
+    let inner = error
+        .downcast_ref::<io::Error>()
+        .and_then(io::Error::get_ref);
+    match inner {
+        Some(inner) => is_non_tls_response(inner),
+        None => error.source().is_some_and(is_non_tls_response),
     }
 }
 

@@ -1,6 +1,6 @@
 //! HTTP client for traffic that is not measured: exporters, Prometheus and registries.
 
-use std::{error::Error, io, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::Uri;
@@ -80,21 +80,6 @@ fn system_roots(extra: Vec<CertificateDer<'static>>) -> Result<RootCertStore, St
         ));
     }
     Ok(roots)
-}
-
-/// Returns whether the server responded to a TLS handshake with data that is not TLS.
-pub(crate) fn is_non_tls_response(error: &(dyn Error + 'static)) -> bool {
-    if let Some(rustls::Error::InvalidMessage(_)) = error.downcast_ref() {
-        return true;
-    }
-    // An io::Error hides the error that it wraps, so unwrap it here.
-    let inner = error
-        .downcast_ref::<io::Error>()
-        .and_then(io::Error::get_ref);
-    match inner {
-        Some(inner) => is_non_tls_response(inner),
-        None => error.source().is_some_and(is_non_tls_response),
-    }
 }
 
 /// Encodes pairs for an `application/x-www-form-urlencoded` body or a URL query.

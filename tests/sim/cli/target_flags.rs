@@ -1,5 +1,11 @@
 //! Target and credential flags, tested against a standalone simulator.
 
+use std::{
+    io::{Read as _, Write as _},
+    net::TcpListener,
+    thread,
+};
+
 use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf};
 
 /// Returns the value of a key in the simulator's kubeconfig.
@@ -232,4 +238,28 @@ fn output_does_not_replace_the_kubeconfig_of_the_environment() {
     let output = ChildProcess::start(command).wait().assert_exit_code(2);
     output.assert_stderr_contains(&["would overwrite the input file"]);
     assert_eq!(std::fs::read_to_string(path).unwrap(), "kind: Config");
+}
+
+#[test]
+fn tls_error_from_a_plain_http_server_suggests_the_scheme() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    // Responds to a TLS handshake as `kubectl proxy` does.
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            if stream.read(&mut [0; 4096]).is_ok() {
+                stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").ok();
+            }
+        }
+    });
+    let kperf = kperf!();
+    // With certificate verification, the test would depend on the system's CA certificates.
+    let target = ["--server", &address, "--insecure-skip-tls-verify"];
+    let cleanup = kperf.run(&[&["cleanup", "--list"][..], &target].concat());
+    for output in [get_node(&kperf, &target), cleanup] {
+        assert!(
+            output.stderr.contains("start the server URL with http://"),
+            "{output:?}"
+        );
+    }
 }

@@ -3,7 +3,10 @@
 use std::{error::Error, fmt, io, time::Duration};
 
 use http::{HeaderMap, header::RETRY_AFTER};
-use kperf_engine::request::redaction;
+use kperf_engine::{
+    non_api_response::{NON_TLS_HINT, is_non_tls_response},
+    request::redaction,
+};
 use serde_json::Value;
 
 /// Messages are truncated to this length, because servers may send arbitrarily long ones.
@@ -206,10 +209,12 @@ impl ApiFailure {
             .strip_prefix("connection/")
             .unwrap_or(&cause.root_cause)
             .to_owned();
-        let hint = if cause.never_sent {
-            "; check that the API server is running and that its address is correct"
+        let hint = if is_non_tls_response(error) {
+            format!("; {NON_TLS_HINT}")
+        } else if cause.never_sent {
+            "; check that the API server is running and that its address is correct".to_owned()
         } else {
-            ""
+            String::new()
         };
         Self {
             class: truncate(cause.class, MAX_CLASS_BYTES),

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     config::{EngineConfig, Protocol, Target, TlsConfig},
+    non_api_response::{NON_TLS_HINT, is_non_tls_response},
     phase_result::SlowestDial,
 };
 
@@ -225,6 +226,9 @@ impl Dialer {
                 let failure = ConnectionFailure::Rejected(ConnectStage::Tls);
                 ConnectError::new(address, ConnectStage::Tls, &error, failure)
                     .hint("the server supports none of the HTTP versions that kperf-host offered (ALPN); try --disable-http2")
+            } else if is_non_tls_response(&error) {
+                let failure = ConnectionFailure::from(&error);
+                ConnectError::new(address, ConnectStage::Tls, &error, failure).hint(NON_TLS_HINT)
             } else {
                 ConnectError::new(
                     address,

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use kperf_cluster::api::{Idempotent, retry_transient, transient_status};
+use kperf_engine::non_api_response::is_non_tls_response;
 use kperf_text::with_causes;
 
 use super::{Client, RegistryError};
-use crate::process::http_client::is_non_tls_response;
 
 /// Timeout for a request, including the whole response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
