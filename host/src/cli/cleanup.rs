@@ -3,7 +3,7 @@
 use std::{slice, time::Duration};
 
 use anyhow::anyhow;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use kperf_cluster::{
     RunId,
     access::cleanup_scope::{ScopeSnapshot, WHOLE_CLUSTER},
@@ -77,12 +77,13 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
   kperf-host cleanup --list --output json
   # Use a run ID from the list
   kperf-host cleanup --run r6926ab12-3f00aa")]
+#[command(group(ArgGroup::new("action").args(["list", "run"]).required(true)))]
 pub struct CleanupArgs {
     /// ID of the run to clean up.
     ///
     /// The ID is shown in the run's report and in the `kperf-host.io/run` label of its objects. The run's runner groups
     /// and node pools are deleted too.
-    #[arg(long, value_name = "ID", required_unless_present = "list")]
+    #[arg(long, value_name = "ID")]
     pub run: Option<String>,
     /// Delete or list only the objects in this namespace.
     ///
@@ -96,7 +97,7 @@ pub struct CleanupArgs {
     /// that has only denied the run's creations.
     #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = parse_scope)]
     pub if_permitted: Vec<String>,
-    /// Exit with 7 if you may not list this collection of the run.
+    /// Exit with 7 if listing this collection of the run is forbidden.
     ///
     /// Write it as `NAMESPACE/RESOURCE` or `NAMESPACE/RESOURCE.GROUP`, with the plural name. The flag implies
     /// --if-permitted for the namespace. The command that a run prints has it for each collection that the run has used.

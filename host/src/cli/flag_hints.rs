@@ -51,6 +51,8 @@ const HINTS: &[(&[&str], &str, &str)] = &[
     (&["k", "insecure"], "insecure-skip-tls-verify", "'--insecure-skip-tls-verify' disables certificate verification"),
     (&["H", "header"], "token", "'--token TOKEN' sets the bearer token for '--server'"),
     (&["as"], "conns", "set `as: USER` in a spec of a load profile"),
+    (&["all", "A", "all-namespaces", "dry-run"], "collection", "'--list' lists the runs that have leftover objects; '--run ID' cleans up one of them"),
+    (&["cleanup-timeout"], "collection", "'--timeout TIME' limits the duration of the cleanup"),
     (&["y", "force"], "yes", "'--yes' skips the confirmation"),
     (&["no-color", "no-tui", "no-progress", "quiet"], "plain", "'--plain' disables colours and progress bars"),
 ];
@@ -64,6 +66,19 @@ const COMMAND_HINTS: [(&[&str], &str); 6] = [
     (&["lint", "inspect"], "`kperf-host validate` checks a file"),
     (&["diff"], "`kperf-host compare` compares runs"),
     (&["version"], "`kperf-host --version` prints the version"),
+];
+
+/// Flags that override a safety guard. A similar spelling is no reason to suggest them.
+const GUARD_OVERRIDES: [&str; 9] = [
+    "allow",
+    "allow-protected-context",
+    "allow-token",
+    "allow-url",
+    "force",
+    "grant",
+    "insecure-skip-tls-verify",
+    "prometheus-insecure-skip-tls-verify",
+    "yes",
 ];
 
 /// Flags whose value other tools take as a positional argument.
@@ -92,16 +107,20 @@ pub(super) fn local_with_count(command: &Command, arguments: &[OsString]) -> Opt
 
 /// Replaces clap's tips, which rely on similar spelling alone, if the unexpected argument is known from another tool.
 pub(super) fn add_hints(error: &mut clap::Error, command: &Command, arguments: &[OsString]) {
-    let context = |kind| match error.get(kind) {
-        Some(ContextValue::String(text)) => text.as_str(),
-        _ => "",
-    };
+    // clap builds the usage line from the flags that it has parsed or suggested, which are unrelated to the error.
+    if error.get(ContextKind::Usage).is_some() {
+        let usage = command.clone().render_usage();
+        error.insert(ContextKind::Usage, ContextValue::StyledStr(usage));
+    }
+    if GUARD_OVERRIDES.contains(&flag_name(context(error, ContextKind::SuggestedArg))) {
+        error.remove(ContextKind::SuggestedArg);
+    }
+    let argument = context(error, ContextKind::InvalidArg);
     let hints = match error.kind() {
-        ErrorKind::UnknownArgument => {
-            argument_hints(context(ContextKind::InvalidArg), command, arguments)
-        }
+        ErrorKind::UnknownArgument => argument_hints(argument, command, arguments),
+        ErrorKind::TooManyValues => Vec::from_iter(switch_hint(argument, command)),
         ErrorKind::InvalidSubcommand if command.find_subcommand("completions").is_some() => {
-            let name = context(ContextKind::InvalidSubcommand);
+            let name = context(error, ContextKind::InvalidSubcommand);
             let rows = COMMAND_HINTS.iter();
             rows.filter(|(names, _)| names.contains(&name))
                 .map(|(_, hint)| (*hint).to_owned())
@@ -119,6 +138,21 @@ pub(super) fn add_hints(error: &mut clap::Error, command: &Command, arguments: &
         let hints = hints.into_iter().map(Into::into).collect();
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(hints));
     }
+}
+
+/// Empty if the error has no such text.
+fn context(error: &clap::Error, kind: ContextKind) -> &str {
+    match error.get(kind) {
+        Some(ContextValue::String(text)) => text,
+        _ => "",
+    }
+}
+
+/// For a value after a flag that takes none, as in kubectl's `--dry-run=client`.
+fn switch_hint(argument: &str, command: &Command) -> Option<String> {
+    let name = flag_name(argument);
+    let is_switch = !find_flag(command, name)?.get_action().takes_values();
+    is_switch.then(|| format!("this flag takes no value; write only '--{name}'"))
 }
 
 fn argument_hints(unexpected: &str, command: &Command, arguments: &[OsString]) -> Vec<String> {

@@ -32,7 +32,9 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit>
         }
     }
     Cli::try_parse_from(&arguments).map_err(|mut error| {
-        let root = Cli::command();
+        let mut root = Cli::command();
+        // Completes the names of the subcommands for their usage lines.
+        root.build();
         let command = flag_hints::selected_command(&root, &arguments);
         flag_hints::add_hints(&mut error, command, &arguments);
         print(&error)

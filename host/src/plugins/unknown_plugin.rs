@@ -8,6 +8,8 @@ use super::catalog::catalog;
 use crate::terminal::did_you_mean::closest_match;
 
 const MAX_SUGGESTIONS: usize = 3;
+/// If no name is similar, the error lists all plugins of the expected kind, unless there are more.
+const MAX_LISTED: usize = 15;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) struct UnknownPlugin {
@@ -31,13 +33,17 @@ impl UnknownPlugin {
         }
     }
 
-    /// The closest name, or else the shortest names that contain the unknown name or a similar word.
-    fn suggestions(&self) -> Vec<&'static str> {
-        let mut names: Vec<&'static str> = catalog()
+    fn expected_names(&self) -> Vec<&'static str> {
+        catalog()
             .iter()
             .filter(|entry| (self.is_expected)(entry.manifest.world))
             .map(|entry| entry.name.as_str())
-            .collect();
+            .collect()
+    }
+
+    /// The closest name, or else the shortest names that contain the unknown name or a similar word.
+    fn suggestions(&self) -> Vec<&'static str> {
+        let mut names = self.expected_names();
         let name = self.name.strip_suffix(".wasm").unwrap_or(&self.name);
         let name = name.to_lowercase().replace('-', "_");
         if let Some(closest) = closest_match(&name, names.iter().copied()) {
@@ -58,7 +64,15 @@ impl UnknownPlugin {
 impl fmt::Display for UnknownPlugin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "unknown plugin `{}`: ", self.name)?;
+        let expected = self.expected_names();
         match self.suggestions().as_slice() {
+            [] if expected.len() <= MAX_LISTED => {
+                return write!(
+                    f,
+                    "expected a plugin file, or one of: {}",
+                    expected.join(", ")
+                );
+            }
             [] => write!(f, "no such file or built-in plugin;")?,
             names => write!(f, "did you mean `{}`?", names.join("` or `"))?,
         }

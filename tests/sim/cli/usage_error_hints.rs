@@ -94,9 +94,64 @@ fn flags_and_commands_of_other_tools_get_a_hint() {
         ("validate load.yaml --json", "'--output json'"),
         ("plugin list --json", "'--output json'"),
         ("cleanup --sim r6926ab12-3f00aa", "'--run'"),
+        ("cleanup --sim --all", "'--list' lists the runs"),
+        ("cleanup --sim", "<--list|--run <ID>>"),
+        ("cleanup --sim --list --cleanup-timeout 1m", "'--timeout TIME'"),
+        ("run load.yaml --sim --dry-run=client", "write only '--dry-run'"),
+        ("bench list_configmaps --sim --dry-run=server", "write only '--dry-run'"),
         ("attack", "`kperf-host run`"),
         ("plot report.json", "`kperf-host report`"),
     ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn usage_lines_have_no_unrelated_flags() {
+    assert_rejected(&with_files(), 2, &[
+        ("run load.yaml --sim --as alice", "kperf-host run [OPTIONS] [FILE]...\n"),
+        ("run load.yaml --sim --dry-run=client", "kperf-host run [OPTIONS] [FILE]...\n"),
+        ("check --sim --rate 100", "kperf-host check [OPTIONS]\n"),
+        ("plugin list --jsno", "kperf-host plugin list [OPTIONS]\n"),
+    ]);
+}
+
+#[test]
+fn guard_overrides_are_never_suggested_for_their_spelling() {
+    let kperf = with_files();
+    for (line, guard_override) in [
+        ("cleanup --sim --all", "--allow"),
+        ("check --sim --all", "--allow"),
+        ("run load.yaml --sim --all", "--allow"),
+        ("run load.yaml --sim --yess", "'--yes'"),
+        ("run load.yaml --sim --insecure-tls", "--insecure-skip"),
+        ("plugin install hot-pods --forced", "'--force'"),
+    ] {
+        let stderr = run(&kperf, line).assert_exit_code(2).stderr;
+        assert!(!stderr.contains(guard_override), "{line}: {stderr}");
+    }
+}
+
+#[test]
+fn k6_script_gets_a_hint() {
+    let kperf = kperf!();
+    kperf.write(
+        "script.js",
+        "import http from 'k6/http';\nexport default function () {}\n",
+    );
+    run(&kperf, "run script.js --sim")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["script.js", "k6 scripts", "`kperf-host new load`"]);
+}
+
+#[test]
+fn request_keys_outside_request_get_one_error() {
+    let kperf = kperf!();
+    let entry = "{shares: 1, verb: list, manifest: {apiVersion: v1, kind: Pod}}";
+    kperf.write("load.yaml", &profile("", "", entry));
+    let stderr = run(&kperf, "validate load.yaml").assert_exit_code(2).stderr;
+    let expected = "specs[0].requests[0]: nest `verb` and `manifest` under `request`";
+    assert!(stderr.contains(expected), "{stderr}");
+    assert!(!stderr.contains("unknown key"), "{stderr}");
 }
 
 #[test]
@@ -125,6 +180,7 @@ fn unknown_plugins_get_suggestions_of_the_right_kind() {
         ("run --plugin get --sim", "did you mean `stale_get` or `quorum_get`"),
         ("run --plugin jsn --sim", "no such file or built-in plugin"),
         ("run load.yaml --sim -o jsn", "did you mean `json`?"),
+        ("run load.yaml --sim -o yaml", "one of: csv, html, json,"),
         ("run load.yaml --sim -o kube", "did you mean `kube_burner_json`?"),
         ("run load.yaml --sim -o results.txt", "--output json=results.txt"),
         ("bench burner --sim", "did you mean `kube_burner`?"),

@@ -16,6 +16,8 @@ const HOST_KEYS: [(&str, HostFormat); 2] = [
     ("loadProfile", HostFormat::RunnerGroup),
 ];
 
+const SCRIPT_EXTENSIONS: [&str; 3] = ["js", "mjs", "ts"];
+
 pub(super) fn is_kubernetes_manifest(head: &FileHead) -> bool {
     head.has_key("apiVersion") && head.has_key("kind")
 }
@@ -25,7 +27,15 @@ pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &P
     if is_kubernetes_manifest(head) {
         return commands_for_manifest(head, path);
     }
+    let extension = path.extension().unwrap_or_default();
     let path = path.display();
+    if SCRIPT_EXTENSIONS.iter().any(|script| extension == *script) {
+        return format!(
+            "{path} is a script, but kperf-host does not run k6 scripts; describe the requests in a load profile instead\n\
+             to write an example profile: `kperf-host new load`\n\
+             docs/migrating/http-load-testers.md lists the equivalents of k6's options"
+        );
+    }
     if head.is_truncated {
         return format!(
             "cannot detect the format of {path}: it is not a known kind of log, and other input files are limited to {} MiB",
@@ -52,7 +62,9 @@ pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &P
         Vec::from(HOST_KEYS.map(|(key, format)| format!("`{key}` ({})", format.name())));
     formats.extend(describe(types));
     format!(
-        "cannot detect the format of {path}: expected {}; for another format, install its plugin with `kperf-host plugin install`",
+        "cannot detect the format of {path}: expected {}\n\
+         to start from an example: `kperf-host new`\n\
+         for another format, install its plugin with `kperf-host plugin install`",
         formats.join(", ")
     )
 }

@@ -16,7 +16,7 @@ use crate::{
         document::{FieldReader, get_non_null, source_map},
         keys::{Key, Type, keys},
     },
-    plugins::{self, shorthands},
+    plugins::{self, catalog, shorthands},
 };
 
 /// Maximum length of an entry's `name`, which labels its metrics.
@@ -66,6 +66,19 @@ fn entry_forms() -> impl Iterator<Item = EntryForm> {
         .chain([EntryForm::Plugin])
 }
 
+/// Returns the keys of an entry that are only valid below `request`.
+fn unnested_request_keys(map: &Mapping) -> Vec<&str> {
+    let Some(manifest) = catalog::builtin_manifest(shorthands::REQUEST) else {
+        return Vec::new();
+    };
+    let entry_keys = request_keys();
+    map.keys()
+        .filter_map(Yaml::as_str)
+        .filter(|name| entry_keys.iter().all(|key| key.name != *name))
+        .filter(|name| manifest.config_schema["properties"].get(name).is_some())
+        .collect()
+}
+
 impl FieldReader<'_> {
     pub(super) fn entries(&mut self, path: &str, map: &Mapping) -> Vec<RequestSpec> {
         let path = source_map::key_path(path, "requests");
@@ -110,10 +123,20 @@ impl FieldReader<'_> {
             );
             return None;
         };
-        let all_known = self.check_keys(path, map, &request_keys());
         let forms: Vec<_> = entry_forms()
             .filter(|form| get_non_null(map, form.key()).is_some())
             .collect();
+        if forms.is_empty()
+            && let keys @ [first, ..] = unnested_request_keys(map).as_slice()
+        {
+            let message = format!(
+                "nest `{}` under `request`, as in `- request: {{{first}: ...}}`",
+                keys.join("` and `")
+            );
+            self.add_problem(path, message);
+            return None;
+        }
+        let all_known = self.check_keys(path, map, &request_keys());
         let shares = self.shares(path, map, forms.iter().any(|form| form.is_iteration()));
         let name = self.entry_name(path, map);
         let expect = self.expected_statuses(path, map);
