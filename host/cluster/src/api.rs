@@ -81,6 +81,18 @@ impl Cluster {
         self
     }
 
+    /// Records whether the server is the simulator, for the error about a kind that it does not serve. Call this before
+    /// the first request.
+    #[must_use]
+    pub fn with_simulator(mut self, is_simulator: bool) -> Self {
+        self.discovery = Arc::new(Discovery::new(is_simulator));
+        self
+    }
+
+    pub fn targets_simulator(&self) -> bool {
+        self.discovery.targets_simulator
+    }
+
     /// Returns a kube client that shares the same connections, for watches.
     pub fn client(&self) -> &kube::Client {
         &self.transport.client

@@ -89,6 +89,33 @@ pub struct PluginErrorDetails {
     pub causes: Vec<String>,
 }
 
+impl PluginErrorDetails {
+    /// If the plugin has rejected its configuration, returns the key, the reason and the hint. That is an error in the
+    /// user's input, for which the plugin's version and the phase do not matter.
+    #[must_use]
+    pub fn config_problem(&self) -> Option<String> {
+        if self.plugin_code.as_deref() != Some(INVALID_CONFIG) {
+            return None;
+        }
+        let problem = with_key(self.config_key.as_deref(), self.plugin_message.as_deref()?);
+        Some(match &self.hint {
+            Some(hint) => format!("{problem} ({hint})"),
+            None => problem,
+        })
+    }
+}
+
+/// The code of a plugin's failure about its configuration.
+pub(crate) const INVALID_CONFIG: &str = "invalid-config";
+
+/// Prefixes a message with the configuration key, unless the message starts with the key.
+pub(crate) fn with_key(key: Option<&str>, message: &str) -> String {
+    match key {
+        Some(key) if !message.starts_with(key) => format!("{key}: {message}"),
+        _ => message.to_owned(),
+    }
+}
+
 impl PluginError {
     pub(crate) fn new(details: PluginErrorDetails) -> Self {
         let chain = details.causes.iter().rev().fold(None, |next, message| {

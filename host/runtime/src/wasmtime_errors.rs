@@ -7,7 +7,10 @@ use wasmtime::{Error, Trap};
 use wasmtime_wasi::I32Exit;
 
 use crate::{
-    error::{DRAFT_INTERFACE_MESSAGE, Phase, PluginError, PluginErrorDetails, REBUILD_HINT},
+    error::{
+        DRAFT_INTERFACE_MESSAGE, INVALID_CONFIG, Phase, PluginError, PluginErrorDetails,
+        REBUILD_HINT, with_key,
+    },
     host_call_failure::Failure,
     inspect::{Inspection, World},
     instance_state::Guest,
@@ -112,16 +115,14 @@ impl PluginIdentity {
             .find(|hint| hint.key == "key")
             .map(|hint| one_line(&hint.value, 128));
         let plugin_message = one_line(&failure.message, MAX_TEXT_BYTES);
-        let prefix_key = config_key.as_ref().filter(|key| {
-            failure.code == "invalid-config"
-                && !key.is_empty()
-                && !plugin_message.starts_with(key.as_str())
-        });
-        let prefix = prefix_key.map(|key| format!("{key}: ")).unwrap_or_default();
+        let invalid_key = config_key
+            .as_deref()
+            .filter(|_| failure.code == INVALID_CONFIG);
+        let message = with_key(invalid_key, &plugin_message);
         PluginError::new(PluginErrorDetails {
             code: "failure",
             plugin_code: Some(one_line(&failure.code, 64)),
-            message: format!("{prefix}{plugin_message} [{}]", one_line(&failure.code, 64)),
+            message: format!("{message} [{}]", one_line(&failure.code, 64)),
             plugin_message: Some(plugin_message),
             config_key,
             stderr: guest.stderr.text(),

@@ -1,6 +1,8 @@
 //! Known differences from kube-apiserver. The simulator's help prints them, and each conformance test that is affected
 //! by a difference refers to it.
 
+pub const KINDS: &str = "Only the common built-in kinds are served. Webhook configurations, admission policies, APIServices, FlowSchemas and \
+    PriorityLevelConfigurations are among the missing kinds, so a manifest that contains one needs a real cluster.";
 pub const PROTOBUF: &str = "CustomResourceDefinitions are never served as protobuf: the response is JSON if the client also accepts JSON, otherwise 406.";
 pub const CBOR: &str = "CBOR is always enabled, as with the feature gate CBORServingAndStorage.";
 pub const SCHEMAS: &str = "Unknown fields are preserved and fieldValidation is ignored. Validation covers only types, names, identity and the most \
@@ -19,6 +21,7 @@ pub const KUBEVIRT: &str = "KubeVirt (kubevirt=true) supports VirtualMachines, V
 pub const PROCESS: &str = "On macOS, /metrics does not report CPU time and memory.";
 
 pub const ALL: &[&str] = &[
+    KINDS,
     PROTOBUF,
     CBOR,
     SCHEMAS,

@@ -35,6 +35,8 @@ pub struct Document {
     pub(super) warnings: Vec<Problem>,
     /// By variable, a suffix for the problems of the values that refer to the variable.
     pub(super) variable_hints: BTreeMap<String, String>,
+    /// True if a plugin has built the text. Its file and its positions then mean nothing to the user, so problems omit them.
+    pub(super) is_generated: bool,
     root: Option<Arc<Node>>,
 }
 
@@ -84,6 +86,7 @@ impl Document {
             value: value.unwrap_or_default(),
             warnings,
             variable_hints: BTreeMap::new(),
+            is_generated: false,
             root: root.map(Arc::new),
         };
         if let Some(path) = unquoted_variables::find_split_call("", &document.value) {
@@ -115,6 +118,7 @@ impl Document {
             value: serde_yaml::to_value(value).unwrap_or_default(),
             warnings: Vec::new(),
             variable_hints: BTreeMap::new(),
+            is_generated: false,
             root: None,
         }
     }
@@ -135,6 +139,7 @@ impl Document {
             value: self.value.get(key)?.clone(),
             warnings: Vec::new(),
             variable_hints: self.variable_hints.clone(),
+            is_generated: self.is_generated,
             root: root.map(Arc::new),
         })
     }
@@ -275,8 +280,8 @@ impl Document {
             message.extend(names.filter_map(|name| self.variable_hints.get(name).cloned()));
         }
         Problem {
-            file: Some(self.file.clone()),
-            position,
+            file: (!self.is_generated).then(|| self.file.clone()),
+            position: position.filter(|_| !self.is_generated),
             path: path.to_owned(),
             message,
         }

@@ -324,13 +324,27 @@ pub fn parse(text: &str, file: &Path, lenient: bool) -> Result<ParsedProfile, Pr
     parse_with_overrides(text, file, lenient, &Overrides::default())
 }
 
+/// Parses a profile that a plugin has built. Paths in the profile are relative to `file`, which need not exist.
+pub fn parse_generated(text: &str, file: &Path) -> Result<ParsedProfile, ProfileError> {
+    let mut document = Document::parse(text, file, false)?;
+    document.is_generated = true;
+    parse_document(document, false, &Overrides::default())
+}
+
 fn parse_with_overrides(
     text: &str,
     file: &Path,
     lenient: bool,
     overrides: &Overrides,
 ) -> Result<ParsedProfile, ProfileError> {
-    let mut document = Document::parse(text, file, lenient)?;
+    parse_document(Document::parse(text, file, lenient)?, lenient, overrides)
+}
+
+fn parse_document(
+    mut document: Document,
+    lenient: bool,
+    overrides: &Overrides,
+) -> Result<ParsedProfile, ProfileError> {
     let keys = key_names(&[PROFILE_KEYS, COMMON_KEYS].concat());
     let variables = variables::resolve_load(&mut document, overrides, keys)?;
     parse::from_document(document, variables, lenient)

@@ -47,3 +47,56 @@ fn writes_nothing_if_one_file_exists() {
     );
     assert!(!kperf.path("webhook.yaml").exists());
 }
+
+#[test]
+fn dry_run_names_each_request() {
+    let kperf = kperf!();
+    let _ = kperf.run(&["new", "webhook"]).assert_exit_code(0);
+    let output = kperf.run(&["run", "webhook.yaml", "--sim", "--dry-run"]);
+    let text = output.assert_exit_code(0).text();
+    for line in ["90% compliant pod: create", "10% violating pod: create"] {
+        assert!(text.contains(line), "{text}");
+    }
+}
+
+#[test]
+fn simulator_is_blamed_for_its_missing_kinds() {
+    let kperf = kperf!();
+    let _ = kperf.run(&["new", "webhook"]).assert_exit_code(0);
+    kperf.write(
+        "list.yaml",
+        "{version: 1, specs: [{total: 1, requests: [request: {verb: list, \
+         manifest: {apiVersion: apiregistration.k8s.io/v1, kind: APIService}}]}]}",
+    );
+    let sim = kperf.start_sim(&[]);
+    for target in [&["--sim"][..], &["--kubeconfig", sim.kubeconfig()]] {
+        for file in ["webhook.yaml", "list.yaml"] {
+            let output = kperf.run(&[&["run", file], target].concat());
+            let text = output.assert_exit_code(2).text();
+            assert!(text.contains("the simulator does not serve"), "{text}");
+            assert!(!text.contains("too old"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn messages_about_an_incident_cite_only_its_file() {
+    let kperf = kperf!();
+    let _ = kperf.run(&["new", "informer-storm"]).assert_exit_code(0);
+    let dry_run = ["run", "informer-storm.yaml", "--sim", "--dry-run"];
+    let text = kperf.run(&dry_run).assert_exit_code(0).text();
+    assert!(text.contains("note: load `"), "{text}");
+    assert!(!text.contains("profile:1:"), "{text}");
+
+    let incident = fs::read_to_string(kperf.path("informer-storm.yaml")).unwrap();
+    kperf.write(
+        "informer-storm.yaml",
+        &incident.replacen("{path:", "{pth:", 1),
+    );
+    let text = kperf.run(&dry_run).assert_exit_code(2).text();
+    assert!(text.contains("informer-storm.yaml:"), "{text}");
+    assert!(text.contains("did you mean `path`?"), "{text}");
+    for noise in ["profile:1:", "sha256", "[invalid-config]"] {
+        assert!(!text.contains(noise), "{text}");
+    }
+}

@@ -101,9 +101,17 @@ type ResourceCache = HashMap<String, HashMap<String, Arc<Resource>>>;
 #[derive(Debug, Default)]
 pub(crate) struct Discovery {
     cache: RwLock<ResourceCache>,
+    pub(super) targets_simulator: bool,
 }
 
 impl Discovery {
+    pub(crate) fn new(targets_simulator: bool) -> Self {
+        Self {
+            cache: RwLock::default(),
+            targets_simulator,
+        }
+    }
+
     /// Resolves a kind to its resource. Unknown kinds are queried again on every call, because CRDs can be added and
     /// removed.
     pub(crate) async fn resolve_kind(
@@ -182,6 +190,11 @@ impl Discovery {
             .find(|served| served.eq_ignore_ascii_case(kind))
         {
             format!("did you mean {spelling}?")
+        } else if served_kinds.is_empty() && self.targets_simulator {
+            format!(
+                "the simulator does not serve {api_version}; it lacks webhook configurations, admission policies, APIServices, \
+                 FlowSchemas and other built-in kinds; use a real cluster, or for a custom resource, install its CustomResourceDefinition"
+            )
         } else if served_kinds.is_empty() {
             format!(
                 "the server does not serve {api_version}; it may be too old, or the CustomResourceDefinition is not installed"

@@ -118,9 +118,13 @@ impl Host {
         }
     }
 
-    pub(super) fn declare_load(&self, name: String, specs: Vec<PreparedPhase>) {
+    pub(super) fn declare_load(&self, name: String, mut specs: Vec<PreparedPhase>) {
         if !self.benchmark.is_dry_run() {
             return;
+        }
+        // The plugin has built the profile, so the user knows only the name of the load.
+        for entry in specs.iter_mut().flat_map(|spec| &mut spec.generators) {
+            entry.location = format!("load `{name}`");
         }
         let mut declared = self.declared.lock();
         if declared.loads.len() < MAX_LOADS {
@@ -337,7 +341,7 @@ impl Targets {
 fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget, setup: &Setup) {
     kind_discovery::connect(
         specs,
-        &target.server,
+        target.into(),
         setup.defined_kinds(),
         UnknownKind::Guess,
     )

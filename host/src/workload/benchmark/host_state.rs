@@ -40,6 +40,7 @@ use crate::{
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{Observation, Period, Run, cleanup::CleanupOptions, setup::Setup},
+    workload::load::kind_discovery,
 };
 
 pub(super) struct Host {
@@ -82,6 +83,13 @@ pub(super) struct Host {
 impl UnsupportedCalls for Host {}
 
 impl Host {
+    pub(super) fn discovery_server(&self) -> kind_discovery::Server {
+        kind_discovery::Server {
+            target: self.target.clone(),
+            is_simulator: self.session.cluster().targets_simulator(),
+        }
+    }
+
     pub(super) fn new(
         run: &Run,
         benchmark: Benchmark,

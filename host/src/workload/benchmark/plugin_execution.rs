@@ -151,9 +151,11 @@ pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> Stri
     ) {
         return message.clone();
     }
-    match config_location(error, benchmark) {
-        Some(location) => format!("{location}: {error}"),
-        None => error.to_string(),
+    match (config_location(error, benchmark), details.config_problem()) {
+        (Some(location), Some(problem)) => format!("{location}: {problem}"),
+        (Some(location), None) => format!("{location}: {error}"),
+        (None, Some(problem)) => format!("plugin {}: {problem}", details.plugin),
+        (None, None) => error.to_string(),
     }
 }
 

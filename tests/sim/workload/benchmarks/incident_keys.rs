@@ -49,8 +49,9 @@ fn aliases_work_in_files_overrides_and_errors() {
         );
     }
     kperf.write("i.yaml", &format!("{INCIDENT}happens: [{{}}]"));
-    let stderr = run(&kperf, "validate i.yaml").assert_exit_code(2).stderr;
-    assert!(stderr.contains("alias of `disruptions`"), "{stderr}");
+    run(&kperf, "validate i.yaml")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["alias of `disruptions`"]);
 }
 
 #[test]

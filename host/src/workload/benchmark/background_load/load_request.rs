@@ -141,7 +141,7 @@ pub(super) fn parse_profile(
         ));
     }
     let parsed =
-        profile::parse(text, base_path, false).map_err(|error| invalid_load(name, error))?;
+        profile::parse_generated(text, base_path).map_err(|error| invalid_load(name, error))?;
     let resolved = parsed
         .profile
         .resolve()

@@ -8,8 +8,12 @@ use kperf_text::one_line;
 
 use super::{request_sampling::Sample, workflow_intents::ExampleStep};
 use crate::{
+    plugins::shorthands,
     run::preview::truncated,
-    workload::load::{generator_request_source::paced_shares, phases::PreparedPhase},
+    workload::load::{
+        generator_request_source::{WeightedGenerator, paced_shares},
+        phases::PreparedPhase,
+    },
 };
 
 const MAX_PHASES: usize = 20;
@@ -92,7 +96,7 @@ fn format_mix(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
         };
         if sample.has_plain_requests || sample.workflows.len() != 1 {
             let requests = joined(sample.intents.describe(), "no resource requests");
-            let name = entry.name.as_ref().unwrap_or(&entry.plugin.manifest().name);
+            let name = one_line(entry_name(entry), MAX_TEXT_BYTES);
             lines.push(format!("{prefix} {name}: {requests}"));
             prefix = " ".to_owned();
         }
@@ -108,6 +112,15 @@ fn format_mix(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
         lines.push(format!("and {} more", entries.len() - MAX_ENTRIES));
     }
     lines
+}
+
+/// The `name` of an entry, which may also be nested under `request`, or else the name of its plugin.
+fn entry_name(entry: &WeightedGenerator) -> &str {
+    let plugin = &entry.plugin.manifest().name;
+    let nested = entry.config["name"]
+        .as_str()
+        .filter(|_| plugin == shorthands::REQUEST);
+    entry.name.as_deref().or(nested).unwrap_or(plugin)
 }
 
 fn format_steps(steps: &[ExampleStep]) -> Vec<String> {
