@@ -96,13 +96,16 @@ Examples:
     --sim-faults capacity=300 --threshold 'response p90 < 100ms' --step 2s \\
     --precision 10
   # Find the highest request rate within your SLOs, in the current context
-  kperf-host search examples/search/lists.yaml --from 10 \\
-    --threshold 'response p99 < 1s' --threshold 'errors ratio < 0.1%'
+  kperf-host new load
+  kperf-host search load.yaml --from 10 --threshold 'errors ratio < 0.1%'
   # Find the highest pod creation rate
-  kperf-host search examples/search/pod.yaml --threshold 'pod_startup p99 < 5s'
+  printf '%s\\n' 'apiVersion: v1' 'kind: Pod' 'metadata: {name: pause}' \\
+    'spec: {containers: [{name: app, image: registry.k8s.io/pause:3.10}]}' \\
+    > pod.yaml
+  kperf-host search pod.yaml --threshold 'pod_startup p99 < 5s'
   # Find the highest number of ready pods, and of virtual nodes
-  kperf-host search --grow examples/search/pod.yaml --condition Ready
-  kperf-host search examples/search/lists.yaml --rate 50 --grow nodes")]
+  kperf-host search --grow pod.yaml --condition Ready
+  kperf-host search load.yaml --rate 50 --grow nodes")]
 pub struct SearchArgs {
     /// Load profile, pod manifest or operator file that defines the load.
     ///

@@ -47,7 +47,7 @@ pub struct CheckArgs {
     target: TargetArgs,
     /// Run in this existing namespace.
     ///
-    /// By default, the check creates a namespace. If it may not, it uses the namespace of the context.
+    /// By default, the check creates a namespace. If you lack that permission, the check uses the namespace of the context.
     #[arg(long, short, value_name = "NAME", value_parser = parse_namespace, help_heading = "Target")]
     namespace: Option<String>,
     #[command(flatten)]

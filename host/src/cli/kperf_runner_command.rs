@@ -133,10 +133,10 @@ pub struct RunnerPodArgs {
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
-  kperf-host runner run --config examples/profiles/quick-start.yaml --sim
+  kperf-host new load
+  kperf-host runner run --config load.yaml --sim
   # Override the profile, and load the current kubectl context
-  kperf-host runner run --config examples/profiles/quick-start.yaml --rate 50 \\
-    --total 200 --result result.json")]
+  kperf-host runner run --config load.yaml --rate 50 --result result.json")]
 pub struct RunnerRunArgs {
     /// Load profile (YAML).
     #[arg(long, value_name = "FILE")]

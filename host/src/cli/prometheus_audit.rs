@@ -100,13 +100,16 @@ The exit code is 3 if a threshold fails or its query returns no samples, 2 if Pr
 Prometheus is or becomes unreachable.
 
 Examples:
+  printf '%s\\n' 'queries:' '- name: rejected' \\
+    '  expr: sum(increase(apiserver_request_terminations_total[$window]))' \\
+    '  empty: zero' '  thresholds: [<= 0]' > queries.yaml
   # Evaluate the last hour, with Prometheus on a local port
-  kperf-host audit --prometheus http://127.0.0.1:9090 \\
-    --queries examples/queries/api-server.yaml --last 1h
+  kperf-host audit --prometheus http://127.0.0.1:9090 --queries queries.yaml \\
+    --last 1h
   # Evaluate a fixed time window, and write a JUnit report
-  kperf-host audit --prometheus http://127.0.0.1:9090 \\
-    --queries examples/queries/api-server.yaml --start 2026-11-28T19:00:00Z \\
-    --end 2026-11-28T19:10:00Z --output junit=audit.xml")]
+  kperf-host audit --prometheus http://127.0.0.1:9090 --queries queries.yaml \\
+    --start 2026-11-28T19:00:00Z --end 2026-11-28T19:10:00Z \\
+    --output junit=audit.xml")]
 // These flags are optional extras for other commands, but the main input of `audit`.
 #[command(mut_args(|arg| {
     let is_main_input = ["prometheus", "queries"].contains(&arg.get_id().as_str());

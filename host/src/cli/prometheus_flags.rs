@@ -17,7 +17,7 @@ pub struct PrometheusArgs {
     pub prometheus: Option<String>,
     /// File with queries and their thresholds.
     ///
-    /// A YAML file (see examples/queries), a perfscale-audit input file, or a kube-burner alert or metrics profile.
+    /// A YAML file (`audit --help` has an example), a perfscale-audit input file, or a kube-burner alert or metrics profile.
     #[arg(
         long,
         value_name = "FILE",

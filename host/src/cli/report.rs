@@ -114,7 +114,8 @@ failed. The outputs are written in either case. To evaluate other thresholds, us
 EXPRESSION`.
 
 Examples:
-  kperf-host run examples/profiles/quick-start.yaml --sim --output report.json
+  kperf-host new load
+  kperf-host run load.yaml --sim --output report.json
   kperf-host report report.json
   kperf-host report report.json --output report.html --output junit=junit.xml
   kperf-host report report.json --by rate --column 'response p99'")]

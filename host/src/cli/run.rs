@@ -56,28 +56,24 @@ fn to_request(args: &RunArgs) -> Result<RunRequest, ExitError> {
 
 #[derive(Clone, Debug, Args)]
 #[command(after_long_help = "Examples:
-  # Run a load profile against the simulator
-  kperf-host run examples/profiles/quick-start.yaml --sim
+  # Write a load profile, and run it against the simulator
+  kperf-host new load
+  kperf-host run load.yaml --sim
+  # Preview the load on the current kubectl context, run it, and write reports
+  kperf-host run load.yaml --dry-run
+  kperf-host run load.yaml --output report.json --output report.html
   # Send 200 requests per second from a built-in generator, and check an SLO
   kperf-host run --plugin stale_get --set name=node-1 --sim --rate 200 \\
     --duration 10s --client auto --threshold 'response p99 < 1s'
-  # Load the current kubectl context, and write reports
-  kperf-host run examples/profiles/quick-start.yaml --output json=report.json \\
-    --output html=report.html
   # Compare two variants in an experiment
   kperf-host run --plugin stale_get --set name=node-1 --sim --total 100 \\
     --vary client=1,4 --repeat 3
-  # Replay an audit log at twice its speed
-  kperf-host run examples/audit-logs/audit.log --speed 2 --sim
-  # Replay an audit log with three times the requests of one user
-  kperf-host run examples/audit-logs/audit.log --scale-user alice=3 --sim
-  # Print the plan of a ClusterLoader2 test
-  kperf-host run examples/workloads/clusterloader2/config.yaml --dry-run
-  # Run built-in benchmarks
+  # Measure the impact of an incident
+  kperf-host new event-storm
+  kperf-host run event-storm.yaml --sim
+  # Run a built-in benchmark
   kperf-host run --plugin pod_startup_latency --sim \\
     --threshold 'pod_startup p99 <= 5s'
-  kperf-host run --plugin kubevirt_density --sim \\
-    --config examples/workloads/kubevirt-density/kubevirt-density.yaml
   # Push the results to a Pushgateway
   kperf-host run --plugin quorum_list --sim --total 1000 \\
     --output pushgateway=http://127.0.0.1:9091")]

@@ -98,13 +98,14 @@ A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`,
 `readyTimeout` (seconds) and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
 
 Examples:
+  printf '%s\\n' 'count: 3' 'loadProfile:' '  version: 1' '  specs:' \\
+    '  - rate: 50' '    duration: 10s' '    client: auto' \\
+    '    requests: [request: {path: /version}]' > reads.yaml
   # Run three local processes against the simulator
-  kperf-host rg run --local 3 --sim \\
-    --runnergroup examples/runner-groups/lists.yaml
+  kperf-host rg run --runnergroup reads.yaml --local 3 --sim
   # Run pods in the current context; replace the image with your own
-  kubectl create namespace ns-0
-  kperf-host rg run --runner-image registry.example/kperf-host:1 --wait \\
-    --runnergroup examples/runner-groups/lists.yaml")]
+  kperf-host rg run --runnergroup reads.yaml --wait \\
+    --runner-image registry.example/kperf-host:1")]
 pub struct RunArgs {
     #[command(flatten)]
     given: GivenFlags,
@@ -212,10 +213,10 @@ The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 
 3 if a threshold in the profile failed.
 
 Examples:
-  # After `rg run` has started the group `lists` in the current context
+  # After `rg run` has started the group `reads` in the current context
   kperf-host rg result
-  kperf-host rg result lists --output kperf-json
-  kperf-host rg result lists --output kperf-json \\
+  kperf-host rg result reads --output kperf-json
+  kperf-host rg result reads --output kperf-json \\
     --output-set kperf-json.format=envelope
   # Write a report for each group, without waiting
   kperf-host rg result --wait=false --output json=result-{group}.json")]
@@ -239,8 +240,8 @@ pub struct ResultArgs {
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
-  # Delete the group `lists`
-  kperf-host rg delete lists
+  # Delete the group `reads`
+  kperf-host rg delete reads
   # Delete all groups
   kperf-host rg delete")]
 pub struct DeleteArgs {

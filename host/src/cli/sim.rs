@@ -89,10 +89,12 @@ Faults (--faults, and --sim-faults), comma-separated:
 const EXAMPLES: &str = "Examples:
   # Start a simulator with 100 nodes and 5 ms of latency, and load it
   kperf-host sim --kubeconfig sim.yaml --objects nodes=100 \\
-    --faults latency=5ms &
+    --faults latency=5ms --audit-log audit.log &
   until [ -e sim.yaml ]; do sleep 1; done
-  kperf-host run examples/profiles/quick-start.yaml --kubeconfig sim.yaml
-  kill $!";
+  kperf-host run --plugin quorum_list --rate 10 --total 50 --kubeconfig sim.yaml
+  kill $!
+  # Replay the recorded requests at twice their speed
+  kperf-host run audit.log --speed 2 --sim";
 
 fn long_help() -> String {
     let differences: String = kperf_sim::limitations::ALL

@@ -33,12 +33,17 @@ use crate::{
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
+  # Record an audit log with the simulator, or use that of your API server
+  kperf-host sim --kubeconfig sim.yaml --audit-log audit.log &
+  until [ -e sim.yaml ]; do sleep 1; done
+  kperf-host check --kubeconfig sim.yaml --duration 3s
+  kill $!
   # List the most expensive users, user agents and request types
-  kperf-host top examples/audit-logs/audit.log
-  # Show the requests of one user
-  kperf-host top examples/audit-logs/audit.log --only-user alice
+  kperf-host top audit.log
+  # Omit the requests of system components
+  kperf-host top audit.log --exclude-user 'system:kube-*'
   # Print the 20 most frequent of each as JSON
-  kperf-host top examples/audit-logs/audit.log --sort-by count -n 20 -o json")]
+  kperf-host top audit.log --sort-by count -n 20 -o json")]
 pub struct TopArgs {
     /// Audit logs, in any format that `run` replays; - reads standard input.
     ///

@@ -93,9 +93,11 @@ fn validate_file(
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
-  kperf-host validate examples/profiles/quick-start.yaml --show
-  kperf-host validate examples/workloads/clusterloader2/config.yaml \\
-    examples/runner-groups/lists.yaml")]
+  kperf-host new load
+  kperf-host validate load.yaml --show
+  # Validate several files
+  kperf-host new operator
+  kperf-host validate load.yaml operator.yaml")]
 pub struct ValidateArgs {
     /// Files in any format that `run`, `rg run` or `audit` accepts.
     ///

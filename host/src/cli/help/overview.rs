@@ -30,6 +30,9 @@ const HELP_COMMAND: &str = "help";
 const EXAMPLES: &str = "Examples:
   # Try a short check on the built-in API server simulator
   kperf-host check --sim --duration 3s
+  # Write a load test to load.yaml, and run it
+  kperf-host new load
+  kperf-host run load.yaml --sim
 
 Without --sim, the target is your current kubectl context.";
 

@@ -21,9 +21,10 @@ use crate::{
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
-  # Compile the C example with Zig, and convert the module
+  # Create a C project, compile it with Zig, and convert the module
+  kperf-host plugin new hot_pods --language c
   zig cc -target wasm32-wasi -std=gnu23 -O2 -mexec-model=reactor \\
-    examples/languages/c-generator/{plugin,generator}.c -o core.wasm
+    hot_pods/plugin.c hot_pods/generator.c -o core.wasm
   kperf-host plugin component core.wasm --output hot-pods.wasm
 
   # Add or update the manifest of a component

@@ -24,6 +24,7 @@ use crate::{
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
+  # Replace the reference with that of your plugin
   kperf-host plugin install oci://ghcr.io/me/hot-pods:1.0
   # Upgrade
   kperf-host plugin install --force oci://ghcr.io/me/hot-pods:1.1")]

@@ -56,7 +56,9 @@ pub struct PushArgs {
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
-  kperf-host plugin lock examples/profiles/mixed-with-plugin.yaml")]
+  kperf-host new load
+  # Pin the third-party plugins that you have added to the profile
+  kperf-host plugin lock load.yaml")]
 pub struct LockArgs {
     /// Load profiles or runner group files.
     ///

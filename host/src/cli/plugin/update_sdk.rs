@@ -21,6 +21,8 @@ Replaces these files, including any edits to them. The plugin's own files are no
   python      wit/, kperf_sdk.py
 
 Examples:
+  kperf-host plugin new hot_pods
+  # After an upgrade of kperf-host
   kperf-host plugin update-sdk hot_pods")]
 pub struct UpdateSdkArgs {
     /// Directory of a project that `plugin new` created.

@@ -1,17 +1,17 @@
-//! The examples in the help pages. Each page's examples form a shell script that runs in the repository's root.
-
-use std::path::Path;
+//! The examples in the help pages. Each page's examples form a shell script that needs only an installed binary,
+//! and starts in an empty directory.
 
 use clap::{Command, Parser as _, error::ErrorKind};
 use kperf_host::cli::{self, Cli, help::PREFORMATTED_WIDTH, rewrite_args::normalise_args};
 use kperf_tests::{Kperf, kperf};
 
-use super::{commands_and_scenarios, scenario};
+use super::{commands_and_scenarios, help, scenario};
 
 /// Flags and shell operators that are followed by a file that the command writes.
-const WRITERS: [&str; 7] = [
+const WRITERS: [&str; 8] = [
     ">",
     "2>",
+    "--audit-log",
     "-o",
     "--output",
     "--result",
@@ -19,8 +19,8 @@ const WRITERS: [&str; 7] = [
     "--results-dir",
 ];
 
-const FILE_SUFFIXES: [&str; 8] = [
-    ".json", ".yaml", ".yml", ".wasm", ".log", ".txt", ".gz", "/",
+const FILE_SUFFIXES: [&str; 9] = [
+    ".c", ".json", ".yaml", ".yml", ".wasm", ".log", ".txt", ".gz", "/",
 ];
 
 /// Returns the lines under the heading `Examples:`.
@@ -56,9 +56,30 @@ fn parse(kperf: &Kperf, words: &[String]) -> Result<(), clap::Error> {
     Ok(())
 }
 
-/// Returns the files that a script reads, but that are neither in `examples/` nor written by an earlier command.
+/// Runs the commands of a script that write its input files, and validates the files that `printf` writes.
+fn write_input_files(kperf: &Kperf, script: &[Vec<String>]) {
+    for words in script {
+        let words = Vec::from_iter(words.iter().map(String::as_str));
+        match words.as_slice() {
+            ["kperf-host", "new", ..] | ["kperf-host", "plugin", "new", ..] => {
+                let _ = kperf.run(&words[1..]).assert_exit_code(0);
+            }
+            ["printf", "%s\\n", lines @ .., ">", file] => {
+                kperf.write(file, &lines.join("\n"));
+                // A manifest is no test file.
+                if !lines.contains(&"kind: Pod") {
+                    let _ = kperf.run(&["validate", file]).assert_exit_code(0);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns the files that a script reads, but that none of its commands writes.
 fn missing_files(script: &[Vec<String>]) -> Vec<&str> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let kperf = kperf!();
+    write_input_files(&kperf, script);
     let (mut written, mut missing) = (Vec::new(), Vec::new());
     for words in script {
         let is_sim = words.get(1).is_some_and(|command| command == "sim");
@@ -71,10 +92,9 @@ fn missing_files(script: &[Vec<String>]) -> Vec<&str> {
                 continue;
             }
             let is_file = FILE_SUFFIXES.iter().any(|suffix| path.ends_with(suffix));
-            let is_example = path.starts_with("examples/") && root.join(path).exists();
             // A directory exists if a file was written to it.
             let is_written = written.iter().any(|file| file.starts_with(path));
-            if is_file && !is_example && !is_written {
+            if is_file && !is_written && !kperf.path(path).exists() {
                 missing.push(path);
             }
         }
@@ -83,11 +103,14 @@ fn missing_files(script: &[Vec<String>]) -> Vec<&str> {
 }
 
 #[test]
-fn examples_parse_and_name_only_existing_files() {
+fn examples_parse_and_need_only_the_binary() {
     let kperf = kperf!();
     let (mut count, mut problems) = (0, Vec::new());
     for (path, command) in commands_and_scenarios(&kperf) {
         let mut report = |problem: String| problems.push(format!("{}: {problem}", path.join(" ")));
+        if help(&kperf, &path, "--help").contains("examples/") {
+            report("refers to the repository's examples".to_owned());
+        }
         let lines = example_lines(&command);
         for line in &lines {
             if line.chars().count() > PREFORMATTED_WIDTH {
@@ -112,4 +135,10 @@ fn examples_parse_and_name_only_existing_files() {
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert!(count > 100, "{count} examples");
+}
+
+#[test]
+fn top_level_example_writes_a_load_test() {
+    let page = help(&kperf!(), &[], "-h");
+    assert!(page.contains("kperf-host new load\n"), "{page}");
 }
