@@ -233,7 +233,7 @@ fn check_netperf_client(args: &[String], server: &str) -> Result<(), ToolError> 
     {
         None => Ok(()),
         Some(file) => Err(denied(format!(
-            "netperf: `{file}` is not a list of output selectors; -k, -o and -O may not name a file"
+            "netperf: `{file}` is not a list of output selectors; -k, -o and -O must not name a file"
         ))),
     }
 }

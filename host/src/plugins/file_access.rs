@@ -285,7 +285,7 @@ impl FileAccess {
         Err(failure(
             "denied",
             format!(
-                "plugin `{name}` may not be pulled from a registry: a third-party benchmark must refer to its plugins by file path"
+                "pulling plugin `{name}` from a registry is not permitted: a third-party benchmark must refer to its plugins by file path"
             ),
         ))
     }
@@ -301,7 +301,7 @@ impl FileAccess {
                 } else {
                     "use --files DIR to give this plugin access to a directory"
                 };
-                failure("denied", format!("`{label}` may not be read: {reason}"))
+                failure("denied", format!("reading `{label}` is not permitted: {reason}"))
             })
     }
 }

@@ -122,7 +122,7 @@ fn inaccessible_namespace_fails_the_cleanup_only_if_objects_remain() {
             let has_leftovers = run_ids(client, "default") != earlier_runs;
             assert_eq!(has_leftovers, code == 7, "{details}");
             assert_eq!(run_ids(client, "second"), BTreeSet::new(), "{details}");
-            let warning = "--namespace default: you may neither list nor create";
+            let warning = "--namespace default: you lack the permission to list or create";
             assert_eq!(
                 output.stderr.contains(warning),
                 setup.is_empty(),

@@ -54,7 +54,7 @@ fn third_party_file_type_gives_access_only_to_the_named_file() {
             "input mine.yaml in [] with null",
             "--set environment.NAME=VALUE",
             "OK script: first",
-            "ERR denied: `other.yaml` may not be read",
+            "ERR denied: reading `other.yaml` is not permitted",
         ]);
     run(&["data/other.yaml"])
         .assert_exit_code(2)

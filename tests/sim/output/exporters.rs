@@ -111,7 +111,7 @@ fn exporter_cannot_overwrite_files_or_escape_directory() {
         ])
         .assert_exit_code(6);
     output.assert_stderr_contains(&[
-        &format!("output {component}: the exporter may not write \"Makefile\" to out/"),
+        &format!("output {component}: the exporter is not permitted to write \"Makefile\" to out/"),
         "name it explicitly",
     ]);
     assert_eq!(kperf.json("good.json")["overall"]["sent"], 20);

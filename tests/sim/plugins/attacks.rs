@@ -232,7 +232,7 @@ const ATTACKS: &[Attack] = &[
             fixture.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
         },
         code: 0,
-        message: "`/proc/kmsg` may not be read: use --files DIR",
+        message: "reading `/proc/kmsg` is not permitted: use --files DIR",
     },
     Attack {
         description: "A generator that may patch an object adds the run label, so that cleanup would delete the object",
@@ -294,7 +294,7 @@ const ATTACKS: &[Attack] = &[
             fixture.benchmark(json!([{"op": "file", "path": "notes.txt"}]))
         },
         code: 0,
-        message: "may not be read: use --files DIR to give this plugin access to a directory",
+        message: "is not permitted: use --files DIR to give this plugin access to a directory",
     },
     Attack {
         description: "A generator reads a log that contains the run's token after several megabytes",
@@ -460,7 +460,7 @@ const ATTACKS: &[Attack] = &[
             ])
         },
         code: 6,
-        message: "the exporter may not write \"Makefile\" to out/",
+        message: "the exporter is not permitted to write \"Makefile\" to out/",
     },
     Attack {
         description: "A plugin takes forever to compile",

@@ -109,7 +109,7 @@ pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
     if run_result::has_finding(report, code::SERVER_METRICS_FORBIDDEN) {
         fields.push(Field::new(
             "API server",
-            "no breakdown, because you may not get /metrics (see -v)",
+            "no breakdown without permission to get /metrics (see -v)",
         ));
     }
     fields.extend(server_metrics::fields(report, out));

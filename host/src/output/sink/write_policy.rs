@@ -129,7 +129,7 @@ impl WritePolicy {
         Err(self.deny(
             "bad-name",
             format!(
-                "the exporter may not write {truncated:?} to {}: {reason}; to get this file, name it explicitly (--output NAME=FILE)",
+                "the exporter is not permitted to write {truncated:?} to {}: {reason}; to get this file, name it explicitly (--output NAME=FILE)",
                 directory.display()
             ),
         ))

@@ -103,7 +103,10 @@ async fn creation_denial(
         result => result?,
     };
     if !missing.is_empty() {
-        return Ok(Some(format!("you may not {}", missing.join(", "))));
+        return Ok(Some(format!(
+            "you lack the permission to {}",
+            missing.join(", ")
+        )));
     }
     let object = json!({"apiVersion": "v1", "kind": kind, "metadata": {"generateName": "kperf-"}});
     let request = PreparedRequest::create(&resource, namespace, object.to_string())?.dry_run();

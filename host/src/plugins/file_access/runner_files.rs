@@ -88,7 +88,7 @@ pub(super) fn open_copy(
 ) -> Result<Box<dyn Read + Send>, Failure> {
     let copy = copies.get(path).ok_or_else(|| {
         let path = path.escape_debug();
-        failure("denied", format!("`{path}` may not be read: runners have only the files that a generator reads when it is opened"))
+        failure("denied", format!("reading `{path}` is not permitted: runners have only the files that a generator reads when it is opened"))
     })?;
     let file = File::open(copy).map_err(|error| read_failure(copy, &error))?;
     Ok(Box::new(file))

@@ -52,7 +52,7 @@ impl Run {
             && self.cleanup_scope.snapshot().denied.contains(namespace)
         {
             live.warn(format!(
-                "{}: you may neither list nor create objects in this namespace; check its name and your roles",
+                "{}: you lack the permission to list or create objects in this namespace; check its name and your roles",
                 kperf_text::flag("--namespace", namespace)
             ));
         }

@@ -30,8 +30,8 @@ fn untrusted_benchmark_reads_only_allowed_files() {
     };
     for output in run(&[]) {
         output.assert_stderr_contains(&[
-            "`templates/pod.yaml` may not be read",
-            "`kubeconfig` may not be read",
+            "reading `templates/pod.yaml` is not permitted",
+            "reading `kubeconfig` is not permitted",
             "--files DIR",
         ]);
     }

@@ -358,7 +358,7 @@ fn group_file_from_a_config_map_cannot_read_local_files() {
     server
         .run("rg run --local --runnergroup configmap://g")
         .assert_exit_code(2)
-        .assert_stderr_contains(&["`mouse.yaml` may not be read"]);
+        .assert_stderr_contains(&["reading `mouse.yaml` is not permitted"]);
 }
 
 #[test]
