@@ -141,7 +141,11 @@ fn stalled_runs_that_hide_a_regression_are_named() {
                 [is_hidden, false, is_hidden],
                 "{text}"
             );
-            assert_eq!(text.contains("outliers hide"), is_hidden, "{text}");
+            assert_eq!(
+                text.to_lowercase().contains("outliers hide"),
+                is_hidden,
+                "{text}"
+            );
         }
         let strict = ["--tolerance=10%", "--fail-on-inconclusive"];
         assert_gates(&kperf, &strict, &Outcome::Inconclusive.to_string());
@@ -320,8 +324,14 @@ fn component_without_metrics_after_the_change_does_not_pass() {
 
 #[test]
 fn interval_of_an_error_ratio_ends_at_100_points() {
-    let text = compare([0, 0].map(failing), [0, 86].map(failing)).text();
-    assert!(text.contains("-100 to +100 pp"), "{text}");
+    let kperf = kperf!();
+    write_series(&kperf, "before", [0, 0].map(failing));
+    write_series(&kperf, "after", [0, 86].map(failing));
+    let _ = kperf.run(&["compare", "before", "after", "--output=json=compare.json"]);
+    let report = serde_json::from_value(kperf.json("compare.json")).unwrap();
+    let mut changes = run_result::Change::from_report(&report);
+    let errors = changes.find(|change| change.measure == "failed").unwrap();
+    assert_eq!([errors.low, errors.high], [Some(-1.0), Some(1.0)]);
 }
 
 /// Sends 100 requests in one second. The last response comes `drain` seconds later.
