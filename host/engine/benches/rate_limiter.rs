@@ -163,7 +163,7 @@ fn main() {
             us(&series.service_time, 0.5),
             us(&series.service_time, 0.99),
             per_request(shard.cpu),
-            self_check(&result, &phase, tick).status,
+            self_check(&result, &phase, tick, None).status,
         );
     }
 }

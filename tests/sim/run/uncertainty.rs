@@ -63,7 +63,7 @@ fn pause_voids_only_the_thresholds_that_it_could_have_changed() {
     assert_eq!(statuses(&merged), expected, "{merged:#}");
     let explanation = finding(&merged, "threshold/inconclusive").unwrap();
     assert!(
-        explanation.contains("late; free one CPU core"),
+        explanation.contains("late; give the load generator more CPU"),
         "{explanation}"
     );
 

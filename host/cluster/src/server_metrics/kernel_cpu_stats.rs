@@ -5,11 +5,12 @@
 //! `/sys`; there is no result if these are missing or unreadable.
 
 mod listening_sockets;
+pub(super) mod own_quota;
 
 use std::{
     fs,
     net::{IpAddr, SocketAddr, UdpSocket},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use nix::sys::socket::{SockaddrIn, SockaddrIn6, SockaddrStorage, getsockname};
@@ -111,6 +112,18 @@ fn parse_schedstat(text: &str) -> Option<(f64, f64)> {
 }
 
 fn read_cgroup_periods(pid: u32) -> Vec<CfsPeriods> {
+    cpu_cgroups(pid)
+        .iter()
+        .filter_map(|group| read_periods(group))
+        .collect()
+}
+
+fn read_periods(cgroup: &Path) -> Option<CfsPeriods> {
+    parse_cpu_stat(&fs::read_to_string(cgroup.join("cpu.stat")).ok()?)
+}
+
+/// Returns the directory of a process's cgroup, and its ancestors.
+fn cpu_cgroups(pid: u32) -> Vec<PathBuf> {
     let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
     let group = groups.lines().find_map(|line| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
@@ -126,10 +139,7 @@ fn read_cgroup_periods(pid: u32) -> Vec<CfsPeriods> {
     });
     // A cgroup without its own limit is still subject to the limits of its ancestors.
     let ancestors = group.iter().flat_map(|group| group.ancestors());
-    let files = ancestors.map(|group| group.join("cpu.stat"));
-    files
-        .filter_map(|file| parse_cpu_stat(&fs::read_to_string(file).ok()?))
-        .collect()
+    ancestors.map(Path::to_owned).collect()
 }
 
 fn parse_cpu_stat(text: &str) -> Option<CfsPeriods> {

@@ -121,12 +121,30 @@ impl SelfCheckResult {
 }
 
 /// Evaluates a phase from the engine's measurements of itself. `tick` is [`crate::config::EngineConfig::tick`].
+/// `exhausted_quota` is the CPU quota, in cores, that has throttled the process during the phase.
 #[must_use]
-pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> SelfCheckResult {
+pub fn self_check(
+    result: &PhaseResult,
+    phase: &PhaseConfig,
+    tick: Duration,
+    exhausted_quota: Option<f64>,
+) -> SelfCheckResult {
     let mut findings = Vec::new();
     let send_lag = SendLag::new(result, tick);
-    check_cpu(result, phase, tick, send_lag.as_ref(), &mut findings);
-    findings.extend(send_lag.map_or_else(|| check_pause(result), |send_lag| send_lag.finding()));
+    let quota_advice = exhausted_quota.map(quota_advice);
+    let quota_advice = quota_advice.as_deref();
+    check_cpu(
+        result,
+        phase,
+        tick,
+        send_lag.as_ref(),
+        quota_advice,
+        &mut findings,
+    );
+    findings.extend(match send_lag {
+        Some(send_lag) => send_lag.finding(quota_advice),
+        None => check_pause(result, quota_advice),
+    });
     let stream_wait = stream_wait::check(result, phase);
     // More clients would only wait for the same streams.
     let lacks_streams = stream_wait
@@ -145,6 +163,14 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
     check_end(result, &mut findings);
     check_abandoned(result, &mut findings);
     SelfCheckResult::new(findings)
+}
+
+/// Replaces the advice to use free cores, which do not help a throttled process.
+fn quota_advice(cores: f64) -> String {
+    let millicores = cores * 1e3;
+    format!(
+        "a cgroup CPU quota of {millicores:.0}m throttled it; raise the quota (in a pod, the CPU limit), or reduce the load"
+    )
 }
 
 fn severity_for(value: f64, degraded: f64, saturated: f64) -> Option<Severity> {
@@ -204,7 +230,7 @@ impl SendLag {
         })
     }
 
-    fn finding(&self) -> Option<Finding> {
+    fn finding(&self, quota_advice: Option<&str>) -> Option<Finding> {
         let severity =
             if self.p99 >= limit::LAG_SATURATED && self.overhead >= limit::OVERHEAD_SATURATED {
                 Severity::Error
@@ -217,23 +243,26 @@ impl SendLag {
             severity,
             code: code::SELF_CHECK_SEND_LAG,
             message: format!(
-                "requests were sent late (send lag p99 {:.1} ms) because the load generator's machine is too busy; free one CPU \
-                 core per thread, or lower the rate",
-                self.measured_p99.as_secs_f64() * 1e3
+                "the load generator sent requests late (send lag p99 {:.1} ms) because {}",
+                self.measured_p99.as_secs_f64() * 1e3,
+                quota_advice.unwrap_or(
+                    "its machine is too busy; free one CPU core per thread, or lower the rate"
+                )
             ),
         })
     }
 }
 
 /// Reports a pause in a phase that has too few samples for the percentiles of its send lag.
-fn check_pause(result: &PhaseResult) -> Option<Finding> {
+fn check_pause(result: &PhaseResult, quota_advice: Option<&str>) -> Option<Finding> {
     let max_lag = result.shards.iter().map(|shard| shard.send_lag.max()).max();
     let max_lag = Duration::from_nanos(max_lag?);
     (max_lag >= limit::LAG_NOTICEABLE).then(|| Finding {
         severity: Severity::Warning,
         code: code::SELF_CHECK_SEND_LAG,
         message: format!(
-            "a request was sent {max_lag:.1?} late because the load generator was paused; free one CPU core per thread"
+            "the load generator sent a request {max_lag:.1?} late because {}",
+            quota_advice.unwrap_or("it was paused; free one CPU core per thread")
         ),
     })
 }
@@ -249,6 +278,7 @@ fn check_cpu(
     phase: &PhaseConfig,
     tick: Duration,
     send_lag: Option<&SendLag>,
+    quota_advice: Option<&str>,
     findings: &mut Vec<Finding>,
 ) {
     // In an open loop with idle clients, the send lag shows exactly how much a busy core distorted the latencies, so
@@ -283,10 +313,11 @@ fn check_cpu(
                 code: code::SELF_CHECK_SHARD_CPU,
                 message: format!(
                     "load generator thread {} used {:.0}% of a core and waited for a CPU {:.0}% of the time, so it may have been \
-                     the bottleneck; raise --shards if cores are free, add machines, or reduce the load",
+                     the bottleneck; {}",
                     shard.shard,
                     used * 100.0,
-                    waiting * 100.0
+                    waiting * 100.0,
+                    quota_advice.unwrap_or("raise --shards if cores are free, add machines, or reduce the load")
                 ),
             });
         }

@@ -404,7 +404,7 @@ fn straggler_request_does_not_distort_rate_or_cpu_check() {
 
 /// The finding codes of the engine's self-check.
 fn finding_codes(result: &PhaseResult, phase: &PhaseConfig) -> Vec<&'static str> {
-    let findings = self_check(result, phase, Duration::ZERO).findings;
+    let findings = self_check(result, phase, Duration::ZERO, None).findings;
     findings
         .iter()
         .map(|finding| finding.code.trim_start_matches("self-check/"))

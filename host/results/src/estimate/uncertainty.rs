@@ -84,7 +84,7 @@ impl Uncertainty {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::SendLag { .. } => {
-                "free one CPU core for each thread of the load generator, or leave a wider margin to the limit"
+                "give the load generator more CPU, or leave a wider margin to the limit"
             }
             Self::UndeliveredLoad => {
                 "follow the warnings of the load generator, lower the rate, or add runners"

@@ -9,7 +9,9 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::{access::authorization_gate::Gate, api::server_warnings};
+use kperf_cluster::{
+    access::authorization_gate::Gate, api::server_warnings, server_metrics::ThrottlingMonitor,
+};
 use kperf_engine::{
     ConnectError, Engine, StopSignal,
     config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol, Target},
@@ -333,6 +335,7 @@ impl PhaseRunner {
         self.phase_count += 1;
         listener.on_start(phase_config);
         let start_time = self.start_at.take();
+        let throttling = ThrottlingMonitor::start();
         let mut shortage = ClientShortageDetector::default();
         let result =
             self.engine
@@ -348,7 +351,12 @@ impl PhaseRunner {
         for warning in result.server_messages.warnings.iter() {
             server_warnings::pending().insert(warning);
         }
-        let health = self_check(&result, phase_config, self.config.tick);
+        let health = self_check(
+            &result,
+            phase_config,
+            self.config.tick,
+            throttling.exhausted_quota(),
+        );
         let mut settings = self.settings(phase_config, &result);
         if phase.own_connections.is_some() {
             settings.push((run_result::rates::CONCURRENT.to_owned(), true.to_string()));

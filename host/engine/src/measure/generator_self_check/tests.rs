@@ -17,7 +17,7 @@ fn phase_config(pacing: Pacing) -> PhaseConfig {
 }
 
 fn self_check(result: &PhaseResult, phase: &PhaseConfig) -> SelfCheckResult {
-    super::self_check(result, phase, Duration::ZERO)
+    super::self_check(result, phase, Duration::ZERO, None)
 }
 
 fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> PhaseResult {
@@ -121,8 +121,30 @@ fn send_lag_check_allows_for_one_timer_tick() {
     let lagging = result(SENT, Duration::ZERO, Duration::from_micros(1500));
     let check = self_check(&lagging, &phase_config(OPEN));
     assert_eq!(codes(&check), ["send-lag"]);
-    let check = super::self_check(&lagging, &phase_config(OPEN), Duration::from_millis(1));
+    let check = super::self_check(
+        &lagging,
+        &phase_config(OPEN),
+        Duration::from_millis(1),
+        None,
+    );
     assert_eq!(check.status, SelfCheckStatus::Ok);
+}
+
+#[test]
+fn advice_names_an_exhausted_cpu_quota() {
+    let throttled = result(SENT, Duration::from_secs(10), Duration::from_millis(80));
+    for quota in [Some(0.25), None] {
+        let check = super::self_check(&throttled, &phase_config(OPEN), Duration::ZERO, quota);
+        assert_eq!(codes(&check), ["shard-cpu", "send-lag"]);
+        for Finding { message, .. } in check.findings {
+            assert_eq!(
+                message.contains("CPU quota of 250m"),
+                quota.is_some(),
+                "{message}"
+            );
+            assert_eq!(message.contains("free"), quota.is_none(), "{message}");
+        }
+    }
 }
 
 #[test]
