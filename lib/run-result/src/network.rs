@@ -34,6 +34,14 @@ pub struct Pair<'a> {
 impl<'a> Pair<'a> {
     /// Returns the pairs in the order of the report.
     pub fn from_report(report: &'a Report) -> Vec<Self> {
+        Self::with_main_metric(
+            report,
+            main_metric(report).map_or("", |metric| &metric.name),
+        )
+    }
+
+    /// Like [`Self::from_report`], with another metric as the main metric.
+    pub fn with_main_metric(report: &'a Report, main_metric: &str) -> Vec<Self> {
         let key = |metric: &'a Metric| {
             ["benchmark", CLIENT, SERVER, PATH, VARIANT].map(|label| metric.label(label))
         };
@@ -45,7 +53,6 @@ impl<'a> Pair<'a> {
         for metric in all.clone() {
             by_pair.entry(key(metric)).or_default().push(metric);
         }
-        let main_metric = main_metric(report).map_or("", |metric| &metric.name);
         let pairs = all.filter_map(|first| {
             let metrics = by_pair.remove(&key(first))?;
             let find = |name: &str| metrics.iter().copied().find(|metric| metric.name == name);

@@ -1,4 +1,5 @@
-//! Renders a network benchmark: its main metric as one client/server matrix per path and variant.
+//! Renders a network benchmark: its main metric and its mean latency, each as one client/server matrix per path and
+//! variant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +13,8 @@ use super::{
 };
 use crate::ordered_map::OrderedMap;
 
+/// The name under which the built-in tools report their latency, without [`PREFIX`].
+const LATENCY: &str = "latency_mean_seconds";
 const MAX_MATRICES: usize = 20;
 /// A matrix with more columns never fits a line.
 const MAX_SERVERS: usize = 8;
@@ -59,10 +62,20 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
         return;
     };
     let pairs = Pair::from_report(report);
-    let matrices = matrices(pairs.clone());
+    write_matrices(main_metric, pairs.clone(), out);
+    if main_metric != LATENCY {
+        let mut latencies = Pair::with_main_metric(report, &format!("{PREFIX}{LATENCY}"));
+        latencies.retain(|pair| pair.mean.is_some());
+        write_matrices(LATENCY, latencies, out);
+    }
+    write_workers(&pairs, out);
+}
+
+fn write_matrices(metric: &str, pairs: Vec<Pair<'_>>, out: &mut Layout) {
+    let matrices = matrices(pairs);
     let shown = out.limit(MAX_MATRICES);
     for &([benchmark, path, variant], ref matrix) in matrices.iter().take(shown) {
-        let mut title = format!("{benchmark} {main_metric}");
+        let mut title = format!("{benchmark} {metric}");
         for (separator, text) in [(" by ", path), (", ", variant)] {
             if !text.is_empty() {
                 title.extend([separator, text]);
@@ -79,7 +92,6 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     }
     out.omitted(matrices.len(), shown);
     out.end_block();
-    write_workers(&pairs, out);
 }
 
 /// Returns the matrices in the order of the report, each with its benchmark, path and variant.
