@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 pub use self::{missing_reports::write_if_missing, preflight::check_outputs};
 use crate::{
-    output::sink::{Destination, is_job_summary, is_replaceable},
+    output::sink::{Destination, is_job_summary, is_replaceable, is_stream},
     process::{
         atomic_file,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -85,6 +85,15 @@ impl ExportTarget {
     pub fn writes_job_summary(&self) -> bool {
         self.is_builtin
             && matches!(&self.destination, Destination::File(path) if is_job_summary(path))
+    }
+
+    /// Returns `None` unless the destination is a regular file or a directory.
+    fn path(&self) -> Option<PathBuf> {
+        match &self.destination {
+            Destination::File(path) if !is_stream(path) => Some(path.clone()),
+            Destination::Directory(path) => Some(path.clone()),
+            _ => None,
+        }
     }
 
     /// Returns whether the final report can be written again.
@@ -160,6 +169,8 @@ pub fn prepare_for_table(outputs: &mut [ExportTarget]) -> Result<(), ExitError> 
 #[derive(Default)]
 #[must_use]
 pub struct ExportResult {
+    /// The regular files and the directories that were written.
+    written_paths: Vec<PathBuf>,
     /// The name and the error of each output that was not written completely.
     failures: Vec<(String, String)>,
     /// The number of `failures` whose destination is a URL.
@@ -334,6 +345,14 @@ impl ExportResult {
     /// Returns whether all outputs were written, except perhaps those to URLs.
     pub fn is_stored(&self) -> bool {
         self.failures.len() == self.failed_deliveries
+    }
+
+    pub fn print_written_paths(&self) {
+        if !self.written_paths.is_empty() {
+            let paths =
+                Vec::from_iter(self.written_paths.iter().map(|path| path.to_string_lossy()));
+            terminal::print_message(format_args!("wrote {}", paths.join(", ")));
+        }
     }
 
     /// Prints the failed outputs and the location of the fallback report. Returns true if no output failed.

@@ -246,10 +246,11 @@ pub fn print_and_export(report: Report, exit: Exit, exporters: Exporters, on_std
     exit.with_outputs(export(report, summary, exporters))
 }
 
-/// Passes the report to the exporters, and prints the summary. Returns whether both succeeded.
+/// Passes the report to the exporters, and prints the summary and the written files. Returns whether both succeeded.
 #[must_use]
 pub fn export(report: Report, summary: Summary, exporters: Exporters) -> bool {
     let export_result = exporters.finish(report);
     let is_printed = summary.print();
+    export_result.print_written_paths();
     export_result.print_failures() && is_printed
 }

@@ -283,6 +283,25 @@ fn result_line_stays_out_of_machine_readable_output() {
 }
 
 #[test]
+fn run_names_the_files_that_it_wrote() {
+    let kperf = kperf!();
+    let outputs = [
+        "-o",
+        "json",
+        "-o",
+        "r.html",
+        "-o",
+        "r.md",
+        "-o",
+        "csv=/dev/null",
+    ];
+    let output = kperf.run(&[&LOAD[..], &outputs].concat());
+    serde_json::from_str::<Value>(&output.stdout).unwrap();
+    output.assert_stderr_contains(&["\nwrote r.html, r.md\nRESULT: "]);
+    assert!(!kperf.run(&LOAD).stderr.contains("wrote"));
+}
+
+#[test]
 fn summary_marks_only_unoptimised_builds() {
     let output = kperf!().run(&["run", "--plugin", "stale_get", "--sim", "--total", "1"]);
     let summary = output.assert_exit_code(0).stdout;

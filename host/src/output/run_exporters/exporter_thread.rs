@@ -332,6 +332,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     let is_saved = written
         .iter()
         .any(|(output, _)| output.writes_whole_report() && (output.is_builtin || !is_redacted));
+    let written_paths = Vec::from_iter(written.iter().filter_map(|(output, _)| output.path()));
     let (run_id, mut warnings) = (run_id.unwrap_or_default(), Vec::new());
     for (output, shown_failures) in written {
         if let Some((failed, _)) = failures.get(shown_failures)
@@ -346,6 +347,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     let is_lost = !failures.is_empty() && !is_saved;
     let lost = is_lost.then(|| reports.first()).flatten();
     ExportResult {
+        written_paths,
         fallback_message: lost.map(|report| save_fallback_report(&report)),
         failures,
         failed_deliveries,
