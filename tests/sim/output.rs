@@ -7,6 +7,7 @@ pub(crate) mod golden_output;
 mod markdown_output;
 pub(crate) mod merge_command;
 mod output_url_redaction;
+mod relevant_findings;
 mod report_command;
 mod report_layout;
 mod terminal_sanitising;

@@ -2,7 +2,9 @@
 
 mod figure_ranges;
 
-use kperf_report::{Finding, Report, Severity};
+use kperf_formats::finding_subjects;
+use kperf_report::{Document, Finding, Labels, Report, Severity};
+use run_result::Relevance;
 
 use crate::{compare::abbreviate_list, names::code};
 
@@ -22,6 +24,8 @@ struct Group {
     runs: usize,
     /// The number of the last run that was counted. A run may repeat a warning for each of its phases.
     last_run: usize,
+    /// True if one of the warnings bears on the result of its run.
+    is_relevant: bool,
 }
 
 impl RunWarnings {
@@ -37,38 +41,64 @@ impl RunWarnings {
                     cause.code != verdict.code && verdict.message.ends_with(&cause.message)
                 })
         };
+        let relevance = Relevance::of(report);
         for finding in warnings.clone().filter(|finding| !is_repetition(finding)) {
+            let is_relevant = relevance.bears_on_result(finding);
             match self.groups.iter_mut().find(|group| group.includes(finding)) {
-                Some(group) => group.add(self.runs, variant, &finding.message),
+                Some(group) => {
+                    group.add(self.runs, variant, &finding.message);
+                    group.is_relevant |= is_relevant;
+                }
                 None => self.groups.push(Group {
                     first: finding.clone(),
                     messages: vec![finding.message.clone()],
                     variants: vec![variant.to_owned()],
                     runs: 1,
                     last_run: self.runs,
+                    is_relevant,
                 }),
             }
         }
     }
 
-    /// The errors of a run become warnings, because a table or a comparison has a result of its own.
     pub fn into_findings(self) -> impl Iterator<Item = Finding> {
-        let all_runs = self.runs;
-        let total = kperf_text::count(self.runs, "run");
-        self.groups.into_iter().map(move |group| {
-            let variants = match abbreviate_list(group.variants).as_str() {
-                names if names.is_empty() || group.runs == all_runs => String::new(),
-                names => format!(" ({names})"),
-            };
-            let (runs, Finding { code, message, .. }) = (group.runs, group.first);
-            let message = figure_ranges::merge(&group.messages)
-                .unwrap_or_else(|| format!("for example, {message}"));
-            Finding::warning(&code, format!("in {runs} of {total}{variants}: {message}"))
+        let groups = self.groups.into_iter();
+        groups.map(move |group| group.to_finding(self.runs))
+    }
+
+    /// Returns a document that marks the findings which bear on the result of no run, if there are any.
+    pub fn details_document(&self) -> Option<Document> {
+        let details = self.groups.iter().filter(|group| !group.is_relevant);
+        let subjects = Vec::from_iter(details.map(|group| {
+            (
+                group.to_finding(self.runs).message,
+                finding_subjects::DETAIL,
+            )
+        }));
+        (!subjects.is_empty()).then(|| Document {
+            name: finding_subjects::DOCUMENT.to_owned(),
+            labels: Labels::new(),
+            text: serde_json::Value::from_iter(subjects).to_string(),
         })
     }
 }
 
 impl Group {
+    /// The errors of a run become warnings, because a table or a comparison has a result of its own.
+    fn to_finding(&self, all_runs: usize) -> Finding {
+        let variants = match abbreviate_list(self.variants.clone()).as_str() {
+            names if names.is_empty() || self.runs == all_runs => String::new(),
+            names => format!(" ({names})"),
+        };
+        let (runs, total) = (self.runs, kperf_text::count(all_runs, "run"));
+        let message = figure_ranges::merge(&self.messages)
+            .unwrap_or_else(|| format!("for example, {}", self.first.message));
+        Finding::warning(
+            &self.first.code,
+            format!("in {runs} of {total}{variants}: {message}"),
+        )
+    }
+
     fn includes(&self, finding: &Finding) -> bool {
         // The figures in a warning about the input are locations and settings, not measurements.
         if finding.code == code::INPUT_WARNING {

@@ -1,7 +1,8 @@
 //! The summary that is printed in the terminal at the end of a run.
 //!
-//! It shows the target, the measurements, the findings, the thresholds and the conclusion, in that order. The
-//! [`ResultLine`] follows when the exit code is known. The report has the complete data.
+//! It shows the target, the measurements, the findings, the thresholds and the conclusion, in that order. After an error or
+//! a signal, the conclusion names the cause and precedes the findings. The [`ResultLine`] follows when the exit code is known.
+//! The report has the complete data.
 
 mod breakdown;
 pub(crate) mod check;
@@ -24,6 +25,7 @@ mod users;
 mod workflows;
 
 use kperf_report::Report;
+use run_result::RunResult;
 
 pub use self::{
     breakdown::write_breakdown,
@@ -66,16 +68,22 @@ pub fn render_report(report: &Report, style: Style) -> String {
         experiment::write(report, &table, &mut out);
         return out.into_text();
     }
-    if is_brief_check {
-        check::write_measurements(report, &mut out);
-        findings::write_report_findings(report, &mut out);
-        check::write_thresholds(report, &mut out);
-    } else {
-        write_measurements(report, &mut out);
-        findings::write_report_findings(report, &mut out);
-        thresholds::write(report, &mut out);
+    match is_brief_check {
+        true => check::write_measurements(report, &mut out),
+        false => write_measurements(report, &mut out),
     }
-    findings::write_conclusion(report, &mut out);
+    let starts_with_cause = !report.is_completed() && RunResult::of(report) == RunResult::Error;
+    if starts_with_cause {
+        findings::write_conclusion(report, &mut out);
+    }
+    findings::write_report_findings(report, &mut out);
+    match is_brief_check {
+        true => check::write_thresholds(report, &mut out),
+        false => thresholds::write(report, &mut out),
+    }
+    if !starts_with_cause {
+        findings::write_conclusion(report, &mut out);
+    }
     if let Some(seats) = run_result::describe_free_seats(report) {
         out.item(&seats, Tone::Caution);
         out.end_block();

@@ -388,6 +388,7 @@ impl Reader {
             let message = format!("the runs of one row differ in {names}; --by separates them");
             findings.push(Finding::warning(code::TABLE_SETTINGS, message));
         }
+        let details = self.warnings.details_document();
         findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
         let (mut table, mut answer, mut labels) =
@@ -424,14 +425,16 @@ impl Reader {
             plugins: Vec::new(),
             start,
         };
+        let mut documents = vec![Document {
+            name: DOCUMENT.to_owned(),
+            labels,
+            text: serde_json::to_string(&table)?,
+        }];
+        documents.extend(details);
         Ok(Report {
             answer,
             findings,
-            documents: vec![Document {
-                name: DOCUMENT.to_owned(),
-                labels,
-                text: serde_json::to_string(&table)?,
-            }],
+            documents,
             ..report_builder::build(&metadata, &[], ExtraResults::default())
         })
     }

@@ -13,6 +13,8 @@ pub mod missing_objects;
 pub mod names;
 pub mod network;
 pub mod rates;
+mod relevance;
+mod send_lag;
 mod statuses;
 mod step;
 mod threshold_row;
@@ -30,6 +32,8 @@ pub use self::{
     generator_state::GeneratorState,
     impact::{Impact, LoadImpact},
     invalid_measurement::InvalidMeasurement,
+    relevance::{Relevance, relevant_findings},
+    send_lag::{DELAYS_PER_REQUEST, send_lag_remark},
     statuses::{describe_successes, expected_statuses, failed_before_sending},
     step::Step,
     threshold_row::{ThresholdRow, finding_subjects},

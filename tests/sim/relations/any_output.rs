@@ -1,5 +1,5 @@
-//! Any output: the summary, JUnit, Markdown and HTML have the result, the threshold results and the warnings of the JSON
-//! report. An output may omit warnings if it says how many.
+//! Any output: the summary, JUnit, Markdown and HTML have the result, the threshold results and those warnings of the
+//! JSON report that bear on the result. An output may omit warnings if it says how many.
 
 use std::{fs, time::Duration};
 
@@ -93,8 +93,7 @@ fn check_warnings(name: &str, reading: &Reading, report: &Report, violations: &m
         let rest = plugins.find_map(|plugin| message.strip_prefix(&plugin.name));
         shows(reading, rest.unwrap_or(message))
     };
-    let findings = report.findings.iter();
-    let missing: Vec<_> = findings
+    let missing: Vec<_> = run_result::relevant_findings(report)
         .filter(|finding| finding.severity() != Some(Severity::Info))
         .filter(|finding| !is_shown(&finding.message))
         .map(|finding| &finding.code)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Histogram, LoadGeneratorStatus, Metric, Phase, Report, Severity};
-use run_result::{GeneratorState, rates::measured};
+use run_result::{DELAYS_PER_REQUEST, GeneratorState, rates::measured};
 
 use super::{Estimate, Uncertainty, credential_waits::CredentialWaits};
 use crate::{
@@ -21,8 +21,6 @@ use crate::{
 pub(crate) const MIN_LAG: Duration = Duration::from_millis(20);
 /// A load generator whose median lag exceeds this fraction of a phase has not kept up with the rate.
 const MAX_MEDIAN_LAG_RATIO: f64 = 0.05;
-/// A load generator that sends late also reads responses late.
-const DELAYS_PER_REQUEST: f64 = 2.0;
 /// Only a delay of this fraction of the longest wait makes requests time out.
 const MIN_TIMEOUT_RATIO: f64 = 0.5;
 

@@ -9,7 +9,7 @@ use super::{
     loads, number_format, server_metrics, thresholds,
 };
 use crate::{
-    names::{code, metric},
+    names::metric,
     threshold::{API_SLOS_PRESET, ThresholdSpec},
 };
 
@@ -106,15 +106,8 @@ pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
         .metric(metric::ROUND_TRIP)
         .map(number_format::seconds);
     fields.extend(round_trip.map(|time| Field::new("Round trip", time)));
-    if run_result::has_finding(report, code::SERVER_METRICS_FORBIDDEN) {
-        fields.push(Field::new(
-            "API server",
-            "no breakdown without permission to get /metrics (see -v)",
-        ));
-    }
     fields.extend(server_metrics::fields(report, out));
-    // That warning has the same content.
-    if !run_result::has_finding(report, code::SELF_CHECK_SEND_LAG) && report.overall.succeeded > 0 {
+    if report.overall.succeeded > 0 {
         fields.extend(loads::generator_fields(report, false));
     }
     out.fields(&fields);

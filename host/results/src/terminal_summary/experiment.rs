@@ -11,6 +11,7 @@ use run_result::{
 };
 
 use super::{
+    findings::listed_findings,
     layout::{COLUMN_GAP, GridColumn, Layout, Tone, WIDTH},
     number_format,
     sanitise_and_wrap::break_words,
@@ -51,7 +52,7 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     }
     out.paragraph(&fit(&table.legend().join(" ")), Tone::Faint);
     out.end_block();
-    let mut findings = report.findings.clone();
+    let mut findings = Vec::from_iter(listed_findings(report, out).into_iter().cloned());
     for finding in &mut findings {
         finding.message = fit(&finding.message);
     }

@@ -2,7 +2,7 @@
 
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, Report, Severity};
-use run_result::{RunResult, ThresholdRow, has_finding};
+use run_result::{RunResult, ThresholdRow, relevant_findings};
 
 use super::layout::{Field, Layout, Tone};
 use crate::{names::code, overall_result};
@@ -21,17 +21,17 @@ const MAX_WARNINGS: usize = 10;
 const MAX_NOTES: usize = 5;
 
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
-    // The finding about dropped requests has the same explanation as the note about busy clients.
-    let hides_busy_clients = !out.is_verbose() && has_finding(report, code::SELF_CHECK_DROPPED);
-    // Most users of a check are tenants, who cannot grant themselves this permission.
-    let hides_forbidden_metrics = !out.is_verbose() && run_result::is_check(report);
-    let findings = report.findings.iter().filter(|finding| {
-        let is_hidden_note = (hides_busy_clients && finding.code == code::SELF_CHECK_CLIENTS_BUSY
-            || hides_forbidden_metrics && finding.code == code::SERVER_METRICS_FORBIDDEN)
-            && finding.severity() == Some(Severity::Info);
-        !is_hidden_note && !is_shown_elsewhere(finding, report)
-    });
+    let mut findings = listed_findings(report, out);
+    findings.retain(|finding| !is_shown_elsewhere(finding, report));
     write_findings(findings, RunResult::of(report), out);
+}
+
+/// Returns the findings that bear on the result, or all findings for a verbose summary.
+pub(super) fn listed_findings<'a>(report: &'a Report, out: &Layout) -> Vec<&'a Finding> {
+    match out.is_verbose() {
+        true => report.findings.iter().collect(),
+        false => relevant_findings(report).collect(),
+    }
 }
 
 pub(super) fn write_conclusion(report: &Report, out: &mut Layout) {

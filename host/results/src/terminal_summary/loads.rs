@@ -345,8 +345,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
         return Vec::new();
     }
     let metric = |name| Some(number_format::seconds(single_load(report)?.metric(name)?));
-    let lag = metric(metric::SEND_LAG_P99)
-        .map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
+    let lag = run_result::send_lag_remark(report, number_format::seconds);
     let is_delivered = GeneratorEffect::of(report).is_some_and(|effect| effect.is_load_delivered());
     let (text, tone) = match status {
         Some(GeneratorState::Ok) => (format!("ok{lag}"), Tone::Plain),
@@ -360,7 +359,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
         ),
         Some(GeneratorState::Failed) => ("a generator plugin failed".to_owned(), Tone::Bad),
         Some(GeneratorState::Saturated) if is_delivered => (
-            format!("saturated{lag}: the load was delivered, but latencies may include the lag"),
+            format!("saturated{lag}, but the load was delivered"),
             Tone::Caution,
         ),
         Some(GeneratorState::Saturated) => (

@@ -5,10 +5,15 @@ use std::collections::HashMap;
 use kperf_report as report;
 
 use super::{
+    findings::listed_findings,
     layout::{Field, Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
-use crate::{compare::own_traffic::is_own_request_type, lower_bound::BOUND_LABEL, names::metric};
+use crate::{
+    compare::own_traffic::is_own_request_type,
+    lower_bound::BOUND_LABEL,
+    names::{code, metric},
+};
 
 /// Maximum number of lines about instances, priority levels, webhooks or watches.
 const MAX_LINES: usize = 3;
@@ -197,7 +202,7 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
         true => Vec::new(),
         false => instances(&metrics, out.is_verbose()),
     };
-    let mut fields = Vec::new();
+    let mut fields = Vec::from_iter(forbidden_field(report, out));
     for (name, lines, tone) in [
         ("Replicas", Vec::from_iter(replicas), Tone::Plain),
         ("API server", instances, Tone::Plain),
@@ -213,6 +218,15 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
         }
     }
     fields
+}
+
+/// Stands for the finding about a forbidden scrape, unless the summary lists that finding.
+fn forbidden_field(report: &report::Report, out: &Layout) -> Option<Field> {
+    let is_forbidden = |finding: &report::Finding| finding.code == code::SERVER_METRICS_FORBIDDEN;
+    let is_listed = || listed_findings(report, out).into_iter().any(is_forbidden);
+    let text = "no metrics: needs the permission to get /metrics (see -v)";
+    (report.findings.iter().any(is_forbidden) && !is_listed())
+        .then(|| Field::new("API server", text))
 }
 
 /// Describes where the load went, if there are several API servers.

@@ -192,8 +192,7 @@ impl Host {
     /// Follows the end of the plugin, when the period cannot be opened again.
     pub(super) fn report_unmeasured_work(&self) {
         if self.period.is_monitored() && self.work.has_unmeasured_work.load(Relaxed) {
-            let message = "the server and component metrics of the whole run include the warm-ups, deletions and node pools \
-                           within its measured period";
+            let message = "the scraped metrics of the whole run also cover unmeasured work, such as a warm-up or a deletion";
             self.recorder.add_finding_once(
                 Severity::Info,
                 code::SERVER_WINDOW_BEGINS_EARLY,

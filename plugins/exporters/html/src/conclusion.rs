@@ -7,7 +7,7 @@ use run_result::{GeneratorState, ThresholdRow};
 
 use crate::{
     status::{self, Status},
-    units::format_against_threshold,
+    units::{format_against_threshold, format_seconds},
     warnings::{self, Warning},
 };
 
@@ -43,11 +43,13 @@ pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
 
 /// Returns the notes below the result of a load or a benchmark, which describe how reliable its figures are.
 pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
+    let lag = run_result::send_lag_remark(report, format_seconds);
+    let ok = format!("Load generator: ok{lag}.");
+    let degraded =
+        format!("Load generator: degraded{lag}. It may have distorted the measurements.");
     let generator = match GeneratorState::of(report) {
-        Some(GeneratorState::Ok) if !report.phases.is_empty() => Some("Load generator: ok."),
-        Some(GeneratorState::Degraded) => {
-            Some("Load generator: degraded. It may have distorted the measurements.")
-        }
+        Some(GeneratorState::Ok) if !report.phases.is_empty() => Some(ok.as_str()),
+        Some(GeneratorState::Degraded) => Some(degraded.as_str()),
         Some(GeneratorState::ServerBehind) => Some(
             "Latency is underestimated: some requests were never sent because all clients were busy.",
         ),

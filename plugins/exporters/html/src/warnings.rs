@@ -1,7 +1,7 @@
 //! Finds the problems of a run that deserve a warning: errors, stalls, a busy server, and the report's findings.
 
 use kperf_sdk::report::{Report, Severity};
-use run_result::{ThresholdRow, named, names::metric};
+use run_result::{ThresholdRow, named, names::metric, relevant_findings};
 
 use crate::{
     stalls,
@@ -48,7 +48,7 @@ pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
         );
         warnings.push(Warning::new(Status::Warning, text));
     }
-    let findings = report.findings.iter().filter(|finding| {
+    let findings = relevant_findings(report).filter(|finding| {
         let is_shown_elsewhere =
             finding.message == report.answer.message || ThresholdRow::covers(finding, report);
         finding.severity() != Some(Severity::Info) && !is_shown_elsewhere

@@ -309,8 +309,7 @@ fn result_and_warnings(report: &report::Report) -> Vec<String> {
         (label, "") => label.to_owned(),
         (label, message) => format!("{label}: {message}"),
     };
-    let findings = report.findings.iter();
-    let warnings = findings
+    let warnings = run_result::relevant_findings(report)
         .filter(|finding| finding.severity() != Some(Severity::Info))
         .map(|finding| format!("{}: {}", finding.severity, format_error(finding)));
     std::iter::once(result).chain(warnings).collect()

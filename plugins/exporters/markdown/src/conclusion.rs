@@ -47,7 +47,7 @@ pub(crate) fn write_result(
         ),
         ("Target", target),
         ("Requests", requests(report)),
-        ("Load generator", load_generator(report).to_owned()),
+        ("Load generator", load_generator(report)),
     ]
     .iter()
     .filter(|(_, text)| !text.is_empty())
@@ -102,19 +102,22 @@ fn requests(report: &Report) -> String {
     text
 }
 
-fn load_generator(report: &Report) -> &'static str {
+fn load_generator(report: &Report) -> String {
+    let lag = run_result::send_lag_remark(report, |seconds| inline::value(seconds, "seconds"));
     match GeneratorState::of(report) {
-        _ if report.phases.is_empty() => "",
-        Some(GeneratorState::Ok) => "ok",
-        Some(GeneratorState::Degraded) => "degraded; it may have distorted the measurements",
+        _ if report.phases.is_empty() => String::new(),
+        Some(GeneratorState::Ok) => format!("ok{lag}"),
+        Some(GeneratorState::Degraded) => {
+            format!("degraded{lag}; it may have distorted the measurements")
+        }
         Some(GeneratorState::ServerBehind) => {
-            "latency is underestimated, because requests were never sent"
+            "latency is underestimated, because requests were never sent".to_owned()
         }
-        Some(GeneratorState::Failed) => "a generator plugin failed",
+        Some(GeneratorState::Failed) => "a generator plugin failed".to_owned(),
         Some(GeneratorState::Saturated) => {
-            "saturated; the metrics describe it as well as the server"
+            "saturated; the metrics describe it as well as the server".to_owned()
         }
-        _ => "",
+        None => String::new(),
     }
 }
 
@@ -165,7 +168,7 @@ pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
                 && finding.message != report.answer.message
                 && !ThresholdRow::covers(finding, report)
         };
-        let findings = report.findings.iter().filter(is_listed);
+        let findings = run_result::relevant_findings(report).filter(is_listed);
         items.extend(
             findings.map(|finding| format!("**{label}:** {}", inline::message(&finding.message))),
         );

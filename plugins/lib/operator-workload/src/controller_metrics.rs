@@ -4,11 +4,12 @@
 
 use std::{cell::RefCell, collections::BTreeSet};
 
+use kperf_formats::finding_subjects::DETAIL;
 use kperf_sdk::benchmark::{
     prelude::*,
     servers::{Measure, Observer},
 };
-use workload::label;
+use workload::{finding_subjects, label};
 
 use crate::{
     file::{Metrics, parse_duration},
@@ -41,6 +42,8 @@ pub(crate) struct Controller {
     /// Without the query, which may contain a credential.
     pub(crate) address: String,
     interval_ns: u64,
+    /// True if the user has named further metrics.
+    has_selectors: bool,
     /// Every step of a search may have the same warnings.
     reported_warnings: RefCell<BTreeSet<String>>,
 }
@@ -61,6 +64,7 @@ impl Controller {
             observer,
             address: address.unwrap_or("its pods").to_owned(),
             interval_ns,
+            has_selectors: metrics.selectors.is_some(),
             reported_warnings: RefCell::default(),
         })
     }
@@ -110,12 +114,19 @@ impl Controller {
         } else {
             Self::report(measures, objects, lacks_samples, labels);
         }
+        // A missing metric always causes a warning, so a single warning is about that metric.
+        let is_detail = observed.warnings.len() == 1
+            && !self.has_selectors
+            && lacks_only_optional_metrics(measures);
         for measure in measures {
             measure.labels.extend_from_slice(labels);
             run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
         }
         for warning in &observed.warnings {
             if self.reported_warnings.borrow_mut().insert(warning.clone()) {
+                if is_detail {
+                    finding_subjects::set_next(DETAIL);
+                }
                 findings::warning(code::CONTROLLER_METRICS, warning);
             }
         }
@@ -184,6 +195,21 @@ fn observe_entry(metrics: &Metrics) -> Value {
             .collect();
     }
     entry
+}
+
+/// Few controllers expose all [`SOURCES`]. If an endpoint has no metric of a controller, its address or the name of the
+/// controller is probably wrong.
+fn lacks_only_optional_metrics(measures: &[Measure]) -> bool {
+    let is_exposed = |name| {
+        measures
+            .iter()
+            .any(|measure| label_value(measure, "metric") == Some(name))
+    };
+    let has_controller = SOURCES
+        .iter()
+        .any(|&(name, label)| label.is_some() && is_exposed(name));
+    let has_usage = highest(measures, "component_cpu_time", None).is_some();
+    has_controller && has_usage && !SOURCES.iter().all(|&(name, _)| is_exposed(name))
 }
 
 fn highest<'a>(

@@ -151,6 +151,10 @@ fn example_measures_the_planted_delay_and_metrics() {
     assert_eq!(metric(&report, "controller_queue_retries", &[]), None);
     let warning = finding(&report, "controller-metrics").unwrap();
     assert!(warning.contains("workqueue_retries_total"), "{warning}");
+    assert!(
+        !output.stdout.contains("workqueue_retries_total"),
+        "{output:?}"
+    );
     for operation in ["create", "update", "delete"] {
         let throughput = metric(&report, "reconcile_throughput", &[("operation", operation)]);
         let max = COUNT as f64 / planted::DELAY.as_secs_f64();
@@ -200,6 +204,24 @@ fn pointer_to_a_condition_uses_its_observed_generation() {
     testbed.file["ready"] =
         json!({"field": "/status/conditions/[type=Ready]/status", "equals": "True"});
     assert_all_delayed(&testbed.run("run", &[], 0).1, COUNT);
+}
+
+#[test]
+fn summary_warns_about_a_missing_metric_that_the_user_needs() {
+    let threshold = "--threshold=controller_queue_retries < 1";
+    for (selectors, flags, code) in [
+        (json!(["misspelt_total"]), &[][..], 0),
+        (json!(null), &[threshold], 3),
+    ] {
+        let mut testbed = Testbed::new();
+        let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+        testbed.file["metrics"] = json!({"url": controller.metrics_url(), "metrics": selectors});
+        let (output, _) = testbed.run("run", flags, code);
+        assert!(
+            output.stdout.contains("workqueue_retries_total"),
+            "{output:?}"
+        );
+    }
 }
 
 #[test]

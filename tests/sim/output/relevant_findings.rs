@@ -1,0 +1,176 @@
+//! Outputs for humans list only the findings that bear on the result. `-v` and the JSON report have all findings.
+
+use std::fs;
+
+use kperf_tests::{Kperf, kperf, repo_root};
+use serde_json::{Value, json};
+
+const SEND_LAG: &str = "self-check/send-lag";
+
+/// Returns a load without thresholds, whose p99 latency is 998 ms. Its findings have the message `planted finding`.
+fn load(findings: &[(&str, &str)]) -> Value {
+    let path = repo_root().join("tests/data/summary/load.json");
+    let mut report: Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+    let findings = findings.iter().map(|(severity, code)| json!({"severity": severity, "code": code, "message": "planted finding"}));
+    report["findings"] = findings.collect();
+    report["thresholds"] = json!([]);
+    report["answer"] = json!({"outcome": "measured", "message": ""});
+    report
+}
+
+fn with_lag(mut report: Value, verdict: &str, seconds: f64) -> Value {
+    let metrics = report["phases"][0]["metrics"].as_array_mut().unwrap();
+    for metric in metrics {
+        if metric["name"] == "send_lag_p99" || metric["name"] == "send_lag_max" {
+            metric["value"] = json!(seconds);
+        }
+    }
+    report["verdict"] = json!(verdict);
+    report
+}
+
+fn threshold(expression: &str, measured: Option<f64>, reason: &str) -> Value {
+    json!({"expression": expression, "measured": measured, "limit": 0.99, "unit": "seconds", "passed": false, "reason": reason})
+}
+
+/// Asserts how often each output lists the planted findings, and returns the summary on one line.
+#[track_caller]
+fn assert_listed(kperf: &Kperf, inputs: &[&str], expected: usize) -> String {
+    let files = ["out.md", "out.html", "out.xml"];
+    let mut arguments = [&["report"], inputs].concat();
+    arguments.extend(files.iter().flat_map(|file| ["-o", file]));
+    let summary = kperf.run(&arguments).stdout;
+    let summary = Vec::from_iter(summary.split_whitespace()).join(" ");
+    let exported = files.map(|file| fs::read_to_string(kperf.path(file)).unwrap());
+    for text in exported.iter().chain([&summary]) {
+        assert_eq!(text.matches("planted finding").count(), expected, "{text}");
+    }
+    let verbose = kperf.run(&[&["report", "-v"], inputs].concat()).stdout;
+    assert!(verbose.contains("planted"), "{verbose}");
+    summary
+}
+
+#[track_caller]
+fn summarise(report: &Value, listed: usize) -> String {
+    let kperf = kperf!();
+    kperf.write("stored.json", &report.to_string());
+    assert_listed(&kperf, &["stored.json"], listed)
+}
+
+#[test]
+fn status_line_has_a_send_lag_that_decides_nothing() {
+    for (seconds, expected) in [
+        (
+            0.0025,
+            "Load generator ok (send lag p99 2.50 ms may explain 1% of the p99 latency)",
+        ),
+        (
+            0.2,
+            "Load generator degraded (send lag p99 200 ms may explain 41% of the p99 latency)",
+        ),
+    ] {
+        let summary = summarise(
+            &with_lag(load(&[("warning", SEND_LAG)]), "suspect", seconds),
+            0,
+        );
+        assert!(summary.contains(expected), "{summary}");
+    }
+}
+
+#[test]
+fn other_warnings_keep_the_load_generator_degraded() {
+    for code in ["self-check/shard-cpu", "runner-group/start-skew"] {
+        let report = load(&[("warning", SEND_LAG), ("warning", code)]);
+        let summary = summarise(&with_lag(report, "suspect", 0.0025), 1);
+        assert!(summary.contains("Load generator degraded"), "{summary}");
+    }
+}
+
+#[test]
+fn send_lag_that_matters_is_one_warning() {
+    let saturated = with_lag(
+        load(&[
+            ("warning", SEND_LAG),
+            ("error", SEND_LAG),
+            ("error", SEND_LAG),
+        ]),
+        "invalid",
+        0.6,
+    );
+    let mut undecided = with_lag(load(&[("warning", SEND_LAG); 2]), "suspect", 0.015);
+    undecided["thresholds"] = json!([threshold(
+        "response p99 < 990ms",
+        Some(0.998),
+        run_result::GENERATOR_SATURATED
+    )]);
+    undecided["answer"] = json!({"outcome": "no-answer", "message": ""});
+    for report in [saturated, undecided] {
+        let summary = summarise(&report, 1);
+        assert!(!summary.contains("send lag p99"), "{summary}");
+        assert!(!summary.contains("Load generator ok"), "{summary}");
+    }
+}
+
+#[test]
+fn table_lists_send_lag_only_if_a_run_does() {
+    for (severity, verdict, listed) in [("warning", "suspect", 0), ("error", "invalid", 1)] {
+        let kperf = kperf!();
+        for version in ["a", "b"] {
+            let mut report = with_lag(load(&[(severity, SEND_LAG)]), verdict, 0.025);
+            report["run_id"] = json!(version);
+            report["labels"] = json!({"version": version});
+            kperf.write(&format!("runs/{version}.json"), &report.to_string());
+        }
+        assert_listed(
+            &kperf,
+            &["runs", "--by=version", "-o", "table.json"],
+            listed,
+        );
+        assert!(
+            kperf_tests::report_assertions::finding(&kperf.json("table.json"), SEND_LAG).is_some()
+        );
+    }
+}
+
+#[test]
+fn early_end_shows_its_cause_first_and_omits_its_consequences() {
+    let mut report = load(&[
+        ("warning", "threshold/inconclusive"),
+        ("warning", "target/failures"),
+    ]);
+    report["thresholds"] = json!([threshold("pod_startup p99 < 990ms", None, "")]);
+    report["answer"] = json!({"outcome": "no-answer", "message": ""});
+    summarise(&report, 2);
+    for ended in ["failed", "interrupted"] {
+        report["ended"] = json!(ended);
+        report["answer"] = json!({"outcome": ended, "message": "the cause"});
+        let summary = summarise(&report, 1);
+        assert!(
+            summary.find("the cause").unwrap() < summary.find("Warnings").unwrap(),
+            "{summary}"
+        );
+    }
+}
+
+#[test]
+fn notes_about_server_metrics_need_a_threshold_on_them() {
+    let kperf = kperf!();
+    for code in ["server/metrics-forbidden", "server/window-begins-early"] {
+        for (expression, is_listed) in [
+            ("response p99 < 990ms", false),
+            ("server_cores_used < 0.99", true),
+        ] {
+            let mut report = load(&[("info", code)]);
+            report["thresholds"] = json!([threshold(expression, Some(1.0), "")]);
+            report["answer"] = json!({"outcome": "missed", "message": ""});
+            kperf.write("stored.json", &report.to_string());
+            let summary = kperf.run(&["report", "stored.json"]).stdout;
+            assert_eq!(summary.contains("planted finding"), is_listed, "{summary}");
+            assert_eq!(
+                summary.contains("needs the permission to get /metrics (see -v)\n"),
+                code == "server/metrics-forbidden" && !is_listed,
+                "{summary}"
+            );
+        }
+    }
+}
