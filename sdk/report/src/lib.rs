@@ -89,7 +89,7 @@ pub struct Series {
     pub labels: Labels,
     /// Number of requests sent. A request that is retried counts once.
     pub sent: u64,
-    /// Number of successful requests: the status was 2xx, and the whole body was received.
+    /// Number of successful requests: the status was 2xx or expected, and the whole body was received.
     pub succeeded: u64,
     /// Number of failed requests. `errors` breaks them down by class.
     pub failed: u64,

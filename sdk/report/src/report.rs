@@ -40,8 +40,8 @@ pub struct Report {
     /// Result of the load generator's self-check: `certified` (ok), `suspect` (degraded) or `invalid` (saturated). The
     /// reasons are in `findings`.
     pub verdict: String,
-    /// Overall result of the run, which determines the exit code and which exporters display. Absent in reports from
-    /// the first release.
+    /// Overall result of the run, which determines the exit code and which exporters display. Optional: a stored
+    /// report can lack it.
     #[serde(default, skip_serializing_if = "Answer::is_empty")]
     pub answer: Answer,
     /// Messages for the user, such as the reasons for `verdict`, plugin errors and warnings.

@@ -23,8 +23,7 @@ struct Config {
     /// Include the full histograms of aggregates: the run's `overall` and `series`, and each phase's `overall`.
     /// Omitting them halves the size of the document, and `kperf-host merge` can still read it.
     derived_histograms: bool,
-    /// Has no effect, because the intervals of a long run are merged. Before the first release, this option limited
-    /// their size.
+    /// Has no effect, because the intervals of a long run are merged.
     max_interval_bytes: Option<u64>,
 }
 
