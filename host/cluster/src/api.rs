@@ -37,7 +37,7 @@ use serde_json::Value;
 pub use default_retry::{retry_transient, transient_status};
 pub use delete_options::{DeleteOptions, Propagation};
 pub(crate) use discovery::root;
-pub use discovery::{Resource, group_version};
+pub use discovery::{Resource, group_version, is_extension_group};
 pub use error::{ApiFailure, Code, retry_after};
 pub use exec::Command;
 pub use format_object_count::count_objects;
@@ -79,18 +79,6 @@ impl Cluster {
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         self.transport.timeout = timeout;
         self
-    }
-
-    /// Records whether the server is the simulator, for the error about a kind that it does not serve. Call this before
-    /// the first request.
-    #[must_use]
-    pub fn with_simulator(mut self, is_simulator: bool) -> Self {
-        self.discovery = Arc::new(Discovery::new(is_simulator));
-        self
-    }
-
-    pub fn targets_simulator(&self) -> bool {
-        self.discovery.targets_simulator
     }
 
     /// Returns a kube client that shares the same connections, for watches.

@@ -32,11 +32,9 @@ mod start_time;
 #[cfg(test)]
 mod tests;
 
+pub use crate::api::is_extension_group;
 pub use connection_times::connection_times;
-pub use counters::{
-    Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey,
-    is_extension_group,
-};
+pub use counters::{Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey};
 pub use delta::{InstanceDelta, ScrapeDelta};
 pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};

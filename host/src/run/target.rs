@@ -86,9 +86,7 @@ impl RunTarget {
     /// Creates an API client, whose calls must run on `runtime`. No connection is opened yet.
     pub fn cluster(&self, runtime: &BlockingRuntime) -> anyhow::Result<Cluster> {
         let _guard = runtime.enter();
-        Cluster::new(&self.server)
-            .map(|cluster| cluster.with_simulator(self.is_simulator))
-            .map_err(|error| anyhow!("{}: {error}", self.description))
+        Cluster::new(&self.server).map_err(|error| anyhow!("{}: {error}", self.description))
     }
 
     /// Runs `work`, whose requests prepare a run and must not use up the simulator's scripted responses.

@@ -60,7 +60,7 @@ fn dry_run_names_each_request() {
 }
 
 #[test]
-fn simulator_is_blamed_for_its_missing_kinds() {
+fn missing_built_in_kind_points_to_the_simulator() {
     let kperf = kperf!();
     let _ = kperf.run(&["new", "webhook"]).assert_exit_code(0);
     kperf.write(
@@ -73,10 +73,19 @@ fn simulator_is_blamed_for_its_missing_kinds() {
         for file in ["webhook.yaml", "list.yaml"] {
             let output = kperf.run(&[&["run", file], target].concat());
             let text = output.assert_exit_code(2).text();
-            assert!(text.contains("the simulator does not serve"), "{text}");
-            assert!(!text.contains("too old"), "{text}");
+            assert!(text.contains("the simulator lacks"), "{text}");
         }
     }
+    let list = fs::read_to_string(kperf.path("list.yaml")).unwrap();
+    kperf.write(
+        "list.yaml",
+        &list
+            .replace("apiregistration.k8s.io", "example.com")
+            .replace("APIService", "Widget"),
+    );
+    let text = kperf.run(&["run", "list.yaml", "--sim"]).text();
+    assert!(text.contains("does not serve example.com/v1"), "{text}");
+    assert!(!text.contains("the simulator lacks"), "{text}");
 }
 
 #[test]

@@ -101,17 +101,9 @@ type ResourceCache = HashMap<String, HashMap<String, Arc<Resource>>>;
 #[derive(Debug, Default)]
 pub(crate) struct Discovery {
     cache: RwLock<ResourceCache>,
-    pub(super) targets_simulator: bool,
 }
 
 impl Discovery {
-    pub(crate) fn new(targets_simulator: bool) -> Self {
-        Self {
-            cache: RwLock::default(),
-            targets_simulator,
-        }
-    }
-
     /// Resolves a kind to its resource. Unknown kinds are queried again on every call, because CRDs can be added and
     /// removed.
     pub(crate) async fn resolve_kind(
@@ -190,14 +182,16 @@ impl Discovery {
             .find(|served| served.eq_ignore_ascii_case(kind))
         {
             format!("did you mean {spelling}?")
-        } else if served_kinds.is_empty() && self.targets_simulator {
-            format!(
-                "the simulator does not serve {api_version}; it lacks webhook configurations, admission policies, APIServices, \
-                 FlowSchemas and other built-in kinds; use a real cluster, or for a custom resource, install its CustomResourceDefinition"
-            )
         } else if served_kinds.is_empty() {
+            let group = api_version.split_once('/').map_or("", |(group, _)| group);
+            let note = match is_extension_group(group) {
+                true => "",
+                false => {
+                    "; the simulator lacks some built-in kinds, such as webhook configurations (see `kperf-host sim --help`)"
+                }
+            };
             format!(
-                "the server does not serve {api_version}; it may be too old, or the CustomResourceDefinition is not installed"
+                "the server does not serve {api_version}; it may be too old, or the CustomResourceDefinition is not installed{note}"
             )
         } else {
             format!("{api_version} serves {}", join_suggestions(&served_kinds))
@@ -206,6 +200,21 @@ impl Discovery {
             Code::NoSuchKind,
             format!("unknown kind {kind:?} in {api_version:?}: {hint}"),
         )
+    }
+}
+
+/// The API groups under `k8s.io` that kube-apiserver serves itself. Others, such as `gateway.networking`, are extensions.
+const BUILT_IN_GROUPS: &str = "admissionregistration apiextensions apiregistration authentication authorization \
+    certificates coordination discovery events flowcontrol.apiserver internal.apiserver networking node \
+    rbac.authorization resource scheduling storage storagemigration";
+
+/// Returns true for an API group of custom resources or of an aggregated API.
+pub fn is_extension_group(group: &str) -> bool {
+    match group.strip_suffix(".k8s.io") {
+        Some(prefix) => BUILT_IN_GROUPS
+            .split(' ')
+            .all(|built_in| built_in != prefix),
+        None => group.contains('.'),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{histogram::Buckets, kernel_cpu_stats::CpuTimes};
+use super::{histogram::Buckets, is_extension_group, kernel_cpu_stats::CpuTimes};
 
 #[derive(
     Clone,
@@ -24,21 +24,6 @@ pub struct RequestKey {
     /// Plural; empty for requests such as `/metrics`.
     pub resource: String,
     pub subresource: String,
-}
-
-/// The API groups under `k8s.io` that kube-apiserver serves itself. Others, such as `gateway.networking`, are extensions.
-const BUILT_IN_GROUPS: &str = "admissionregistration apiextensions apiregistration authentication authorization \
-    certificates coordination discovery events flowcontrol.apiserver internal.apiserver networking node \
-    rbac.authorization resource scheduling storage storagemigration";
-
-/// Returns true for an API group of custom resources or of an aggregated API.
-pub fn is_extension_group(group: &str) -> bool {
-    match group.strip_suffix(".k8s.io") {
-        Some(prefix) => BUILT_IN_GROUPS
-            .split(' ')
-            .all(|built_in| built_in != prefix),
-        None => group.contains('.'),
-    }
 }
 
 impl RequestKey {

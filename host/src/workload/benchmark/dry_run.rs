@@ -341,7 +341,7 @@ impl Targets {
 fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget, setup: &Setup) {
     kind_discovery::connect(
         specs,
-        target.into(),
+        &target.server,
         setup.defined_kinds(),
         UnknownKind::Guess,
     )

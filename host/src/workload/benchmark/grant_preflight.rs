@@ -131,7 +131,7 @@ impl Host {
         let access = access.with_run_namespace(profile.created_namespace());
         if self.benchmark.is_dry_run() && !self.benchmark.is_builtin {
             // A failure recurs when the preview samples the load, and is reported then.
-            kind_discovery::connect(phases, self.discovery_server(), &[], UnknownKind::Guess).ok();
+            kind_discovery::connect(phases, &self.target, &[], UnknownKind::Guess).ok();
         }
         check_declared_grants(phases, &access, |entry| self.sample_grants(entry, &access))
             .map_err(|error| failure("denied", format!("load `{load}`: {error}")))

@@ -40,7 +40,6 @@ use crate::{
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{Observation, Period, Run, cleanup::CleanupOptions, setup::Setup},
-    workload::load::kind_discovery,
 };
 
 pub(super) struct Host {
@@ -83,13 +82,6 @@ pub(super) struct Host {
 impl UnsupportedCalls for Host {}
 
 impl Host {
-    pub(super) fn discovery_server(&self) -> kind_discovery::Server {
-        kind_discovery::Server {
-            target: self.target.clone(),
-            is_simulator: self.session.cluster().targets_simulator(),
-        }
-    }
-
     pub(super) fn new(
         run: &Run,
         benchmark: Benchmark,

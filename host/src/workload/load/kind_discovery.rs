@@ -21,7 +21,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::target::{self, RunTarget, TargetChoice},
+    run::target::{self, TargetChoice},
     terminal::warn,
     workload::load::{
         generator_request_source::WeightedGenerator, phases::PreparedPhase, prepare_phases,
@@ -48,26 +48,10 @@ pub enum UnknownKind {
     Guess,
 }
 
-/// The server whose resources a [`KindCache`] holds.
-#[derive(Clone, Debug)]
-pub struct Server {
-    pub target: Target,
-    pub is_simulator: bool,
-}
-
-impl From<&RunTarget> for Server {
-    fn from(target: &RunTarget) -> Self {
-        Self {
-            target: target.server.clone(),
-            is_simulator: target.is_simulator,
-        }
-    }
-}
-
 /// The resources of the kinds that the generators of one load use.
 #[derive(Debug, Default)]
 pub struct KindCache {
-    server: OnceLock<(Server, UnknownKind)>,
+    server: OnceLock<(Target, UnknownKind)>,
     /// The error describes a kind that the server does not serve.
     resources: Mutex<BTreeMap<Kind, Result<ApiResource, String>>>,
 }
@@ -87,9 +71,7 @@ impl KindCache {
         }
         let query_all = || {
             BlockingRuntime::new()?.block_on(async {
-                let cluster = Cluster::new(&server.target)?
-                    .with_simulator(server.is_simulator)
-                    .with_timeout(REQUEST_TIMEOUT);
+                let cluster = Cluster::new(server)?.with_timeout(REQUEST_TIMEOUT);
                 let deadline = Instant::now() + NEW_KIND_TIMEOUT;
                 let mut found = Vec::new();
                 for kind in missing {
@@ -212,14 +194,14 @@ fn entries(phases: &[PreparedPhase]) -> impl Iterator<Item = &WeightedGenerator>
 /// Fails if the server is unreachable, or if a generator rejects its configuration now that the resources are known.
 pub fn connect(
     phases: &[PreparedPhase],
-    server: Server,
+    server: &Target,
     defined: &[Resource],
     unknown: UnknownKind,
 ) -> Result<(), ExitError> {
     let Some(cache) = entries(phases).next().map(|entry| &entry.discovery.cache) else {
         return Ok(());
     };
-    cache.server.get_or_init(|| (server, unknown));
+    cache.server.get_or_init(|| (server.clone(), unknown));
     cache
         .resources
         .lock()
@@ -242,5 +224,5 @@ pub fn check(
         return Ok(());
     }
     let target = target::resolve(choice)?;
-    connect(phases, Server::from(&target), defined, UnknownKind::Reject)
+    connect(phases, &target.server, defined, UnknownKind::Reject)
 }

@@ -116,7 +116,7 @@ impl Preflight for Load<'_> {
 
     fn check(&mut self, job: &mut Job, target: &RunTarget) -> Result<(), ExitError> {
         let defined = job.setup.defined_kinds();
-        kind_discovery::connect(&self.phases, target.into(), defined, UnknownKind::Reject)?;
+        kind_discovery::connect(&self.phases, &target.server, defined, UnknownKind::Reject)?;
         if !self.is_standalone() {
             return Ok(());
         }

@@ -103,7 +103,7 @@ pub fn writes(phases: &[PreparedPhase], runners: u32) -> Intents {
 /// Resolves the kinds of the load, and checks the grants that depend on them.
 fn check_kinds(job: &Job, phases: &[PreparedPhase], cluster: &RunTarget) -> Result<(), ExitError> {
     let defined = job.setup.defined_kinds();
-    let checked = kind_discovery::connect(phases, cluster.into(), defined, UnknownKind::Reject)
+    let checked = kind_discovery::connect(phases, &cluster.server, defined, UnknownKind::Reject)
         .and_then(|()| required_grants::check_grants(phases, &job.access));
     match (checked, &job.target) {
         // The result of a dry run must not depend on a context that the user did not select explicitly.

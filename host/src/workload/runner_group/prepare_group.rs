@@ -8,7 +8,7 @@ use kperf_cluster::{
     RunId,
     access::{authorization_gate::Access, grant::Grant},
 };
-use kperf_engine::config::EngineConfig;
+use kperf_engine::config::{EngineConfig, Target};
 use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, GroupSpec, Plan};
 
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
@@ -85,7 +85,7 @@ pub enum KindSource {
     /// The target that the user's flags select.
     Flags(TargetChoice),
     /// The server of a benchmark, which may just have created a CustomResourceDefinition.
-    Benchmark(kind_discovery::Server),
+    Benchmark(Target),
 }
 
 impl KindSource {
@@ -94,7 +94,7 @@ impl KindSource {
             Self::None => Ok(()),
             Self::Flags(choice) => kind_discovery::check(phases, choice, setup.defined_kinds()),
             Self::Benchmark(server) => {
-                kind_discovery::connect(phases, server.clone(), &[], UnknownKind::Wait)
+                kind_discovery::connect(phases, server, &[], UnknownKind::Wait)
             }
         }
     }

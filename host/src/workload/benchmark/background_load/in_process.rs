@@ -138,11 +138,7 @@ impl InProcessLoad {
             period_to_open,
             epoch,
         } = self;
-        let server = kind_discovery::Server {
-            target: engine.target.clone(),
-            is_simulator: session.cluster().targets_simulator(),
-        };
-        let discovered = kind_discovery::connect(&specs, server, &[], UnknownKind::Wait);
+        let discovered = kind_discovery::connect(&specs, &engine.target, &[], UnknownKind::Wait);
         discovered.map_err(|failed| match failed.exit {
             Exit::Target => failure("unreachable", failed.to_string()),
             _ => invalid_load(&name, failed),

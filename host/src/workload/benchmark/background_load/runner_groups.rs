@@ -236,7 +236,7 @@ impl Host {
             count: self.benchmark.split_between,
             access: Some(self.session.gate().access()),
             raw_data: wants_raw || parts.is_some(),
-            kinds: KindSource::Benchmark(self.discovery_server()),
+            kinds: KindSource::Benchmark(self.loads.engine.target.clone()),
             ..placement.options()
         };
         let run = self.session.run().as_str();
