@@ -309,7 +309,8 @@ fn result_and_warnings(report: &report::Report) -> Vec<String> {
         (label, "") => label.to_owned(),
         (label, message) => format!("{label}: {message}"),
     };
-    let warnings = run_result::relevant_findings(report)
+    let findings = report.findings.iter();
+    let warnings = findings
         .filter(|finding| finding.severity() != Some(Severity::Info))
         .map(|finding| format!("{}: {}", finding.severity, format_error(finding)));
     std::iter::once(result).chain(warnings).collect()
