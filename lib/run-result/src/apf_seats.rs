@@ -1,4 +1,4 @@
-//! Recognises an incident that was too small to test API Priority and Fairness (APF).
+//! Recognises an incident whose result does not depend on API Priority and Fairness (APF).
 
 use kperf_report::Report;
 
@@ -25,9 +25,9 @@ pub fn describe_free_seats(report: &Report) -> Option<String> {
         return None;
     }
     Some(format!(
-        "The incident did not fill the APF seats, so the run does not show whether APF protects the loads. \
-         The busiest priority level, `{}`, used {}% of its seats on average",
+        "The APF seats stayed free, so APF played no part in this result. \
+         During the incident, the busiest priority level, `{}`, used at most {}% of its seats on average",
         busiest.label("priority_level")?,
-        (busiest.value * 1000.0).round() / 10.0,
+        (max_used * 1000.0).round() / 10.0,
     ))
 }

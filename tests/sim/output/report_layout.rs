@@ -173,12 +173,12 @@ fn harmless_incident_states_that_apf_seats_stayed_free() {
             add_metric(&mut report, name, value, "", labels);
         }
         for text in render_all(&report) {
+            assert_eq!(text.contains("APF seats stayed free"), is_stated, "{text}");
             assert_eq!(
-                text.contains("did not fill the APF seats"),
+                text.contains("at most 42% of its seats"),
                 is_stated,
                 "{text}"
             );
-            assert_eq!(text.contains("used 14% of its seats"), is_stated, "{text}");
         }
     }
 }
