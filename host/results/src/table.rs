@@ -399,10 +399,7 @@ impl TableBuilder {
         // The note on the noise of the first column may be the headline.
         parts.dedup();
         parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
-        for sentence in parts.iter_mut().skip(1) {
-            *sentence = kperf_text::capitalise(sentence);
-        }
-        Answer::new(outcome, parts.join(". "))
+        Answer::new(outcome, parts.join("; "))
     }
 }
 

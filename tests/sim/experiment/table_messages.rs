@@ -222,7 +222,7 @@ fn interval_that_says_nothing_is_too_few_runs() {
 }
 
 #[test]
-fn noisy_gate_concludes_in_short_sentences() {
+fn noisy_gate_states_its_conclusion_once() {
     let kperf = write_runs(&["a", "b"], |_, noise| {
         with_phase(load(20.0 * (0.05 * deviation(noise)).exp()))
     });
@@ -231,11 +231,7 @@ fn noisy_gate_concludes_in_short_sentences() {
     assert_eq!(table.further_conclusions(&report), [""; 0]);
     let message = &report.answer.message;
     assert!(
-        message.ends_with(". The gate compared x=b with x=a"),
-        "{message}"
-    );
-    assert!(
-        message.split(". ").all(|sentence| sentence.len() < 80),
+        message.ends_with("; the gate compared x=b with x=a"),
         "{message}"
     );
 }
@@ -263,6 +259,27 @@ fn round_trip_explains_an_equal_difference() {
             "{table:?}"
         );
     }
+}
+
+#[test]
+fn round_trip_explains_no_insignificant_change() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let report = load([100.0, 110.0][index] * (3.0 * deviation(noise)).exp());
+        with_metric(
+            report,
+            "round_trip",
+            [0.001, 0.011][index],
+            "seconds",
+            &json!({}),
+        )
+    });
+    let table = tabulate(&kperf, &[], 0);
+    let change = table.rows[1].cells[0].change.unwrap();
+    assert!((change.absolute - 0.01).abs() < 0.002, "{change:?}");
+    assert!(
+        !table.conclusions.concat().contains("round trip"),
+        "{table:?}"
+    );
 }
 
 #[test]

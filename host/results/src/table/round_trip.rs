@@ -50,6 +50,7 @@ impl RoundTrips {
         let is_explained = |index: &usize| {
             let deviation = row.cells[*index]
                 .change
+                .filter(|change| change.verdict.is_significant())
                 .map(|change| change.absolute - difference);
             table.columns[*index].unit == "seconds"
                 && deviation

@@ -61,9 +61,7 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     if !report.answer.message.is_empty() {
         out.heading("Conclusion");
     }
-    for sentence in report.answer.message.split_inclusive(". ") {
-        out.item(&fit(sentence), Tone::Plain);
-    }
+    out.item(&fit(&report.answer.message), Tone::Plain);
     let conclusions = table.further_conclusions(report);
     let shown = out.limit(MAX_CONCLUSIONS);
     for conclusion in conclusions.iter().take(shown) {

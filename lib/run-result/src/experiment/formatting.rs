@@ -246,10 +246,8 @@ impl Table {
 
     /// Returns the conclusions that the message of the result does not contain.
     pub fn further_conclusions(&self, report: &Report) -> Vec<&str> {
-        // The message capitalises its sentences.
-        let message = report.answer.message.to_ascii_lowercase();
         let all = self.conclusions.iter().map(String::as_str);
-        all.filter(|text| !message.contains(&text.to_ascii_lowercase()))
+        all.filter(|text| !report.answer.message.contains(text))
             .collect()
     }
 
