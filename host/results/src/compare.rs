@@ -32,6 +32,7 @@ mod verdict;
 
 use std::collections::BTreeSet;
 
+use kperf_formats::finding_subjects::Subjects;
 use kperf_formats::missing_samples;
 use kperf_report::{Finding, Metric, Outcome, Report};
 use run_result::{ThresholdStatus, experiment::Bound};
@@ -113,6 +114,8 @@ pub struct Comparison {
     missing_results: Option<MissingResults>,
     /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
+    /// Marks the findings that bear on the result of no run.
+    pub details: Subjects,
 }
 
 /// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
@@ -181,7 +184,9 @@ pub(crate) fn compare_as_one_of(
             warnings.add(side, run);
         }
     }
-    comparison.findings.extend(warnings.into_findings());
+    let (warnings, details) = warnings.into_findings();
+    comparison.findings.extend(warnings);
+    comparison.details = details;
     comparison
         .findings
         .extend(failed_thresholds_finding(&after));
@@ -272,6 +277,7 @@ fn compare_runs(
         breakdown: Vec::new(),
         missing_results: None,
         findings,
+        details: Subjects::new(),
     }
 }
 

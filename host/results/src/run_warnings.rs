@@ -2,8 +2,8 @@
 
 mod figure_ranges;
 
-use kperf_formats::finding_subjects;
-use kperf_report::{Document, Finding, Labels, Report, Severity};
+use kperf_formats::finding_subjects::{DETAIL, Subjects};
+use kperf_report::{Finding, Report, Severity};
 use run_result::Relevance;
 
 use crate::{compare::abbreviate_list, names::code};
@@ -61,25 +61,17 @@ impl RunWarnings {
         }
     }
 
-    pub fn into_findings(self) -> impl Iterator<Item = Finding> {
-        let groups = self.groups.into_iter();
-        groups.map(move |group| group.to_finding(self.runs))
-    }
-
-    /// Returns a document that marks the findings which bear on the result of no run, if there are any.
-    pub fn details_document(&self) -> Option<Document> {
-        let details = self.groups.iter().filter(|group| !group.is_relevant);
-        let subjects = Vec::from_iter(details.map(|group| {
-            (
-                group.to_finding(self.runs).message,
-                finding_subjects::DETAIL,
-            )
-        }));
-        (!subjects.is_empty()).then(|| Document {
-            name: finding_subjects::DOCUMENT.to_owned(),
-            labels: Labels::new(),
-            text: serde_json::Value::from_iter(subjects).to_string(),
-        })
+    /// Returns the findings, and the subjects that mark those findings which bear on the result of no run.
+    pub fn into_findings(self) -> (Vec<Finding>, Subjects) {
+        let (mut findings, mut details) = (Vec::new(), Subjects::new());
+        for group in &self.groups {
+            let finding = group.to_finding(self.runs);
+            if !group.is_relevant {
+                details.insert(finding.message.clone(), DETAIL.to_owned());
+            }
+            findings.push(finding);
+        }
+        (findings, details)
     }
 }
 

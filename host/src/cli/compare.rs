@@ -5,6 +5,7 @@ use std::{path::PathBuf, slice, time::SystemTime};
 
 use anyhow::bail;
 use clap::Args;
+use kperf_formats::finding_subjects::Subjects;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
     compare::{Tolerance, compare, history},
@@ -54,6 +55,7 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         write_table: &|out| comparison_table::write(&comparison, out),
         conclusion: comparison.conclusion(),
         findings: &comparison.findings,
+        details: &comparison.details,
         outcome: comparison.outcome(),
         is_simulated: runs.iter().all(Report::is_simulated),
     };
@@ -80,6 +82,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         write_table: &|out| history_table::write(&history, out),
         conclusion: history.summary(),
         findings: &history.findings,
+        details: &history.details,
         outcome,
         is_simulated,
     };
@@ -99,7 +102,17 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     finish(&view, outputs, report, live)
 }
 
-fn print_findings(findings: &[Finding], live: &LiveView) {
+/// Omits the warnings that bear on the result of no run.
+fn relevant<'a>(
+    findings: &'a [Finding],
+    details: &'a Subjects,
+) -> impl Iterator<Item = &'a Finding> {
+    findings
+        .iter()
+        .filter(|finding| !details.contains_key(&finding.message))
+}
+
+fn print_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, live: &LiveView) {
     for finding in findings {
         live.print_message(&format!("{}: {}", finding.severity, finding.message));
     }
@@ -119,6 +132,7 @@ struct View<'a> {
     write_table: &'a dyn Fn(&mut Layout),
     conclusion: String,
     findings: &'a [Finding],
+    details: &'a Subjects,
     outcome: Outcome,
     is_simulated: bool,
 }
@@ -126,8 +140,13 @@ struct View<'a> {
 impl View<'_> {
     /// Returns false if the output cannot be written.
     fn print(&self, result: ResultLine, on_stderr: bool, live: &LiveView) -> bool {
+        let mut out = Layout::new(summary::style(on_stderr));
+        let findings: Vec<&Finding> = match out.is_verbose() {
+            true => self.findings.iter().collect(),
+            false => relevant(self.findings, self.details).collect(),
+        };
         if let Some(markdown) = &self.markdown {
-            print_findings(self.findings, live);
+            print_findings(findings, live);
             let notice = match self.is_simulated {
                 true => format!("Target: {SIMULATOR_NOTICE}\n\n"),
                 false => String::new(),
@@ -141,12 +160,11 @@ impl View<'_> {
             };
             return summary.print() && is_printed;
         }
-        let mut out = Layout::new(summary::style(on_stderr));
         if self.is_simulated {
             out.fields(&[Field::new("Target", SIMULATOR_NOTICE)]);
         }
         (self.write_table)(&mut out);
-        write_findings(self.findings, result.kind, &mut out);
+        write_findings(findings, result.kind, &mut out);
         out.heading("Conclusion");
         out.item(&self.conclusion, Tone::Plain);
         out.end_block();

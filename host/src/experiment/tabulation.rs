@@ -388,8 +388,8 @@ impl Reader {
             let message = format!("the runs of one row differ in {names}; --by separates them");
             findings.push(Finding::warning(code::TABLE_SETTINGS, message));
         }
-        let details = self.warnings.details_document();
-        findings.extend(self.warnings.into_findings());
+        let (warnings, details) = self.warnings.into_findings();
+        findings.extend(warnings);
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
         let (mut table, mut answer, mut labels) =
             self.builder
@@ -425,17 +425,17 @@ impl Reader {
             plugins: Vec::new(),
             start,
         };
-        let mut documents = vec![Document {
+        let mut results = ExtraResults::default();
+        results.documents.push(Document {
             name: DOCUMENT.to_owned(),
             labels,
             text: serde_json::to_string(&table)?,
-        }];
-        documents.extend(details);
+        });
+        results.add_subjects(details);
         Ok(Report {
             answer,
             findings,
-            documents,
-            ..report_builder::build(&metadata, &[], ExtraResults::default())
+            ..report_builder::build(&metadata, &[], results)
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::SystemTime;
 
+use kperf_formats::finding_subjects::Subjects;
 use kperf_report::{Answer, Document, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
 use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
@@ -98,7 +99,14 @@ impl Comparison {
         let rows: Vec<&Row> = self.rows.iter().collect();
         let reason =
             Conclusion::from_rows(&self.rows).result_reason(self.outcome(), self.has_enough_runs());
-        let mut report = report_from_rows(&rows, self.findings.clone(), reason, run_id, start);
+        let mut report = report_from_rows(
+            &rows,
+            self.findings.clone(),
+            self.details.clone(),
+            reason,
+            run_id,
+            start,
+        );
         report.metrics.extend_from_slice(&self.breakdown);
         report.answer = result(self.outcome(), &self.conclusion(), &self.findings);
         report.description = self.summary();
@@ -138,6 +146,7 @@ pub(super) fn result(outcome: Outcome, summary: &str, findings: &[Finding]) -> A
 pub(super) fn report_from_rows(
     rows: &[&Row],
     findings: Vec<Finding>,
+    details: Subjects,
     reason: String,
     run_id: String,
     start: SystemTime,
@@ -167,12 +176,13 @@ pub(super) fn report_from_rows(
         start,
         ..RunMetadata::now(run_id)
     };
-    let results = ExtraResults {
+    let mut results = ExtraResults {
         metrics: rows.iter().flat_map(|row| row.metrics()).collect(),
         findings,
         ..ExtraResults::default()
     }
     .with_subject_findings(not_measured);
+    results.add_subjects(details);
     let mut report = report_builder::build(&facts, &[], results);
     report.thresholds = thresholds.collect();
     report.documents.push(Document {

@@ -9,6 +9,7 @@ mod series;
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use kperf_formats::finding_subjects::Subjects;
 use kperf_report::{Finding, Outcome, Report};
 
 use self::series::{MetricSeries, collect_series, skipped_runs, trends};
@@ -40,6 +41,8 @@ pub struct History {
     missing_results: Option<MissingResults>,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
+    /// Marks the findings that bear on the result of no run.
+    pub details: Subjects,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -113,13 +116,15 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     for run in &included {
         warnings.add("", run);
     }
-    findings.extend(warnings.into_findings());
+    let (warnings, details) = warnings.into_findings();
+    findings.extend(warnings);
     let mut history = History {
         input_runs: reports.len(),
         runs: included.iter().map(|run| Run::from_report(run)).collect(),
         trends,
         missing_results: None,
         findings,
+        details,
     };
     if !history.has_enough_runs() {
         inconclusive::withhold_passes(history.trends.iter_mut().map(|trend| &mut trend.last));

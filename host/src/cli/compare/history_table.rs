@@ -65,9 +65,7 @@ pub(super) fn render_markdown(history: &History) -> String {
         );
     }
     writeln!(text);
-    let findings = history
-        .findings
-        .iter()
+    let findings = super::relevant(&history.findings, &history.details)
         .map(|finding| format!("{}: {}", finding.severity, finding.message));
     let omitted = history.trends.iter().filter(|trend| !trend.is_notable());
     let inconclusive = omitted
