@@ -210,8 +210,7 @@ impl ThresholdSpec {
 
     /// True if the threshold refers to a server-side metric.
     pub fn is_server_threshold(&self) -> bool {
-        let name = self.metric_name().unwrap_or_default();
-        name.starts_with("server_") || name.starts_with("server-")
+        self.metric_name().is_some_and(run_result::is_server_metric)
     }
 
     /// True if the threshold refers to a metric of a load, rather than to a server-side metric or a benchmark's

@@ -2,11 +2,10 @@
 
 use kperf_report::{EndState, Finding, LoadGeneratorStatus, Phase, Report, Severity};
 
-use crate::{names::code, relevance::send_lag_warning, send_lag::SendLag};
+use crate::names::code;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GeneratorState {
-    /// Includes a `verdict` of `suspect` for a short send lag that does not bear on the result.
     Ok,
     Degraded,
     /// The server was too slow for requests to be sent, so latency is underestimated.
@@ -23,16 +22,12 @@ impl GeneratorState {
         let is_from_plugin = |finding: &Finding| finding.code.starts_with("plugin/");
         let has_failed_plugin =
             report.phases.iter().any(has_failed) && report.findings.iter().any(is_from_plugin);
-        let state = match report.load_generator_status()? {
+        Some(match report.load_generator_status()? {
             LoadGeneratorStatus::Ok => Self::Ok,
             LoadGeneratorStatus::Degraded => Self::Degraded,
             _ if has_failed_plugin => Self::Failed,
             _ if report.is_server_behind() => Self::despite_failed_requests(report),
             _ => Self::Saturated,
-        };
-        Some(match state {
-            Self::Degraded if has_only_jitter(report) => Self::Ok,
-            state => state,
         })
     }
 
@@ -52,19 +47,4 @@ impl GeneratorState {
             Self::Ok
         }
     }
-}
-
-/// Returns whether the only reason for the verdict is a short send lag that does not bear on the result.
-fn has_only_jitter(report: &Report) -> bool {
-    let affects_verdict = |finding: &&Finding| {
-        let is_self_check = finding.code.starts_with("self-check/")
-            || finding.code == code::RUNNER_GROUP_START_SKEW
-            || finding.code == code::MERGE_ABSENT;
-        is_self_check && finding.severity() != Some(Severity::Info)
-    };
-    let mut reasons = report.findings.iter().filter(affects_verdict).peekable();
-    reasons.peek().is_some()
-        && reasons.all(|reason| reason.code == code::SELF_CHECK_SEND_LAG)
-        && send_lag_warning(report).is_none()
-        && SendLag::of(report).is_some_and(SendLag::is_jitter)
 }

@@ -39,6 +39,11 @@ pub use self::{
     threshold_row::{ThresholdRow, finding_subjects},
 };
 
+/// Returns true for the name of a server-side metric, and for a threshold that starts with such a name.
+pub fn is_server_metric(name: &str) -> bool {
+    name.starts_with("server_") || name.starts_with("server-")
+}
+
 /// Returns the message of the result, followed by a benchmark's own conclusion if something else decided the result,
 /// and by [`describe_free_seats`].
 pub fn conclusion(report: &Report) -> String {

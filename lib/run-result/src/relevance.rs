@@ -1,5 +1,5 @@
-//! Selects the findings that bear on the result of a run. The summary, HTML, Markdown and JUnit list only these findings.
-//! The JSON report and a verbose summary have all findings.
+//! Selects the findings that bear on the result of a run. The summary, HTML and Markdown list only these findings.
+//! The JSON report and a verbose summary have all findings, and JUnit has all warnings.
 //!
 //! A finding does not bear on the result if it describes an influence that has decided nothing, or a consequence of a
 //! cause that the output names.
@@ -10,7 +10,10 @@ use kperf_formats::{
 };
 use kperf_report::{Finding, Report, Severity};
 
-use crate::{InvalidMeasurement, RunResult, component, finding_subjects, has_finding, names::code};
+use crate::{
+    InvalidMeasurement, RunResult, component, finding_subjects, has_finding, is_comparison,
+    is_server_metric, names::code,
+};
 
 pub struct Relevance<'a> {
     report: &'a Report,
@@ -32,7 +35,9 @@ impl<'a> Relevance<'a> {
         let report = self.report;
         let subject = self.subjects.get(&finding.message);
         if subject.is_some_and(|subject| subject == DETAIL) {
-            return has_threshold_without_value(report);
+            // The thresholds of a comparison are not those of its runs.
+            return finding.is_error()
+                || !is_comparison(report) && has_threshold_without_value(report);
         }
         let is_note = finding.severity() == Some(Severity::Info);
         match &FindingCode(&finding.code) {
@@ -69,9 +74,12 @@ pub(crate) fn send_lag_warning(report: &Report) -> Option<&Finding> {
     let findings = report.findings.iter();
     let mut findings = findings.filter(|finding| finding.code == code::SELF_CHECK_SEND_LAG);
     let saturation = findings.clone().find(|finding| finding.is_error());
-    let has_undecided_threshold = report.thresholds.iter().any(|threshold| {
-        InvalidMeasurement::of(threshold, report) == Some(InvalidMeasurement::GeneratorSaturated)
-    });
+    // The report does not record why a threshold of a search step or of an incident's load is undecided.
+    let has_undecided_threshold = has_finding(report, code::BENCHMARK_THRESHOLD_INCONCLUSIVE)
+        || report.thresholds.iter().any(|threshold| {
+            InvalidMeasurement::of(threshold, report)
+                == Some(InvalidMeasurement::GeneratorSaturated)
+        });
     saturation.or(findings.next().filter(|_| has_undecided_threshold))
 }
 
@@ -87,5 +95,5 @@ fn has_threshold_without_value(report: &Report) -> bool {
 
 fn has_server_threshold(report: &Report) -> bool {
     let mut thresholds = report.thresholds.iter();
-    thresholds.any(|threshold| threshold.expression.starts_with("server_"))
+    thresholds.any(|threshold| is_server_metric(&threshold.expression))
 }

@@ -8,13 +8,11 @@ use crate::{names::metric, rates::measured, relevance::send_lag_warning};
 pub const DELAYS_PER_REQUEST: f64 = 2.0;
 /// An idle machine has a shorter lag, in seconds.
 const MIN_NOTICEABLE_LAG: f64 = 0.001;
-/// A shorter lag is the jitter of any busy machine, in seconds. The self-check has the same limit for saturation.
-const MAX_JITTER: f64 = 0.020;
 /// The self-check reports a pause of this many seconds.
 const MIN_PAUSE: f64 = 0.5;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum SendLag<'a> {
+enum SendLag<'a> {
     /// The load with the highest p99 send lag.
     Load { p99: f64, load: &'a Phase },
     /// Bulk operations record the pauses of the process instead.
@@ -22,7 +20,7 @@ pub(crate) enum SendLag<'a> {
 }
 
 impl<'a> SendLag<'a> {
-    pub(crate) fn of(report: &'a Report) -> Option<Self> {
+    fn of(report: &'a Report) -> Option<Self> {
         let (bulks, loads): (Vec<&Phase>, Vec<&Phase>) =
             measured::phases(&report.phases).partition(|phase| phase.is_bulk());
         let pauses = bulks
@@ -42,10 +40,6 @@ impl<'a> SendLag<'a> {
         match self {
             Self::Load { p99: seconds, .. } | Self::Pause { seconds } => seconds,
         }
-    }
-
-    pub(crate) fn is_jitter(self) -> bool {
-        self.seconds() < MAX_JITTER
     }
 }
 

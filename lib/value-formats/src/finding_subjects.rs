@@ -12,7 +12,8 @@ pub const DOCUMENT: &str = "finding-subjects";
 /// [`DOCUMENT`].
 pub const NEXT_SUBJECT: &str = "finding-subject";
 
-/// The subject of a finding that can only explain a threshold without a value. Outputs for humans omit it otherwise.
+/// The subject of a finding that can only explain a threshold without a value. Outputs for humans omit it otherwise,
+/// unless it is an error.
 pub const DETAIL: &str = "kperf-host.io/detail";
 
 /// Content of the document: a JSON object that maps the message of a finding to its subject.

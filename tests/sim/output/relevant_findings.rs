@@ -1,4 +1,4 @@
-//! Outputs for humans list only the findings that bear on the result. `-v` and the JSON report have all findings.
+//! Outputs for humans list only the findings that bear on the result. `-v`, JUnit and the JSON report have all warnings.
 
 use std::fs;
 
@@ -36,8 +36,8 @@ fn threshold(expression: &str, measured: Option<f64>, reason: &str) -> Value {
 /// Asserts how often each output lists the planted findings, and returns the summary on one line.
 #[track_caller]
 fn assert_listed(kperf: &Kperf, inputs: &[&str], expected: usize) -> String {
-    let files = ["out.md", "out.html", "out.xml"];
-    let mut arguments = [&["report"], inputs].concat();
+    let files = ["out.md", "out.html"];
+    let mut arguments = [inputs, &["-o", "out.xml"]].concat();
     arguments.extend(files.iter().flat_map(|file| ["-o", file]));
     let summary = kperf.run(&arguments).stdout;
     let summary = Vec::from_iter(summary.split_whitespace()).join(" ");
@@ -45,7 +45,9 @@ fn assert_listed(kperf: &Kperf, inputs: &[&str], expected: usize) -> String {
     for text in exported.iter().chain([&summary]) {
         assert_eq!(text.matches("planted finding").count(), expected, "{text}");
     }
-    let verbose = kperf.run(&[&["report", "-v"], inputs].concat()).stdout;
+    let junit = fs::read_to_string(kperf.path("out.xml")).unwrap();
+    assert!(junit.contains("planted finding"), "{junit}");
+    let verbose = kperf.run(&[inputs, &["-v"]].concat()).stdout;
     assert!(verbose.contains("planted"), "{verbose}");
     summary
 }
@@ -54,7 +56,7 @@ fn assert_listed(kperf: &Kperf, inputs: &[&str], expected: usize) -> String {
 fn summarise(report: &Value, listed: usize) -> String {
     let kperf = kperf!();
     kperf.write("stored.json", &report.to_string());
-    assert_listed(&kperf, &["stored.json"], listed)
+    assert_listed(&kperf, &["report", "stored.json"], listed)
 }
 
 #[test]
@@ -62,7 +64,7 @@ fn status_line_has_a_send_lag_that_decides_nothing() {
     for (seconds, expected) in [
         (
             0.0025,
-            "Load generator ok (send lag p99 2.50 ms may explain 1% of the p99 latency)",
+            "Load generator degraded (send lag p99 2.50 ms may explain 1% of the p99 latency)",
         ),
         (
             0.2,
@@ -74,15 +76,6 @@ fn status_line_has_a_send_lag_that_decides_nothing() {
             0,
         );
         assert!(summary.contains(expected), "{summary}");
-    }
-}
-
-#[test]
-fn other_warnings_keep_the_load_generator_degraded() {
-    for code in ["self-check/shard-cpu", "runner-group/start-skew"] {
-        let report = load(&[("warning", SEND_LAG), ("warning", code)]);
-        let summary = summarise(&with_lag(report, "suspect", 0.0025), 1);
-        assert!(summary.contains("Load generator degraded"), "{summary}");
     }
 }
 
@@ -104,7 +97,9 @@ fn send_lag_that_matters_is_one_warning() {
         run_result::GENERATOR_SATURATED
     )]);
     undecided["answer"] = json!({"outcome": "no-answer", "message": ""});
-    for report in [saturated, undecided] {
+    let mut search = with_lag(load(&[("warning", SEND_LAG)]), "suspect", 0.015);
+    search["findings"].as_array_mut().unwrap().push(json!({"severity": "warning", "code": "benchmark/threshold-inconclusive", "message": "a step"}));
+    for report in [saturated, undecided, search] {
         let summary = summarise(&report, 1);
         assert!(!summary.contains("send lag p99"), "{summary}");
         assert!(!summary.contains("Load generator ok"), "{summary}");
@@ -123,12 +118,43 @@ fn table_lists_send_lag_only_if_a_run_does() {
         }
         assert_listed(
             &kperf,
-            &["runs", "--by=version", "-o", "table.json"],
+            &["report", "runs", "--by=version", "-o", "table.json"],
             listed,
         );
         assert!(
             kperf_tests::report_assertions::finding(&kperf.json("table.json"), SEND_LAG).is_some()
         );
+    }
+}
+
+#[test]
+fn comparison_and_history_omit_send_lag_that_decides_nothing() {
+    let kperf = kperf!();
+    for run in 0..6 {
+        let mut report = with_lag(load(&[("warning", SEND_LAG)]), "suspect", 0.0025);
+        report["run_id"] = json!(run.to_string());
+        report["start"] = json!(format!("2026-01-0{}T00:00:00Z", run + 1));
+        let side = ["before", "after"][run / 3];
+        kperf.write(&format!("{side}/{run}.json"), &report.to_string());
+    }
+    for command in [
+        &["compare", "before", "after"][..],
+        &["compare", "--history", "before", "after"],
+    ] {
+        assert_listed(&kperf, command, 0);
+        let text = kperf.run(&[command, &["--markdown"]].concat()).text();
+        assert!(!text.contains("planted finding"), "{text}");
+    }
+}
+
+#[test]
+fn detail_subject_hides_no_error() {
+    for (severity, listed) in [("warning", 0), ("error", 1)] {
+        let mut report = load(&[(severity, "controller-metrics")]);
+        let subjects = json!({"planted finding": "kperf-host.io/detail"});
+        report["documents"] =
+            json!([{"name": "finding-subjects", "labels": {}, "text": subjects.to_string()}]);
+        summarise(&report, listed);
     }
 }
 
@@ -159,6 +185,7 @@ fn notes_about_server_metrics_need_a_threshold_on_them() {
         for (expression, is_listed) in [
             ("response p99 < 990ms", false),
             ("server_cores_used < 0.99", true),
+            ("server-latency p99 < 990ms", true),
         ] {
             let mut report = load(&[("info", code)]);
             report["thresholds"] = json!([threshold(expression, Some(1.0), "")]);

@@ -349,10 +349,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
     let is_delivered = GeneratorEffect::of(report).is_some_and(|effect| effect.is_load_delivered());
     let (text, tone) = match status {
         Some(GeneratorState::Ok) => (format!("ok{lag}"), Tone::Plain),
-        Some(GeneratorState::Degraded) => (
-            format!("degraded{lag}: metrics may be affected"),
-            Tone::Caution,
-        ),
+        Some(GeneratorState::Degraded) => (format!("degraded{lag}"), Tone::Caution),
         Some(GeneratorState::ServerBehind) => (
             "latency is underestimated, because requests were never sent".to_owned(),
             Tone::Caution,
