@@ -83,7 +83,7 @@ fn every_file_type_has_a_kind() {
     // The error lists the types as "`KEY` (NAME)" or as "a NAME".
     let error = kperf.run(&["validate", "unknown.yaml"]).stderr;
     let list = error.split_once("expected ").unwrap().1;
-    let types = list.split_once(';').unwrap().0.split(", ");
+    let types = list.lines().next().unwrap().split(", ");
     let names = types.map(|item| match item.split_once('(') {
         Some((_, name)) => name.trim_end_matches(')'),
         None => item.split_once(' ').unwrap().1,
