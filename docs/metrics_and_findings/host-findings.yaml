@@ -229,7 +229,7 @@
       fix: "Repeat the run where [every instance](../reference/metrics.md#which-api-server-instances-are-scraped) is reachable."
     - code: server/uneven-load
       severity: [info, warning]
-      meaning: "The API servers received unequal shares of the load, so the results describe only a part of the cluster."
+      meaning: "The API servers received unequal shares of the load, so the results describe only a part of the cluster. The shares include other clients' requests of the same types."
       fix: "Use `--conns auto`, and the address of the load balancer. See [several API servers](../guides/high-availability.md)."
     - code: server/fewer-requests
       severity: [warning]
@@ -387,7 +387,7 @@
       fix: "Add nodes, or change the pods' selectors, tolerations or requests."
     - code: benchmark/pods-not-starting
       severity: [warning]
-      meaning: "A pod was rejected, or the pods that the benchmark waits for do not start. The message has the reason."
+      meaning: "A pod or a workload was rejected, or the pods that the benchmark waits for do not start. The message has the reason."
       fix: "Correct the pod's manifest or image, or the namespace's policy."
     - code: existing-object
       severity: [info]

@@ -178,7 +178,7 @@
     - {name: server_cpu, unit: seconds, labels: [instance], meaning: "CPU time."}
     - {name: server_total_cores_used, unit: cores, meaning: "Sum of `server_cores_used` over all instances."}
     - {name: server_total_cpu, unit: seconds, meaning: "Sum of `server_cpu` over all instances."}
-    - {name: server_load_share, unit: ratio, labels: [instance], meaning: "Fraction of the run's requests that an instance served, without watches. Absent after a restart, or if other clients sent most requests of the same types."}
+    - {name: server_load_share, unit: ratio, labels: [instance], meaning: "Fraction of the requests that an instance served, for the request types of the run, without watches. The servers' counters include other clients' requests of those types. Absent after a restart, or if other clients sent most requests of the same types."}
     - {name: server_load_latency, unit: seconds, labels: [instance], meaning: "Mean server-side latency of an instance for the run's request types."}
     - {name: server_unscraped_share, unit: ratio, meaning: "Fraction of the run's requests that no scraped instance counted, or 0 if it is below 2%. Above 0, the other server metrics are lower bounds."}
     - {name: server_core_wait, unit: seconds, labels: [instance, quantile, bound], meaning: "Go scheduler latency."}

@@ -161,7 +161,7 @@ impl<'a> LoadShares<'a> {
         shares.sort_by(|a, b| b.total_cmp(a));
         let count = shares.len();
         let problem = format!(
-            "the {count} API servers received unequal shares of the load ({}, highest first), so the results do not describe the whole cluster",
+            "the {count} API servers received unequal shares of the load ({}, highest first, including other clients' requests of the same types), so the results do not describe the whole cluster",
             format_shares(&shares)
         );
         let code = code::SERVER_UNEVEN_LOAD;
@@ -182,7 +182,7 @@ impl<'a> LoadShares<'a> {
             "use --conns auto (`conns: auto` in a file), and the address of the load balancer"
                 .to_owned()
         } else {
-            "check the health of the server with the lowest share, and the load balancer's algorithm".to_owned()
+            "check the traffic of other clients, the health of the server with the lowest share, and the load balancer's algorithm".to_owned()
         };
         Some(Finding::warning(code, format!("{problem}; {remedy}")))
     }

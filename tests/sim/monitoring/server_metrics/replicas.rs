@@ -103,11 +103,9 @@ fn reports_that_one_connection_loads_one_server() {
     let cpu: f64 = values(&report, "server_cpu").iter().sum();
     assert!((metric(&report, "server_total_cpu", &[]).unwrap() - cpu).abs() < 1e-9);
     assert!(summary.contains("3 API servers, load "), "{summary}");
-    assert!(
-        finding(&report, UNEVEN_LOAD)
-            .unwrap()
-            .contains("--conns auto")
-    );
+    let warning = finding(&report, UNEVEN_LOAD).unwrap();
+    assert!(warning.contains("including other clients'"), "{warning}");
+    assert!(warning.contains("--conns auto"), "{warning}");
 }
 
 #[test]
