@@ -82,8 +82,9 @@ impl Run {
     #[track_caller]
     fn assert_reports(mut self, exit_code: i32, code: &str, reason: &str) {
         let output = self.process.wait().assert_exit_code(exit_code);
-        output.assert_stderr_contains(&["pods are not starting", reason]);
+        output.assert_stderr_contains(&[reason]);
         let report = self.kperf.json("report.json");
+        assert!(finding(&report, "benchmark/pods-not-starting").is_some());
         let message = finding(&report, code).unwrap_or_default();
         assert!(message.contains(reason), "{code}: {:#}", report["findings"]);
     }

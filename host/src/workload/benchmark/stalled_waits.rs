@@ -204,7 +204,7 @@ impl Host {
         loop {
             tokio::time::sleep(TICK).await;
             if let Some(rejection) = self.session.first_rejection() {
-                self.report_pod_problem(&rejection, &mut reported_reasons);
+                self.report_pod_problem("the server rejected", &rejection, &mut reported_reasons);
             }
             let now = Instant::now();
             let Some((stalled_since, selections)) = self.stalls.0.lock().stall(now) else {
@@ -236,7 +236,7 @@ impl Host {
                 current.next_diagnosis = Instant::now() + STALL_THRESHOLD;
             }
             for problem in current.history.update(diagnosis.problems, now) {
-                self.report_pod_problem(&problem, &mut reported_reasons);
+                self.report_pod_problem("pods are not starting:", &problem, &mut reported_reasons);
             }
             let permanent = current.history.permanent(now);
             let any_problem = current.history.current().next().map(|(problem, _)| problem);
@@ -255,6 +255,7 @@ impl Host {
     /// Warns once per run for each reason, and again if the same reason becomes permanent.
     fn report_pod_problem(
         &self,
+        prefix: &str,
         problem: &PodProblem,
         reported_reasons: &mut BTreeSet<(String, Persistence)>,
     ) {
@@ -265,7 +266,7 @@ impl Host {
         if is_reported_by_tracker || !reported_reasons.insert(reason) {
             return;
         }
-        let message = format!("pods are not starting: {problem}");
+        let message = format!("{prefix} {problem}");
         self.progress.warn(&message);
         self.recorder.add_finding(
             Severity::Warning,
