@@ -319,3 +319,24 @@ fn labels_are_versions_and_variables_are_decimals() {
         assert_eq!(factor.numeric_values.is_none(), is_label);
     }
 }
+
+#[test]
+fn footnote_says_how_many_valid_runs_a_value_excludes() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let is_late = index == 0 && noise == 1.0;
+        lagging_load(20.0 * noise, if is_late { 300.0 } else { 0.0 })
+    });
+    let table = ["report", "runs", "--by=x", "--output=markdown"];
+    let text = kperf.run(&table).text();
+    assert!(text.contains("excludes 1 of the 5 valid runs"), "{text}");
+}
+
+#[test]
+fn footnote_on_send_lag_mentions_no_limit() {
+    let kperf = write_runs(&["a", "b"], |_, noise| lagging_load(5.0 * noise, 40.0));
+    let table = ["report", "runs", "--by=x", "--output=markdown"];
+    let text = kperf.run(&table).text();
+    let footnote = "the load generator was late; give the load generator more CPU";
+    assert!(text.contains(footnote), "{text}");
+    assert!(!text.contains("margin to the limit"), "{text}");
+}

@@ -81,6 +81,18 @@ pub enum MissingCause {
 }
 
 impl Uncertainty {
+    /// The remedy for a value that is not compared with a limit, such as a cell of a table.
+    pub(crate) fn remedy_without_limit(&self) -> &'static str {
+        match self {
+            Self::SendLag { .. } => "give the load generator more CPU",
+            Self::HistogramBucket => "use the mean, or a client-side latency",
+            Self::TimestampResolution => "use a latency between watch events",
+            Self::LateFirstEvent => "create the objects in smaller bursts",
+            Self::IdleTime => "measure for longer",
+            _ => self.remedy(),
+        }
+    }
+
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::SendLag { .. } => {
@@ -156,11 +168,8 @@ impl Uncertainty {
 impl fmt::Display for Uncertainty {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::SendLag { seconds } => write!(
-                f,
-                "the load generator was up to {} late",
-                kperf_text::seconds(*seconds)
-            ),
+            // The status of the load generator, or its warning, has the figure.
+            Self::SendLag { .. } => f.write_str("the load generator was late"),
             Self::UndeliveredLoad => {
                 f.write_str("the load generator did not deliver the planned load")
             }
@@ -209,7 +218,7 @@ impl fmt::Display for Uncertainty {
                 f.write_str("the samples do not cover the same period as the run")
             }
             Self::IdleTime => {
-                f.write_str("the scrapes also cover idle time before and after the work")
+                f.write_str("the scrapes include idle time before and after the work")
             }
             Self::WorkflowRampUp => f.write_str("a workflow was still ramping up"),
             Self::UncertainRampUp => f.write_str("the effect of a workflow's ramp-up is uncertain"),

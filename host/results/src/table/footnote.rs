@@ -19,7 +19,7 @@ impl Footnote {
     pub(super) fn from_reason(reason: Uncertainty, range: [f64; 2]) -> Self {
         match reason {
             Uncertainty::HistogramBucket if range[1].is_finite() => Self::Bucket(range),
-            _ => Self::Text(format!("{reason}; {}", reason.remedy())),
+            _ => Self::Text(format!("{reason}; {}", reason.remedy_without_limit())),
         }
     }
 }
@@ -48,7 +48,7 @@ pub(super) fn merge<'a>(
         let reason = Uncertainty::HistogramBucket;
         format!(
             "{reason}, here between {lower} and {upper}; {}",
-            reason.remedy()
+            reason.remedy_without_limit()
         )
     } else {
         let bottlenecks = bottlenecks.join(" or ");

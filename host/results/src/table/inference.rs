@@ -119,9 +119,9 @@ impl ColumnTest {
                 .scaled_regression(self.tolerance.unwrap_or(0.0)),
         );
         if samples.len() < all.len() {
-            let runs = kperf_text::count(all.len() - samples.len(), "run");
+            let (excluded, valid) = (all.len() - samples.len(), row.valid_runs());
             cell.reason = Some(format!(
-                "excludes {runs} that send lag distorted; {LAG_REMEDY}"
+                "excludes {excluded} of the {valid} valid runs, which send lag distorted; {LAG_REMEDY}"
             ));
         }
         let estimate = estimate(&samples.values());

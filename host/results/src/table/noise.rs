@@ -28,7 +28,7 @@ impl Advisor<'_> {
         let is_vague = widest.criteria.is_logarithmic
             && is_uninformative(relative_interval(widest, alpha), "");
         let extent = match is_vague {
-            true if widest.is_limited_by_bounds() => {
+            true if effects.iter().any(|effect| effect.is_limited_by_bounds()) => {
                 "The runs could hide a change of any size".to_owned()
             }
             true => format!("There are {TOO_FEW_RUNS} to estimate the change"),
@@ -54,7 +54,8 @@ impl Advisor<'_> {
             return format!("{}; {}", Cause::Outliers, self.repeat_runs(reports));
         }
         if effects.iter().any(|effect| effect.is_limited_by_bounds()) {
-            return "the bounds of the values are too wide for more repetitions to help".to_owned();
+            return "the values have wide bounds, so more repetitions alone would not settle it"
+                .to_owned();
         }
         let needed: Option<Vec<usize>> = effects
             .iter()

@@ -157,6 +157,10 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
 
 fn change_interval_text(cell: &Cell, is_bound: bool) -> Option<String> {
     let interval = cell.change?.interval?;
+    // Both ends would be rounded to 0.0%, as for a rate that the schedule fixes.
+    if interval.low.abs().max(interval.high.abs()) < 0.0005 {
+        return None;
+    }
     let text = format_cell_interval((interval.low, interval.high), "", is_bound)?;
     Some(format!("({text})"))
 }
