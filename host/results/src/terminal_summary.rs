@@ -1,8 +1,8 @@
 //! The summary that is printed in the terminal at the end of a run.
 //!
-//! It shows the target, the measurements, the findings, the thresholds and the conclusion, in that order. After an error or
-//! a signal, the conclusion names the cause and precedes the findings. The [`ResultLine`] follows when the exit code is known.
-//! The report has the complete data.
+//! It shows the target, the measurements, the findings, the thresholds and the conclusion, in that order. After an error, a
+//! signal or a benchmark that failed without samples, the conclusion names the cause and precedes the measurements. The
+//! [`ResultLine`] follows when the exit code is known. The report has the complete data.
 
 mod breakdown;
 pub(crate) mod check;
@@ -25,7 +25,7 @@ mod users;
 mod workflows;
 
 use kperf_report::Report;
-use run_result::RunResult;
+use run_result::{RunResult, has_finding};
 
 pub use self::{
     breakdown::write_breakdown,
@@ -37,6 +37,7 @@ pub use self::{
     server_metrics::format_shares,
     traffic::render_traffic,
 };
+use crate::names::code;
 
 /// Describes the target of any measurements of a simulated server.
 pub const SIMULATOR_NOTICE: &str = "simulator (not representative of a real cluster)";
@@ -68,13 +69,13 @@ pub fn render_report(report: &Report, style: Style) -> String {
         experiment::write(report, &table, &mut out);
         return out.into_text();
     }
+    let starts_with_cause = starts_with_cause(report);
+    if starts_with_cause {
+        findings::write_conclusion(report, &mut out);
+    }
     match is_brief_check {
         true => check::write_measurements(report, &mut out),
         false => write_measurements(report, &mut out),
-    }
-    let starts_with_cause = !report.is_completed() && RunResult::of(report) == RunResult::Error;
-    if starts_with_cause {
-        findings::write_conclusion(report, &mut out);
     }
     findings::write_report_findings(report, &mut out);
     match is_brief_check {
@@ -91,6 +92,20 @@ pub fn render_report(report: &Report, style: Style) -> String {
     out.into_text()
 }
 
+fn starts_with_cause(report: &Report) -> bool {
+    match RunResult::of(report) {
+        RunResult::Error => !report.is_completed(),
+        RunResult::Fail => has_finding(report, code::BENCHMARK_FAILED) && lacks_samples(report),
+        _ => false,
+    }
+}
+
+/// True if the run has latency distributions, and all of them are empty.
+fn lacks_samples(report: &Report) -> bool {
+    let mut distributions = report.distributions.iter();
+    !report.distributions.is_empty() && distributions.all(|latency| latency.times.count == 0)
+}
+
 fn write_measurements(report: &Report, out: &mut Layout) {
     phase_tables::write_loads(report, out);
     loads::write_totals(report, out);
@@ -99,8 +114,10 @@ fn write_measurements(report: &Report, out: &mut Layout) {
     write_breakdown(report, out);
     phase_tables::write_bulks(report, out);
     network::write(report, out);
-    metrics::write_distributions(report, out);
-    metrics::write_metrics(report, out);
+    if out.is_verbose() || !(starts_with_cause(report) && lacks_samples(report)) {
+        metrics::write_distributions(report, out);
+        metrics::write_metrics(report, out);
+    }
     components::write(report, out);
     runners::write(report, out);
     server_metrics::write_tables(report, out);

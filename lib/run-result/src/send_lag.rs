@@ -43,7 +43,7 @@ impl<'a> SendLag<'a> {
     }
 }
 
-/// Returns a remark in parentheses, after a space, that says how much of the latency the send lag may explain. The remark is
+/// Returns a remark in parentheses, after a space, that compares the send lag with the latency. The remark is
 /// empty if the lag is unknown, or if a warning describes it.
 pub fn send_lag_remark(report: &Report, format_seconds: impl Fn(f64) -> String) -> String {
     let Some(lag) = SendLag::of(report).filter(|_| send_lag_warning(report).is_none()) else {
@@ -57,16 +57,10 @@ pub fn send_lag_remark(report: &Report, format_seconds: impl Fn(f64) -> String) 
     let Some(latency_ns) = latency_ns.filter(|_| p99 >= MIN_NOTICEABLE_LAG) else {
         return format!(" (send lag p99 {time})");
     };
-    let ratio = DELAYS_PER_REQUEST * p99 / (latency_ns as f64 / 1e9);
-    let percent = (ratio.min(1.0) * 100.0).ceil();
-    let latency = match report
-        .phases
-        .iter()
-        .filter(|phase| !phase.is_bulk())
-        .count()
-    {
-        1 => "the p99 latency",
-        _ => "one load's p99",
-    };
-    format!(" (send lag p99 {time} may explain {percent}% of {latency})")
+    let latency = format_seconds(latency_ns as f64 / 1e9);
+    let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
+    match loads.count() {
+        1 => format!(" (send lag p99 {time}, with a p99 latency of {latency})"),
+        _ => format!(" (send lag p99 {time} in a load with a p99 of {latency})"),
+    }
 }

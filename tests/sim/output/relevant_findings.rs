@@ -64,11 +64,11 @@ fn status_line_has_a_send_lag_that_decides_nothing() {
     for (seconds, expected) in [
         (
             0.0025,
-            "Load generator degraded (send lag p99 2.50 ms may explain 1% of the p99 latency)",
+            "Load generator degraded (send lag p99 2.50 ms, with a p99 latency of ",
         ),
         (
             0.2,
-            "Load generator degraded (send lag p99 200 ms may explain 41% of the p99 latency)",
+            "Load generator degraded (send lag p99 200 ms, with a p99 latency of ",
         ),
     ] {
         let summary = summarise(
@@ -172,7 +172,7 @@ fn early_end_shows_its_cause_first_and_omits_its_consequences() {
         report["answer"] = json!({"outcome": ended, "message": "the cause"});
         let summary = summarise(&report, 1);
         assert!(
-            summary.find("the cause").unwrap() < summary.find("Warnings").unwrap(),
+            summary.find("the cause").unwrap() < summary.find("Requests").unwrap(),
             "{summary}"
         );
     }

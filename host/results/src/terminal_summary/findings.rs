@@ -46,7 +46,7 @@ pub(super) fn write_conclusion(report: &Report, out: &mut Layout) {
         out.item(conclusion, Tone::Plain);
     }
     if is_partial {
-        out.item("the results above are partial", Tone::Caution);
+        out.item("the results are partial", Tone::Caution);
     }
     out.end_block();
 }
@@ -60,9 +60,19 @@ fn is_shown_elsewhere(finding: &Finding, report: &Report) -> bool {
         }
         _ => {
             overall_result::is_quoted_cause(finding, report)
+                || is_quoted_by_benchmark(finding, report)
                 || ThresholdRow::covers(finding, report)
         }
     }
+}
+
+/// True if the verdict of a failed benchmark is the benchmark's name and the message of the finding.
+fn is_quoted_by_benchmark(finding: &Finding, report: &Report) -> bool {
+    let findings = report.findings.iter();
+    findings
+        .filter(|verdict| verdict.code == code::BENCHMARK_FAILED)
+        .filter_map(|verdict| verdict.message.split_once(": "))
+        .any(|(_, cause)| cause == finding.message)
 }
 
 /// Returns the benchmark's verdict and the explanation of the result, unless that only repeats the threshold rows.

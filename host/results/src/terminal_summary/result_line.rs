@@ -54,6 +54,7 @@ impl ResultLine {
             }
             RunResult::Pass => search_result(report)
                 .or_else(|| thresholds(ThresholdStatus::Passed, "passed"))
+                .or_else(|| degraded_loads(report))
                 .unwrap_or_else(|| format!("{subject} passed")),
             RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated")
                 .unwrap_or_else(|| inconclusive_reason(report).to_owned()),
@@ -124,6 +125,14 @@ fn load_result(report: &Report) -> Option<String> {
     let (p99, rate) = (number_format::nanoseconds(p99), number_format::rate(rate));
     (report.phases.len() == 1 && !is_benchmark(report) && report.answer.message.is_empty())
         .then(|| format!("p99 {p99} at {rate} req/s, no thresholds"))
+}
+
+/// Only thresholds fail an incident, so an incident passes although it has degraded a load.
+fn degraded_loads(report: &Report) -> Option<String> {
+    let loads = run_result::named(report, metric::INCIDENT_DEGRADED);
+    let degraded = loads.filter(|load| load.value > 0.0).count();
+    let loads = kperf_text::count(degraded, "load");
+    (degraded > 0).then(|| format!("{loads} degraded, but only a threshold can fail an incident"))
 }
 
 /// The reason of an inconclusive result that no threshold explains. The conclusion has the details.
