@@ -22,7 +22,7 @@ pub mod time_series;
 pub mod user;
 pub mod workflow;
 
-use kperf_report::{EndState, Metric, Outcome, Report, Threshold};
+use kperf_report::{Distribution, EndState, Metric, Outcome, Report, Threshold};
 
 use self::names::code;
 pub use self::{
@@ -86,6 +86,11 @@ pub const READ_ONLY_SUFFIX: &str = " (read-only)";
 
 pub fn is_check(report: &Report) -> bool {
     report.environment.contains_key(CHECK_KEY)
+}
+
+/// Returns whether the table of requests has the same latencies. Each operation of a check is one kind of API call.
+pub fn repeats_requests(distribution: &Distribution, report: &Report) -> bool {
+    is_check(report) && distribution.name == names::metric::API_CALL_LATENCY
 }
 
 /// Returns whether a benchmark plugin drove the run. Its loads are then a means to its measurements.

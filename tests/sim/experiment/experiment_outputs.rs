@@ -308,3 +308,19 @@ fn rejects_exporters_of_single_runs() {
         }
     }
 }
+
+#[test]
+fn html_shows_a_change_below_its_value() {
+    let [_, _, html, ..] = render(&table());
+    assert_contains(&html, &["12.0 ms ±3%<div class=\"change fail\">+20% FAIL"]);
+    assert!(!html.contains("<button>change<"), "{html}");
+}
+
+#[test]
+fn change_omits_an_interval_that_rounds_to_zero() {
+    let mut table = table();
+    table["rows"][1]["cells"][0]["change"]["interval"] = json!({"low": -1e-5, "high": 1e-5});
+    for text in &render(&table)[..3] {
+        assert!(!text.contains("0.0% to"), "{text}");
+    }
+}

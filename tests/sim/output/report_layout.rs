@@ -182,3 +182,58 @@ fn harmless_incident_states_that_apf_seats_stayed_free() {
         }
     }
 }
+
+#[test]
+fn check_shows_the_latencies_of_its_requests_in_one_table() {
+    let kperf = kperf!();
+    let _ = kperf.run(&["check", "--sim=pods=0", "--duration=2s", "-o", "check.json"]);
+    let [_, markdown, html] = render_all(&kperf.json("check.json"));
+    assert!(markdown.contains("Response time by request"), "{markdown}");
+    assert!(!markdown.contains("| `api_call_latency` "), "{markdown}");
+    assert!(html.contains("Latency by request type"), "{html}");
+    assert!(
+        !html.to_lowercase().contains("<td>api call latency"),
+        "{html}"
+    );
+}
+
+#[test]
+fn passed_incident_states_that_it_degraded_a_load() {
+    let mut report = stored("summary/incident");
+    report["metrics"] = json!([]);
+    add_metric(
+        &mut report,
+        "incident_degraded",
+        1.0,
+        "",
+        &json!({"load": "reads"}),
+    );
+    let [summary, ..] = render_all(&report);
+    assert!(
+        summary.contains("RESULT: PASS (1 load degraded, but"),
+        "{summary}"
+    );
+}
+
+#[test]
+fn benchmark_that_failed_without_samples_starts_with_the_cause() {
+    let kperf = kperf!();
+    let manifest = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web-$index"}, "spec": {
+        "replicas": -1,
+        "selector": {"matchLabels": {"app": "web"}},
+        "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "web", "image": "pause"}]}},
+    }});
+    let file = json!({"operator": "web", "count": 20, "rate": 10, "manifest": manifest, "ready": {"condition": "Available"}});
+    kperf.write("operator.yaml", &format!("{file:#}"));
+    let output = kperf.run(&["run", "operator.yaml", "--sim=pods=0"]);
+    let summary = &output.stdout;
+    let position = |text| summary.find(text).expect(summary);
+    assert!(
+        position("Conclusion") < position("Bulk operations"),
+        "{summary}"
+    );
+    assert_eq!(summary.matches("20 of 20 failed").count(), 1, "{summary}");
+    for hidden in ["create to ready", "objects without times", "not starting"] {
+        assert!(!output.text().contains(hidden), "{hidden}: {summary}");
+    }
+}

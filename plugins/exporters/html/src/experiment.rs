@@ -53,18 +53,20 @@ fn results(formatted: &FormattedTable<'_>) -> Markup {
         rows.push((name, Vec::from_iter(cells)));
     }
     for (column, texts) in table.columns.iter().zip(&formatted.columns) {
-        let has_changes = texts.iter().any(|text| !text.change.is_empty());
         headers.push(&column.title);
-        headers.extend(has_changes.then_some("change"));
         for ((_, cells), text) in rows.iter_mut().zip(texts) {
-            let value = Cell::new(text.cell.estimate.unwrap_or(0.0), text.value());
+            // Columns of their own for the changes would not fit the page.
+            let change = html! {
+                @if !text.change.is_empty() {
+                    div.change.(change_status(text).css_class()) { (text.change) " " small { (text.change_interval) } }
+                }
+            };
+            let value =
+                Cell::new(text.cell.estimate.unwrap_or(0.0), text.value()).with_below(change);
             cells.push(match text.markers.as_str() {
                 "" => value,
                 _ => value.with_status(Status::Warning),
             });
-            let relative = text.cell.change.and_then(|change| change.relative);
-            let change = Cell::new(relative.unwrap_or(0.0), text.change_with_interval());
-            cells.extend(has_changes.then(|| change.with_status(change_status(text))));
         }
     }
     table::table("Results", &headers, &rows)

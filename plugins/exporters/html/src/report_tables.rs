@@ -146,6 +146,7 @@ pub(crate) fn distribution_table(report: &Report) -> Markup {
         .iter()
         .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
+        .filter(|distribution| !run_result::repeats_requests(distribution, report))
         .filter(|distribution| {
             distribution.times.count + distribution.missing > 0 && !is_subset(&distribution.labels)
         })

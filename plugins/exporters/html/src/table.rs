@@ -15,6 +15,8 @@ pub(crate) struct Cell {
     value: Option<f64>,
     text: String,
     class: Option<&'static str>,
+    /// Follows the text, on lines of its own.
+    below: Markup,
 }
 
 impl Cell {
@@ -23,6 +25,7 @@ impl Cell {
             value: Some(value),
             text,
             class: None,
+            below: html! {},
         }
     }
 
@@ -41,11 +44,16 @@ impl Cell {
             value: None,
             text: text.to_owned(),
             class: Some("text"),
+            below: html! {},
         }
     }
 
     pub(crate) fn verdict((word, status): Verdict) -> Self {
         Self::text(word).with_status(status)
+    }
+
+    pub(crate) fn with_below(self, below: Markup) -> Self {
+        Self { below, ..self }
     }
 
     pub(crate) fn with_status(mut self, status: Status) -> Self {
@@ -69,7 +77,7 @@ pub(crate) fn table(title: &str, headers: &[&str], rows: &[(String, Vec<Cell>)])
                                 tr {
                                     td { (name) }
                                     @for cell in cells {
-                                        td class=[cell.class] data-value=[cell.value] { (cell.text) }
+                                        td class=[cell.class] data-value=[cell.value] { (cell.text) (cell.below) }
                                     }
                                 }
                             }

@@ -79,6 +79,7 @@ fn write_distributions(report: &Report, document: &mut Document) {
         .iter()
         .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
+        .filter(|distribution| !run_result::repeats_requests(distribution, report))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .collect();
     let is_distinctive = |key: &str, value: &str| {
