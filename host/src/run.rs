@@ -4,10 +4,12 @@
 //! Once the first request is sent, no measurement is lost: the report is built and exported even if a later step fails.
 
 pub mod cleanup;
+pub mod cleanup_command;
 mod conclusion;
 pub mod driver;
 pub mod earlier_reports;
 mod input_warnings;
+mod interim_summary;
 pub mod job;
 pub mod leftovers;
 mod live_thresholds;

@@ -3,6 +3,7 @@
 pub mod authorization_gate;
 pub mod cleanup_scope;
 pub mod grant;
+pub mod ledger;
 pub mod load_objects;
 pub mod pod_access;
 pub mod policy;

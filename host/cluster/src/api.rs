@@ -30,6 +30,9 @@ pub mod typed_objects;
 
 use std::{sync::Arc, time::Duration};
 
+pub use discovery::DiscoveredApis;
+pub(crate) use discovery::api_group_of;
+
 use bytes::Bytes;
 use kperf_engine::{StopSignal, config::Target};
 use serde_json::Value;
@@ -100,6 +103,11 @@ impl Cluster {
 
     /// Returns all resources that the server serves, each in its preferred version.
     pub async fn resources(&self) -> Result<Vec<Resource>, ApiFailure> {
+        Ok(self.discover().await?.resources)
+    }
+
+    /// Like [`Self::resources`], and also returns the aggregated APIs that are down.
+    pub async fn discover(&self) -> Result<DiscoveredApis, ApiFailure> {
         discovery::discover_all(&self.transport).await
     }
 

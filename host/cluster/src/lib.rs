@@ -31,7 +31,8 @@ pub mod session;
 pub mod target;
 
 pub use access::run_id::{
-    GROUP_LABEL, OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, check_not_owned_by_run,
+    GROUP_LABEL, OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, SETUP_LABEL, add_label,
+    check_not_owned_by_run,
 };
 pub use api::security_context::{PodUser, set_restricted_security_context};
 pub use k8s_openapi;

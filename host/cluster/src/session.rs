@@ -32,12 +32,12 @@ use tokio::sync::{OnceCell, Semaphore};
 use crate::{
     access::{
         authorization_gate::{Access, Gate},
-        cleanup_scope::Location,
         grant::{Grant, Request, Verb},
+        ledger::{Creations, Writer},
         run_id::RunId,
     },
     api::{
-        ApiFailure, Cluster, Resource, RetryPolicy,
+        ApiFailure, Cluster, Resource, RetryPolicy, default_retry,
         retry::{Idempotent, with_retries},
     },
     object_tracking::request_timing::RequestTimings,
@@ -49,6 +49,8 @@ use stall_diagnosis::Rejections;
 
 /// Memory budget for the unfinished actions of a run, in KiB.
 pub(crate) const ACTION_MEMORY_KIB: u32 = 256 << 10;
+/// The check for unavailable APIs is optional, so it must not delay a run for long.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub struct Session {
@@ -139,9 +141,22 @@ impl Session {
     /// Prepares the cleanup for loads that update the run's objects outside its own namespaces, which may remove the
     /// run label, and that create labelled objects in `existing_namespace`.
     pub fn expect_unlabelled_updates(&self, existing_namespace: Option<&str>) {
-        self.objects
-            .lock()
-            .expect_unlabelled_updates(existing_namespace);
+        let mut objects = self.objects.lock();
+        objects
+            .existing_namespaces
+            .extend(existing_namespace.map(str::to_owned));
+        objects.may_lose_label = true;
+    }
+
+    /// Returns the aggregated APIs that are down, and records them for the cleanup. Call this before the first creation.
+    pub async fn find_unavailable_apis(&self) -> BTreeSet<String> {
+        let discovered = tokio::select! {
+            () = self.stop.stopped() => None,
+            result = tokio::time::timeout(DISCOVERY_TIMEOUT, default_retry::disabled(self.cluster.discover())) => result.ok().and_then(Result::ok),
+        };
+        let apis = discovered.map(|discovered| discovered.unavailable);
+        self.objects.lock().unavailable_at_start.clone_from(&apis);
+        apis.unwrap_or_default()
     }
 
     #[must_use]
@@ -185,7 +200,9 @@ impl Session {
 
     /// Returns a snapshot of the objects that the run has created.
     pub fn objects(&self) -> RunObjects {
-        self.objects.lock().clone()
+        let mut objects = self.objects.lock().clone();
+        objects.ledger = self.gate.ledger().snapshot();
+        objects
     }
 
     /// Converts an instant to nanoseconds since the start of the run.
@@ -242,14 +259,13 @@ impl Session {
 
     /// Records an object before its creation is requested. `name` is empty if the server generates it.
     pub(crate) fn record_creation(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
-        let location = Location::collection(resource, namespace);
-        self.gate.cleanup_scope().request(&location);
-        let mut objects = self.objects.lock();
-        objects.add(resource, namespace);
-        objects.start_creation(resource, namespace, name);
-        if resource.is("", "namespaces") {
-            objects.add_requested_namespace(name);
-        }
+        let ledger = self.gate.ledger();
+        ledger.update(|ledger| {
+            ledger.record(Writer::Session, resource, namespace, Creations::Pending)
+        });
+        self.objects
+            .lock()
+            .start_creation(resource, namespace, name);
     }
 
     /// Fetches the current object without checking the run's grants.

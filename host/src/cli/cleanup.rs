@@ -6,7 +6,7 @@ use anyhow::anyhow;
 use clap::{ArgGroup, Args};
 use kperf_cluster::{
     RunId,
-    access::cleanup_scope::{ScopeSnapshot, WHOLE_CLUSTER},
+    access::{cleanup_scope::CleanupScope, ledger::WHOLE_CLUSTER},
     session::cleanup::RunObjects,
 };
 
@@ -22,7 +22,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{cleanup::CLUSTER_SCOPE_VALUE, leftovers},
+    run::{cleanup_command::CLUSTER_SCOPE_VALUE, leftovers},
 };
 
 mod list;
@@ -131,8 +131,7 @@ pub struct CleanupArgs {
 impl CleanupArgs {
     /// Returns `None` for the whole cluster.
     fn scope(&self) -> Option<RunObjects> {
-        let scope =
-            ScopeSnapshot::from_lists(&self.namespace, &self.if_permitted, &self.collection);
+        let scope = CleanupScope::from_lists(&self.namespace, &self.if_permitted, &self.collection);
         (!scope.is_empty()).then(|| RunObjects::in_scope(&scope))
     }
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-use kperf_cluster::access::cleanup_scope::ScopeSnapshot;
+use kperf_cluster::access::cleanup_scope::CleanupScope;
 use kperf_engine::request::redaction::redact_output;
 use kperf_report::Report;
 use kperf_results::compare::VARIABLE_PREFIX;
@@ -479,7 +479,7 @@ impl Supervisor for RunRecorder {
         })
     }
 
-    fn on_cleanup_scope(&self, scope: &ScopeSnapshot) {
+    fn on_cleanup_scope(&self, scope: &CleanupScope) {
         let record = |state: &mut RunState| {
             state.cleanup_scope = Some(scope.included.iter().cloned().collect());
             state.denied_namespaces = scope.denied.iter().cloned().collect();

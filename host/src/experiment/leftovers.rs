@@ -3,7 +3,8 @@
 use anyhow::anyhow;
 use kperf_cluster::{
     access::{
-        cleanup_scope::{ScopeSnapshot, WHOLE_CLUSTER},
+        cleanup_scope::CleanupScope,
+        ledger::WHOLE_CLUSTER,
         rbac_preflight::{Permission, find_missing},
     },
     session::cleanup::RunObjects,
@@ -14,7 +15,7 @@ use crate::{
     output::live_progress::LiveView,
     plan::RunRequest,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{cleanup::cleanup_command, leftovers},
+    run::{cleanup_command::cleanup_command, leftovers},
 };
 
 /// Distinguishes the users of a whole cluster from the tenants of one namespace.
@@ -24,7 +25,7 @@ const CLUSTER_ACCESS: &[Permission] = &[Permission::new(&["list"], "", "namespac
 pub(super) enum Verification {
     /// No objects remain, or an earlier `--resume` has reported that they may.
     Complete,
-    /// The run may have objects where the user may not search.
+    /// The run may have objects where the user lacks the permission to search.
     Forbidden,
 }
 
@@ -40,7 +41,7 @@ pub(super) fn delete(
     let missing = runtime.block_on(find_missing(cluster, CLUSTER_ACCESS, ""));
     let is_tenant = missing.is_ok_and(|missing| !missing.is_empty());
     let included = state.cleanup_scope.as_deref();
-    let mut scope = ScopeSnapshot::from_lists(
+    let mut scope = CleanupScope::from_lists(
         included.unwrap_or(request.namespace.as_slice()),
         &state.denied_namespaces,
         &state.cleanup_collections,
@@ -76,7 +77,7 @@ pub(super) fn delete(
 
 pub(super) fn cleanup_unverified(run_id: &str, request: &RunRequest) -> ExitError {
     let command = cleanup_command(run_id, request.target.choice.as_ref().ok());
-    Exit::Leftovers.with_error(anyhow!("run {run_id} may have objects where you may not search; ask an administrator to run {command}, and then continue with --resume"))
+    Exit::Leftovers.with_error(anyhow!("run {run_id} may have objects where you lack the permission to search; ask an administrator to run {command}, and then continue with --resume"))
 }
 
 pub(super) fn cleanup_failed(run_id: &str) -> ExitError {

@@ -1,13 +1,10 @@
 //! The cleanup stage: deletes what a run created, and reports leftovers.
 
-use std::{collections::BTreeSet, fmt, time::Duration};
+use std::time::Duration;
 
 use kperf_cluster::{
     RunId,
-    access::{
-        cleanup_scope::{CleanupScope, Location, ScopeSnapshot, WHOLE_CLUSTER},
-        load_objects::LoadObjects,
-    },
+    access::load_objects::LoadObjects,
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
 use kperf_formats::report_names::FindingCode;
@@ -15,7 +12,7 @@ use kperf_report::Finding;
 use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
-use super::{Run, job::Job, signals, target::TargetChoice, workload::ActiveRun};
+use super::{Run, workload::ActiveRun};
 use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
@@ -27,8 +24,6 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 /// Each kind of object may have the same error.
 const MAX_PRINTED_ERRORS: usize = 5;
 const MAX_REASON_BYTES: usize = 600;
-/// The value of `cleanup --if-permitted` for cluster-scoped objects. No namespace can have this name.
-pub const CLUSTER_SCOPE_VALUE: &str = "_cluster";
 
 #[derive(Clone, Copy, Debug)]
 pub struct CleanupOptions {
@@ -106,14 +101,16 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     if let (Some(_), Some(report)) = (&guard, &report) {
         // The cleanup may take minutes.
         run.checkpoint(report, "the cleanup");
+        if run.job.supervisor.is_none() && !run.job.returns_report {
+            run.interim_summary.schedule(report);
+        }
     }
     let mut outcome = measurement.delete_runners(run, live);
-    let mut loads = measurement.load_objects(run);
-    if loads.unreported_group_count > 0
+    let loads = measurement.load_objects(run);
+    if run.ledger.snapshot().has_missing_reports()
         && let (Ok(session), Ok(runtime)) = (run.session(), run.runtime())
     {
         runtime.block_on(session.review_denied_runner_grants());
-        loads = measurement.load_objects(run);
     }
     if guard.is_some() {
         // The loads of a run whose set-up has failed have created nothing.
@@ -145,101 +142,22 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
 impl Run {
     /// Waits for a step of the cleanup.
     pub fn clean_up_with(&self, step: impl Future<Output = CleanupOutcome>) -> CleanupOutcome {
-        self.runtime().map_or_else(
-            |error| self.failed_cleanup(&error),
-            |runtime| runtime.block_on(step),
-        )
+        self.wait_for_cleanup(step)
+            .unwrap_or_else(|error| self.failed_cleanup(&error))
     }
 
-    pub(super) fn cleanup_command(&self, namespaces: Option<BTreeSet<String>>) -> String {
-        // The command for an existing namespace must name those of the set-up, the loads and the runners.
-        if self.job.setup.existing_namespace().is_some() {
-            return self.current_cleanup_command();
-        }
-        format_command(
-            &self.id,
-            &self.scope_within(namespaces),
-            Some(&self.job.target),
-        )
-    }
-
-    /// Like [`Self::cleanup_command`], for a runner, which does not know how the user selected the target.
-    pub(super) fn group_cleanup_command(
-        &self,
-        run_id: &str,
-        namespaces: Option<BTreeSet<String>>,
-    ) -> String {
-        format_command(run_id, &self.scope_within(namespaces), None)
-    }
-
-    /// Returns the namespaces with their collections, or an empty scope if they are unknown.
-    fn scope_within(&self, namespaces: Option<BTreeSet<String>>) -> ScopeSnapshot {
-        let included = namespaces.unwrap_or_default();
-        let mut collections = self.cleanup_scope.snapshot().collections;
-        collections.retain(|key| {
-            key.split_once('/')
-                .is_some_and(|(namespace, _)| included.contains(namespace))
-        });
-        ScopeSnapshot {
-            included,
-            denied: BTreeSet::new(),
-            collections,
-        }
-    }
-
-    /// Like [`Self::cleanup_command`], for all objects that the run may have requested so far.
-    pub(super) fn current_cleanup_command(&self) -> String {
-        let may_be_tenant = self.job.setup.existing_namespace().is_some();
-        scope_command(
-            &self.id,
-            self.cleanup_scope.snapshot(),
-            &self.job.target,
-            may_be_tenant,
-        )
+    fn wait_for_cleanup<T>(&self, step: impl Future<Output = T>) -> Result<T, ExitError> {
+        Ok(self.runtime()?.block_on(async {
+            tokio::select! {
+                result = step => result,
+                never = self.interim_summary.print_when_due(&self.job.thresholds) => match never {},
+            }
+        }))
     }
 
     fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
-        let command = self.current_cleanup_command();
+        let command = self.cleanup_command();
         CleanupOutcome::leftovers(format!("cannot clean up: {error}; run {command} to retry"))
-    }
-}
-
-/// Creates the cleanup scope of a run. Each change reaches whatever cleans up if the run cannot: the command that a
-/// forced exit prints, and the journal of an experiment.
-pub(super) fn new_scope(run_id: &str, job: &Job) -> CleanupScope {
-    let (run_id, target) = (run_id.to_owned(), job.target.clone());
-    let supervisor = job.supervisor.clone();
-    let may_be_tenant = job.setup.existing_namespace().is_some();
-    let scope = CleanupScope::new(Box::new(move |snapshot| {
-        let command = scope_command(&run_id, snapshot.clone(), &target, may_be_tenant);
-        signals::set_cleanup_command(&run_id, &command);
-        if let Some(supervisor) = &supervisor {
-            supervisor.on_cleanup_scope(snapshot);
-        }
-    }));
-    if let Some(namespace) = job.setup.existing_namespace() {
-        scope.request(&Location::namespace(namespace));
-    }
-    scope
-}
-
-/// Formats the command that deletes the objects in a cleanup scope. `may_be_tenant` adds one for a user who may not
-/// search the whole cluster.
-fn scope_command(
-    run_id: &str,
-    mut scope: ScopeSnapshot,
-    target: &TargetChoice,
-    may_be_tenant: bool,
-) -> String {
-    let needs_cluster = scope.included.remove(WHOLE_CLUSTER);
-    let in_namespaces = format_command(run_id, &scope, Some(target));
-    let everywhere = cleanup_command(run_id, Some(target));
-    match (needs_cluster, may_be_tenant) {
-        (false, _) => in_namespaces,
-        (true, false) => everywhere,
-        (true, true) => format!(
-            "{everywhere} (this needs access to the whole cluster; without it, delete at least those in the known namespaces with {in_namespaces})"
-        ),
     }
 }
 
@@ -249,17 +167,14 @@ fn delete_objects(
     loads: Option<LoadObjects>,
     live: &LiveView,
 ) -> Result<CleanupOutcome, ExitError> {
-    let (session, runtime, options) = (run.session()?, run.runtime()?, run.job.cleanup);
+    let (session, options) = (run.session()?, run.job.cleanup);
     // The server has rejected the whole set-up, and would probably reject the cleanup too.
     let is_rejected = loads.is_none() && !session.objects().may_exist();
-    let objects = session
-        .objects()
-        .with_loads(loads.unwrap_or_default())
-        .with_optional_namespaces(&|name| run.cleanup_scope.is_unused(name));
+    let objects = session.objects().with_loads(loads.unwrap_or_default());
     if objects.is_empty() || is_rejected {
         return Ok(CleanupOutcome::default());
     }
-    let cleanup_command = run.cleanup_command(objects.confining_namespaces());
+    let cleanup_command = run.cleanup_command();
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return Ok(CleanupOutcome::kept(message));
@@ -273,7 +188,7 @@ fn delete_objects(
             on_progress,
         )
     });
-    let report = runtime.block_on(deletion);
+    let report = run.wait_for_cleanup(deletion)?;
     Ok(conclude_cleanup(
         &report,
         session.run(),
@@ -330,31 +245,6 @@ fn format_progress(progress: &CleanupProgress) -> String {
         ),
         None => counts,
     }
-}
-
-/// Formats the command that searches the whole cluster for the objects of a run.
-pub fn cleanup_command(run: impl fmt::Display, target: Option<&TargetChoice>) -> String {
-    format_command(&run.to_string(), &ScopeSnapshot::default(), target)
-}
-
-fn format_command(run_id: &str, scope: &ScopeSnapshot, target: Option<&TargetChoice>) -> String {
-    let mut flags = vec![kperf_text::flag("--run", run_id)];
-    for namespace in &scope.included {
-        flags.push(kperf_text::flag("--namespace", namespace.as_str()));
-    }
-    // The user may have gained access since the denial.
-    for namespace in &scope.denied {
-        let value = match namespace.as_str() {
-            WHOLE_CLUSTER => CLUSTER_SCOPE_VALUE,
-            name => name,
-        };
-        flags.push(kperf_text::flag("--if-permitted", value));
-    }
-    for collection in &scope.collections {
-        flags.push(kperf_text::flag("--collection", collection.as_str()));
-    }
-    flags.extend(target.into_iter().flat_map(TargetChoice::kubeconfig_flags));
-    format!("`kperf-host cleanup {}`", flags.join(" "))
 }
 
 /// Prints the result of a cleanup, and converts it to findings.

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
-    access::{authorization_gate::Access, cleanup_scope::ScopeSnapshot, load_objects::Containers},
+    access::{authorization_gate::Access, cleanup_scope::CleanupScope, load_objects::Containers},
     observe::ComponentSpec,
 };
 use kperf_engine::{StopSignal, config::EngineConfig};
@@ -91,7 +91,7 @@ pub trait Supervisor: Send + Sync {
     fn on_run_id(&self, id: &str) -> Result<(), ExitError>;
 
     /// Called before the run requests an object outside the previous [scope](kperf_cluster::access::cleanup_scope).
-    fn on_cleanup_scope(&self, scope: &ScopeSnapshot);
+    fn on_cleanup_scope(&self, scope: &CleanupScope);
 
     fn on_finish(&self, outcome: RunOutcome);
 }

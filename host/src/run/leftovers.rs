@@ -29,22 +29,28 @@ pub async fn delete(
     };
     // The run may have just been killed, and the last requests of its runners may still be in flight.
     cleanup::wait_for_pending_creations(timeout).await;
-    let report = with_progress(timeout, live.is_plain(), |on_progress| {
+    let mut report = with_progress(timeout, live.is_plain(), |on_progress| {
         cleanup::clean_up(cluster, run, scope.as_ref(), timeout, on_progress)
     })
     .await;
+    let has_errors = !report.errors.is_empty();
+    let is_forbidden = groups.is_forbidden && has_errors;
+    let has_only_denials = report.errors.len() == report.forbidden_search_count;
+    if is_forbidden && has_only_denials {
+        // A tenant needs only the next step, which the caller prints.
+        report.errors.clear();
+        report.notes.clear();
+    }
     print_cleanup_report(&report, run, live);
     let pools = match scope {
         Some(_) => DeletionOutcome::default(),
         None => delete_pools(cluster, run, timeout, live).await,
     };
-    let is_forbidden = groups.is_forbidden && !report.errors.is_empty();
-    let has_only_denials = is_forbidden || report.errors.len() == report.forbidden_search_count;
     let has_failed_deletions =
         report.leftover_count > 0 || groups.has_leftovers || pools.has_leftovers;
     DeletionOutcome {
         found_any: !report.deleted.is_empty() || groups.found_any || pools.found_any,
-        has_leftovers: has_failed_deletions || !report.errors.is_empty(),
+        has_leftovers: has_failed_deletions || has_errors,
         needs_retry: has_failed_deletions || !has_only_denials,
         is_forbidden,
     }
@@ -57,17 +63,20 @@ pub struct DeletionOutcome {
     pub has_leftovers: bool,
     /// Like `has_leftovers`, but false if the only failures are forbidden searches.
     pub needs_retry: bool,
-    /// The user may not search the whole cluster.
+    /// The user lacks the permission to search the whole cluster.
     pub is_forbidden: bool,
 }
 
 impl DeletionOutcome {
     /// Reports a failed list request. A user who is forbidden to list runner groups or pools cannot have created any.
     fn list_failed(run: &RunId, kind: &str, failure: &ApiFailure, live: &LiveView) -> Self {
-        live.print_message(&format!("run {run}: cannot list {kind}: {failure}"));
+        let is_forbidden = failure.code == Code::Forbidden;
+        if !is_forbidden {
+            live.print_message(&format!("run {run}: cannot list {kind}: {failure}"));
+        }
         Self {
-            has_leftovers: failure.code != Code::Forbidden,
-            is_forbidden: failure.code == Code::Forbidden,
+            has_leftovers: !is_forbidden,
+            is_forbidden,
             ..Self::default()
         }
     }

@@ -4,10 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::{
     RunId, Session,
-    access::{
-        grant::{Grant, Verb},
-        load_objects::LoadObjects,
-    },
+    access::{grant::Grant, ledger::Ledger, load_objects::LoadObjects},
     api::{Cluster, count_objects},
     session::cleanup,
 };
@@ -40,25 +37,31 @@ impl Run {
         let Some(run) = self.label_value() else {
             return;
         };
-        add_untracked(objects, Subject::Run, report);
-        if objects.labelled.is_empty() {
+        // A runner reports its objects itself.
+        if !objects.may_create {
             return;
         }
-        if objects.is_deletion_requested {
-            return add_missing(objects, cleanup.load_object_count, report);
+        let ledger = self.ledger.snapshot();
+        let kinds = &labelled_kinds(&ledger);
+        add_untracked(objects, kinds, Subject::Run, report);
+        if kinds.is_empty() {
+            return;
         }
-        let command = self.cleanup_command(objects.confining_namespaces());
-        let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
-            return add_created(&command, objects, Subject::Run, report);
+        let command = self.load_cleanup_command();
+        let found = match (self.session(), self.runtime()) {
+            _ if objects.is_deletion_requested => cleanup.load_object_count,
+            (Ok(session), Ok(runtime)) => runtime.block_on(add_remaining(
+                session.cluster(),
+                &run,
+                &command,
+                &ledger,
+                report,
+            )),
+            _ => return add_created(&command, objects, kinds, Subject::Run, report),
         };
-        let found = runtime.block_on(add_remaining(
-            session.cluster(),
-            &run,
-            &command,
-            objects,
-            report,
-        ));
-        add_missing(objects, found, report);
+        if !objects.has_runners && !ledger.has_unnamed_kinds() {
+            add_missing(objects, kinds, found, report);
+        }
     }
 
     /// Like [`Self::report_load_objects`], for a run without a report. Its warm-up may have created objects.
@@ -73,10 +76,16 @@ impl Run {
         for finding in &report.findings {
             live.print_message(&finding.message);
         }
-        if self.label_value().is_some() && runners_may_leave_objects(objects) {
+        if self.label_value().is_some()
+            && !objects.is_deletion_requested
+            && self
+                .ledger
+                .snapshot()
+                .may_have_runner_objects(&objects.containers)
+        {
             live.print_message(&format!(
                 "the runners may have left objects behind; run {} to delete them",
-                self.cleanup_command(objects.confining_namespaces())
+                self.load_cleanup_command()
             ));
         }
     }
@@ -84,16 +93,20 @@ impl Run {
     /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
-        confirm_collections(objects, report);
+        let ledger = self.ledger.snapshot();
+        confirm_collections(&ledger, report);
         if self.label_value().is_some() && run.parse::<RunId>().is_ok() {
-            add_untracked(objects, Subject::Runner, report);
-            add_collections(objects, report);
-            if objects.may_outlive_setup
-                && !objects.labelled.is_empty()
-                && !objects.is_deletion_requested
-            {
-                let command = self.group_cleanup_command(run, objects.confining_namespaces());
-                add_created(&command, objects, Subject::Runner, report);
+            let kinds = &labelled_kinds(&ledger);
+            add_untracked(objects, kinds, Subject::Runner, report);
+            add_collections(&ledger, report);
+            if objects.may_outlive_setup && !kinds.is_empty() && !objects.is_deletion_requested {
+                add_created(
+                    &self.runner_cleanup_command(run),
+                    objects,
+                    kinds,
+                    Subject::Runner,
+                    report,
+                );
             }
         }
     }
@@ -117,29 +130,27 @@ impl Run {
     }
 }
 
-fn runners_may_leave_objects(objects: &LoadObjects) -> bool {
-    let is_deleted = |namespace| objects.containers.namespaces.contains(namespace);
-    let mut grants = objects.runner_grants.iter();
-    !objects.is_deletion_requested
-        && grants.any(|grant| {
-            grant.requests().any(|request| request.verb == Verb::Create)
-                && !grant.is_run_scoped()
-                && !grant.namespace().is_some_and(is_deleted)
-        })
+/// Returns the names of the resources whose objects got the run label.
+fn labelled_kinds(ledger: &Ledger) -> BTreeSet<String> {
+    ledger
+        .load_kinds()
+        .keys()
+        .map(ToString::to_string)
+        .collect()
 }
 
 /// Reports the collections in which a runner has created objects, for the launcher's cleanup.
-fn add_collections(objects: &LoadObjects, report: &mut Report) {
-    for (resource, (_, namespaces)) in &objects.labelled {
+fn add_collections(ledger: &Ledger, report: &mut Report) {
+    for (resource, namespaces) in ledger.load_kinds() {
         for namespace in namespaces {
             let mut metric = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
             metric
                 .labels
-                .insert("resource".to_owned(), resource.clone());
+                .insert("resource".to_owned(), resource.to_string());
             if !namespace.is_empty() {
                 metric
                     .labels
-                    .insert("namespace".to_owned(), namespace.clone());
+                    .insert("namespace".to_owned(), namespace.to_owned());
             }
             report.metrics.push(metric);
         }
@@ -173,8 +184,8 @@ fn reported_collections(report: &Report) -> (Vec<Grant>, bool) {
 }
 
 /// Confirms that a runner's report names all its collections. The runners of an earlier build name none.
-fn confirm_collections(objects: &LoadObjects, report: &mut Report) {
-    if !objects.is_partial {
+fn confirm_collections(ledger: &Ledger, report: &mut Report) {
+    if !ledger.has_unnamed_kinds() {
         let confirmation = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");
         report.metrics.push(confirmation);
     }
@@ -214,15 +225,18 @@ pub fn add_group_totals(report: &mut Report) {
 }
 
 /// Reports the created objects that were not found, if a patch may have removed their label.
-fn add_missing(objects: &LoadObjects, found: Option<u64>, report: &mut Report) {
-    let is_explained = objects.expects_deletions
-        || objects.is_partial
-        || replaced_resources(objects).next().is_some();
+fn add_missing(
+    objects: &LoadObjects,
+    kinds: &BTreeSet<String>,
+    found: Option<u64>,
+    report: &mut Report,
+) {
+    let is_explained = objects.expects_deletions || !objects.replaced.is_disjoint(kinds);
     let missing = found.map_or(0, |found| objects.labelled_count.saturating_sub(found));
     if missing > 0 && objects.may_patch && !is_explained {
         let message = format!(
             "cannot find {} that the load created; if a patch removed the run label, they remain, so delete them yourself",
-            describe(missing, &objects.labelled.keys().cloned().collect())
+            describe(missing, kinds)
         );
         report
             .findings
@@ -235,11 +249,11 @@ async fn add_remaining(
     cluster: &Cluster,
     run: &RunId,
     command: &str,
-    objects: &LoadObjects,
+    ledger: &Ledger,
     report: &mut Report,
 ) -> Option<u64> {
     let (mut parts, mut total, mut first_failure) = (Vec::new(), 0, None);
-    for (resource, count) in cleanup::count_remaining(cluster, run, objects, COUNT_TIMEOUT).await {
+    for (resource, count) in cleanup::count_remaining(cluster, run, ledger, COUNT_TIMEOUT).await {
         match count {
             Ok(0) => {}
             Ok(count) => {
@@ -256,12 +270,12 @@ async fn add_remaining(
         }
     }
     let found = first_failure.is_none().then_some(total);
-    if parts.is_empty() && !objects.is_partial {
+    if parts.is_empty() && !ledger.has_unnamed_kinds() {
         return found;
     }
     parts.extend(
-        objects
-            .is_partial
+        ledger
+            .has_unnamed_kinds()
             .then(|| "possibly other objects".to_owned()),
     );
     let mut message = format!(
@@ -279,11 +293,17 @@ async fn add_remaining(
 }
 
 /// Reports the labelled objects without asking the server.
-fn add_created(command: &str, objects: &LoadObjects, subject: Subject, report: &mut Report) {
+fn add_created(
+    command: &str,
+    objects: &LoadObjects,
+    kinds: &BTreeSet<String>,
+    subject: Subject,
+    report: &mut Report,
+) {
     let count = objects.labelled_count;
     let created = match subject {
-        Subject::Run => describe(count, &objects.labelled.keys().cloned().collect()),
-        Subject::Runner => join(objects.labelled.keys()),
+        Subject::Run => describe(count, kinds),
+        Subject::Runner => join(kinds.iter()),
     };
     let message = format!(
         "the load created {created}, which remain unless it deleted them; run {command} to delete them"
@@ -295,19 +315,18 @@ fn add_created(command: &str, objects: &LoadObjects, subject: Subject, report: &
     report.metrics.push(metric);
 }
 
-/// Returns the resources whose objects the load created, and also updated without the run label.
-fn replaced_resources(objects: &LoadObjects) -> impl Iterator<Item = &String> {
-    let replaced = objects.replaced.iter();
-    replaced.filter(|resource| objects.labelled.contains_key(*resource))
-}
-
-fn add_untracked(objects: &LoadObjects, subject: Subject, report: &mut Report) {
+fn add_untracked(
+    objects: &LoadObjects,
+    kinds: &BTreeSet<String>,
+    subject: Subject,
+    report: &mut Report,
+) {
     let mut add = |message| {
         report
             .findings
             .push(Finding::info(code::CLEANUP_UNTRACKED, message))
     };
-    let mut replaced = replaced_resources(objects).peekable();
+    let mut replaced = objects.replaced.intersection(kinds).peekable();
     if replaced.peek().is_some() {
         add(format!(
             "the load updated {} without the run label; if it had created them, they are not tracked, so delete them yourself",
@@ -350,39 +369,43 @@ fn join<'a>(mut parts: impl Iterator<Item = &'a String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kperf_cluster::access::load_objects::Effect;
+    use kperf_cluster::{
+        access::ledger::{Creations, Writer},
+        api::Resource,
+    };
 
     use super::*;
 
+    fn ledger_with_kinds(plurals: impl IntoIterator<Item = String>) -> Ledger {
+        let mut ledger = Ledger::default();
+        for plural in plurals {
+            let resource = Resource::unresolved("", &plural).into();
+            ledger.record(Writer::Load, &resource, "team-1", Creations::Accepted);
+        }
+        ledger
+    }
+
     #[test]
     fn reported_collections_become_grants() {
-        let path = "/api/v1/namespaces/team-1/configmaps";
-        let Effect::Create(collection) = Effect::from_request("POST", path) else {
-            panic!("{path} is a collection");
-        };
-        let (mut objects, mut report) = (LoadObjects::default(), Report::default());
-        objects.add_labelled(&collection, true);
-        add_collections(&objects, &mut report);
+        let mut report = Report::default();
+        add_collections(&ledger_with_kinds(["configmaps".to_owned()]), &mut report);
         let grant = "create:configmaps@team-1".parse().unwrap();
         assert_eq!(reported_collections(&report), (vec![grant], true));
     }
 
     #[test]
     fn collections_are_complete_only_if_every_runner_confirms_them() {
-        for (runner_count, is_partial, has_dropped_metrics, is_complete) in [
-            (1.0, false, false, true),
-            (2.0, false, false, false),
-            (1.0, true, false, false),
-            (1.0, false, true, false),
+        for (runner_count, kind_count, has_dropped_metrics, is_complete) in [
+            (1.0, 1, false, true),
+            (2.0, 1, false, false),
+            (1.0, 1000, false, false),
+            (1.0, 1, true, false),
         ] {
             let runners = Metric::new(metric::RUNNERS, runner_count, "count");
             let mut report = Report::default();
             report.metrics.push(runners.clone());
-            let objects = LoadObjects {
-                is_partial,
-                ..LoadObjects::default()
-            };
-            confirm_collections(&objects, &mut report);
+            let ledger = ledger_with_kinds((0..kind_count).map(|index| format!("r{index}")));
+            confirm_collections(&ledger, &mut report);
             if has_dropped_metrics {
                 report
                     .findings

@@ -11,8 +11,8 @@ use kperf_cluster::{
     RunId, Session,
     access::{
         authorization_gate::{Access, Gate},
-        cleanup_scope::CleanupScope,
         grant::Grant,
+        ledger::SharedLedger,
     },
     api::RetryPolicy,
 };
@@ -24,8 +24,8 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use super::{
-    LiveThresholds, Observation, Period, Timeout, cleanup, job::Job, run_id, signals,
-    target::RunTarget,
+    LiveThresholds, Observation, Period, Timeout, cleanup_command, interim_summary::InterimSummary,
+    job::Job, run_id, signals, target::RunTarget,
 };
 use crate::{
     input::common_keys::substitute_run_scope,
@@ -59,7 +59,8 @@ pub struct Run {
     pub thresholds: LiveThresholds,
     pub period: Period,
     pub timeout: Timeout,
-    pub cleanup_scope: Arc<CleanupScope>,
+    pub ledger: Arc<SharedLedger>,
+    pub(super) interim_summary: InterimSummary,
     /// Records the objects that the run owns. Most loads need neither a session nor a runtime.
     session: OnceCell<Arc<Session>>,
     runtime: OnceCell<BlockingRuntime>,
@@ -105,7 +106,8 @@ impl Run {
         Ok(Self {
             period: Period::new(thresholds.clone(), observation.clone()),
             timeout: Timeout::new(job.timeout),
-            cleanup_scope: Arc::new(cleanup::new_scope(&id, &job)),
+            ledger: Arc::new(cleanup_command::new_ledger(&id, &job)),
+            interim_summary: InterimSummary::default(),
             exporters,
             id,
             seed,
@@ -155,7 +157,7 @@ impl Run {
         let access = access.unwrap_or_else(|| Access::for_benchmark(Vec::new(), &id, true));
         let session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
             .with_retry_policy(policy)
-            .with_gate(Gate::new(access).with_cleanup_scope(&self.cleanup_scope));
+            .with_gate(Gate::new(access).with_ledger(&self.ledger));
         Ok(self.session.get_or_init(|| Arc::new(session)))
     }
 

@@ -12,7 +12,9 @@
 
 mod coordination;
 mod deletion;
+mod disposal;
 mod existing_group;
+mod launch_task;
 mod launcher;
 mod launcher_results;
 mod load_split;
@@ -45,7 +47,7 @@ pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, start_in_cluster};
 pub use service_account::service_account_grants;
 pub use spec_uri::{SpecUri, SpecUriError};
-pub use supervisor::{Callbacks, Collected, OnInterrupt, START_TIMEOUT, Supervisor};
+pub use supervisor::{Callbacks, Collected, Ending, OnInterrupt, START_TIMEOUT, Supervisor};
 
 /// A group name has at most 40 bytes. The remaining bytes identify the run and the load.
 const MAX_NAME_PREFIX_BYTES: usize = 26;

@@ -65,11 +65,13 @@ fn cleanup_of_runners_fails_only_if_objects_remain() {
         }
     }
 
-    // A runner records at most 16 namespaces.
-    for index in 2..34 {
+    // A runner records at most 64 namespaces.
+    for index in 2..130 {
         admit_tenant(client, &tenant, &format!("team-{index}"));
     }
     let output = start(&map_in("team-$index"), "total: 34", "").wait();
+    let _ = output.assert_exit_code(0);
+    let output = start(&map_in("team-$index"), "total: 130", "").wait();
     let _ = output.assert_exit_code(7);
 
     // The tenant gains a permission during the run.

@@ -7,8 +7,8 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
 
 use crate::access::{
-    cleanup_scope::CleanupScope,
     grant::{Grant, Request, RequestClass, Verb, targets_namespaces, targets_secrets},
+    ledger::SharedLedger,
     load_objects::LoadObjects,
     policy::{Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize},
     protected_metadata,
@@ -89,7 +89,7 @@ pub struct Gate {
     /// Set only for a simulator, where missing grants are recorded instead of denying the request.
     missing: Option<Mutex<MissingGrants>>,
     load_objects: Mutex<LoadObjects>,
-    cleanup_scope: Arc<CleanupScope>,
+    ledger: Arc<SharedLedger>,
 }
 
 /// Requests that were allowed on a simulator but would be denied on a real cluster.
@@ -114,19 +114,19 @@ impl Gate {
             trusts_builtin: access.trusts_builtin,
             missing: access.targets_simulator.then(Mutex::default),
             load_objects: Mutex::default(),
-            cleanup_scope: Arc::default(),
+            ledger: Arc::default(),
         }
     }
 
-    /// Shares the scope with the other gates of the run.
+    /// Shares the ledger with the other gates of the run.
     #[must_use]
-    pub fn with_cleanup_scope(mut self, scope: &Arc<CleanupScope>) -> Self {
-        self.cleanup_scope = Arc::clone(scope);
+    pub fn with_ledger(mut self, ledger: &Arc<SharedLedger>) -> Self {
+        self.ledger = Arc::clone(ledger);
         self
     }
 
-    pub fn cleanup_scope(&self) -> &CleanupScope {
-        &self.cleanup_scope
+    pub fn ledger(&self) -> &SharedLedger {
+        &self.ledger
     }
 
     pub fn trusts_builtin(&self) -> bool {

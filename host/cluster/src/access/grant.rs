@@ -206,8 +206,8 @@ impl Grant {
         self
     }
 
-    /// Returns the part of the grant that allows creating objects of one resource.
-    pub(crate) fn narrowed_to_creation(&self, group: &str, resource: &str) -> Option<Self> {
+    /// Returns whether the grant allows creating objects of a resource, wherever it applies.
+    pub(crate) fn allows_creation_of(&self, group: &str, resource: &str) -> bool {
         let creation = Request {
             verb: Verb::Create,
             group,
@@ -217,7 +217,6 @@ impl Grant {
             name: self.names.first().map(String::as_str),
         };
         self.covers(&creation)
-            .then(|| Self::from_request(&creation, self.namespace()))
     }
 
     /// Expands the grant into the individual requests that it allows.

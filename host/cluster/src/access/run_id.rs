@@ -20,6 +20,9 @@ pub const GROUP_LABEL: &str = "kperf-host.io/runner-group";
 /// with `--cleanup`.
 pub(crate) const CREATED_BY_LABEL: &str = "kperf-host.io/created-by";
 
+/// The label on the objects of a set-up. Its value is the position of their step, from which a cleanup derives their order.
+pub const SETUP_LABEL: &str = "kperf-host.io/setup";
+
 /// A valid, non-empty label value, so that a selector built from it matches exactly this run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId(String);
@@ -83,9 +86,14 @@ impl RunId {
 
     /// Adds the run label to an object, preserving its other labels.
     pub(crate) fn add_label(&self, object: &mut Value) {
-        if let Some(labels) = labels_mut(object) {
-            labels.insert(RUN_LABEL.to_owned(), self.0.clone().into());
-        }
+        add_label(object, RUN_LABEL, &self.0);
+    }
+}
+
+/// Adds a label to an object. Leaves an object with malformed metadata for the server to reject.
+pub fn add_label(object: &mut Value, key: &str, value: &str) {
+    if let Some(labels) = labels_mut(object) {
+        labels.insert(key.to_owned(), value.into());
     }
 }
 

@@ -1,6 +1,10 @@
 //! API discovery, with a cache of the kinds that the server serves.
 
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    fmt,
+    sync::Arc,
+};
 
 use parking_lot::RwLock;
 use serde_json::Value;
@@ -36,7 +40,34 @@ pub struct Resource {
     pub subresources: Vec<String>,
 }
 
+/// The result of a discovery of all API groups.
+#[derive(Clone, Debug, Default)]
+pub struct DiscoveredApis {
+    /// One entry per group and plural name, in its preferred version.
+    pub resources: Vec<Resource>,
+    /// The aggregated APIs whose server is down, by the name of their APIService: `v1beta1.metrics.k8s.io`.
+    pub unavailable: BTreeSet<String>,
+}
+
+/// Returns the group of an APIService, whose name is `VERSION.GROUP`.
+pub(crate) fn api_group_of(api_service: &str) -> &str {
+    api_service.split_once('.').map_or("", |(_, group)| group)
+}
+
 impl Resource {
+    /// For a resource of which only the name is known.
+    pub fn unresolved(group: &str, plural: &str) -> Self {
+        Self {
+            group: group.to_owned(),
+            plural: plural.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn api_service_name(&self) -> String {
+        format!("{}.{}", self.version, self.group)
+    }
+
     /// `v1` or `apps/v1`.
     pub fn api_version(&self) -> String {
         group_version(&self.group, &self.version)
@@ -159,7 +190,7 @@ impl Discovery {
         api_version: &str,
         kind: &str,
     ) -> ApiFailure {
-        let resources = discover_all(transport).await.unwrap_or_default();
+        let resources = discover_all(transport).await.unwrap_or_default().resources;
         let other_versions: Vec<String> = resources
             .iter()
             .filter(|resource| resource.kind == kind)
@@ -263,28 +294,28 @@ async fn discover_group_version(
     Ok(parse_resource_list(&list, group, version))
 }
 
-/// Discovers all resources, each in its preferred version. Returns one entry per group and plural name.
-pub(crate) async fn discover_all(transport: &Transport) -> Result<Vec<Resource>, ApiFailure> {
-    let mut resources = Vec::new();
+pub(crate) async fn discover_all(transport: &Transport) -> Result<DiscoveredApis, ApiFailure> {
+    let mut apis = DiscoveredApis::default();
     for path in ["/api", "/apis"] {
         let request = PreparedRequest::for_path(path).with_accept(ACCEPT_AGGREGATED);
         let response = transport.json(&request).await?;
         if response["kind"] == "APIGroupDiscoveryList" {
-            parse_aggregated(&response, &mut resources);
+            parse_aggregated(&response, &mut apis);
         } else {
-            discover_unaggregated(transport, &response, &mut resources).await?;
+            discover_unaggregated(transport, &response, &mut apis).await?;
         }
     }
     let mut seen = std::collections::HashSet::new();
-    resources.retain(|resource| seen.insert((resource.group.clone(), resource.plural.clone())));
-    Ok(resources)
+    apis.resources
+        .retain(|resource| seen.insert((resource.group.clone(), resource.plural.clone())));
+    Ok(apis)
 }
 
 /// Queries each group separately, for servers older than 1.30.
 async fn discover_unaggregated(
     transport: &Transport,
     response: &Value,
-    discovered: &mut Vec<Resource>,
+    discovered: &mut DiscoveredApis,
 ) -> Result<(), ApiFailure> {
     let core = response["versions"]
         .as_array()
@@ -311,10 +342,13 @@ async fn discover_unaggregated(
     }
     for (group, version) in versions {
         match discover_group_version(transport, &group, &version).await {
-            Ok(resources) => discovered.extend(resources),
+            Ok(resources) => discovered.resources.extend(resources),
             // An aggregated API whose server is down responds with 503. Continue with the other APIs.
             Err(failure) if failure.status != 0 => {
                 tracing::warn!(%group, %version, %failure, "skipping API group version in discovery");
+                if failure.status >= 500 {
+                    discovered.unavailable.insert(format!("{version}.{group}"));
+                }
             }
             Err(failure) => return Err(failure),
         }
@@ -362,14 +396,20 @@ fn parse_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource
     resources
 }
 
-fn parse_aggregated(list: &Value, resources: &mut Vec<Resource>) {
+fn parse_aggregated(list: &Value, discovered: &mut DiscoveredApis) {
     for group in list["items"].as_array().into_iter().flatten() {
         let group_name = string_or_empty(&group["metadata"]["name"]);
         for version in group["versions"].as_array().into_iter().flatten() {
+            if version["freshness"] == "Stale" {
+                discovered.unavailable.insert(format!(
+                    "{}.{group_name}",
+                    string_or_empty(&version["version"])
+                ));
+            }
             for entry in version["resources"].as_array().into_iter().flatten() {
                 let subresources =
                     array_items(&entry["subresources"]).map(|sub| &sub["subresource"]);
-                resources.push(Resource {
+                discovered.resources.push(Resource {
                     group: group_name.clone(),
                     version: string_or_empty(&version["version"]),
                     plural: string_or_empty(&entry["resource"]),

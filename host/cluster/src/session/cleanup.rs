@@ -1,7 +1,9 @@
 //! Deletes the objects that a run created. Every kind of run, and the `cleanup` command, uses [`clean_up`].
 //!
 //! ```text
-//! list → objects with finalizers → other objects, in reverse order of creation → CRDs → namespaces → list again
+//! ledger → targets → lists → inventory → batches in waves → order → deletion
+//!                      ↑                                               │
+//!                      └───────────────────────────────────────────────┘
 //! ```
 //!
 //! The run label only finds the candidates. An object that is older than the run is never deleted. If the run's record
@@ -11,27 +13,25 @@
 //! An update by a load may remove the label. If the run has a set-up or uses an existing namespace, a recorded UID is
 //! therefore enough.
 //!
-//! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
-//! deadline.
+//! The [order] depends on what the lists return, so it is the same after a SIGKILL. An unreachable server is retried until
+//! the deadline.
 
 mod batch;
-mod blockers;
+mod content_search;
 mod count_objects;
 mod delete_loop;
 mod deletion;
-mod deletion_order;
-mod early_containers;
-mod existing_namespace;
-mod finalizer_search;
 mod find_runner_groups;
 mod find_runs;
+mod gap;
 mod inventory;
 mod label_search;
 mod listed_object;
 mod listing;
-mod stage;
+mod order;
+mod report;
 mod targets;
-mod terminating_namespace;
+mod wave;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -45,11 +45,12 @@ use crate::{
 pub use crate::session::run_objects::RunObjects;
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
-pub use existing_namespace::is_inaccessible;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};
-pub(super) use label_search::{deletable_resources, map_concurrently};
+pub use gap::is_inaccessible;
+pub(super) use label_search::{discover, map_concurrently, review_permission};
+pub use listed_object::waits_only_for_discovery;
 pub(crate) use listed_object::{ListedObject, namespace_deletion_status};
 
 /// Time for the server to finish the creations for which no response arrived.
@@ -84,7 +85,7 @@ pub struct CleanupReport {
     pub leftover_count: u64,
     /// Errors that no retry resolved, without duplicates.
     pub errors: Vec<String>,
-    /// How many of the errors are forbidden searches in the run's existing namespaces.
+    /// How many of the errors are forbidden lists.
     pub forbidden_search_count: usize,
     /// Notes on kinds that could not be listed but probably need no cleanup, and on skipped objects that have the run
     /// label but were not created by the run.
@@ -125,32 +126,10 @@ pub async fn clean_up(
     progress: impl FnMut(&CleanupProgress),
 ) -> CleanupReport {
     let deadline = Instant::now() + timeout;
-    if recorded.is_some_and(RunObjects::has_pending_creations) {
+    let objects = recorded.cloned().unwrap_or_else(RunObjects::anywhere);
+    if objects.has_pending_creations() {
         wait_for_pending_creations(timeout).await;
     }
-    let mut recorded = recorded.cloned();
-    let unsearched = match &mut recorded {
-        Some(objects) => {
-            existing_namespace::add_labelled_kinds(cluster, run, objects, deadline).await
-        }
-        None => existing_namespace::Unsearched::default(),
-    };
-    let targets = match targets::find(cluster, recorded.as_ref(), deadline).await {
-        Ok(targets) => targets,
-        Err(failure) => {
-            return CleanupReport {
-                errors: vec![format!(
-                    "nothing was deleted: API discovery failed: {failure}"
-                )],
-                ..CleanupReport::default()
-            };
-        }
-    };
-    let sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline, progress);
-    let mut report = sweep.run(targets).await;
-    report.notes.extend(unsearched.notes);
-    report.forbidden_search_count = unsearched.denials.len();
-    report.errors.extend(unsearched.denials);
-    report.errors.extend(unsearched.failures);
-    report
+    let sweep = delete_loop::Sweep::new(cluster, run, objects, deadline, progress);
+    sweep.run().await
 }

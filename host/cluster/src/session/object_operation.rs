@@ -18,7 +18,7 @@ use kperf_engine::StopSignal;
 use serde::Deserialize;
 
 use crate::{
-    access::cleanup_scope::Location,
+    access::ledger::{Creations, Writer},
     api::{
         ApiFailure, Code, PatchType, PreparedRequest, Resource,
         retry::{Idempotent, RetryOutcome, with_retries},
@@ -290,23 +290,19 @@ impl Session {
                 prepared.request.body(),
                 result.as_ref().err(),
             );
-            let scope = self.gate.cleanup_scope();
-            let location = Location::collection(&prepared.resource, &prepared.namespace);
-            match &result {
-                Err(failure) if is_outcome_known && failure.code == Code::Forbidden => {
-                    scope.deny(&location);
-                }
-                _ => scope.add(&location),
-            }
-        }
-        if is_recorded && is_outcome_known {
             let (resource, namespace) = (&prepared.resource, &prepared.namespace);
-            self.objects.lock().finish_creation(
-                resource,
-                namespace,
-                &prepared.name,
-                result.is_ok(),
-            );
+            let creations = match &result {
+                Ok(_) => Creations::Accepted,
+                Err(_) if is_outcome_known => Creations::Rejected,
+                Err(_) => Creations::Possible,
+            };
+            let ledger = self.gate.ledger();
+            ledger.update(|ledger| ledger.record(Writer::Session, resource, namespace, creations));
+            if is_outcome_known {
+                self.objects
+                    .lock()
+                    .finish_creation(resource, namespace, &prepared.name);
+            }
         }
         if result.is_ok()
             && prepared.op_type == OperationType::Delete

@@ -10,7 +10,7 @@ use super::{
     object_operation::{Operation, OperationOutcome, OperationType},
 };
 use crate::{
-    access::grant::Verb,
+    access::{grant::Verb, ledger::Writer},
     api::{
         ApiFailure, Code, DeleteOptions, ListLimits, Pager, PatchType, Resource, Scope, transport,
     },
@@ -98,7 +98,10 @@ impl Session {
             ));
         }
         let namespaces = if resource.namespaced && scope.namespace.is_empty() {
-            self.objects.lock().namespaces_for(&resource)
+            (self.gate.ledger().read().entries_of(Writer::Session))
+                .filter(|entry| entry.resource.is(&resource.group, &resource.plural))
+                .map(|entry| entry.namespace.to_owned())
+                .collect()
         } else {
             vec![scope.namespace.clone()]
         };

@@ -2,7 +2,10 @@ use std::time::{Duration, Instant};
 
 use kperf_cluster::{
     RUN_LABEL, RunId,
-    access::load_objects::{Effect, LoadObjects},
+    access::{
+        ledger::{Creations, Writer},
+        load_objects::{Effect, LoadObjects},
+    },
     api::Code,
     session::cleanup::{CleanupReport, RunObjects, clean_up},
 };
@@ -133,18 +136,22 @@ async fn cleanup_of_loads_is_limited_to_their_collections() {
     let Effect::Create(collection) = Effect::from_request("POST", path) else {
         panic!("not a creation");
     };
-    let mut objects = LoadObjects::default();
-    objects.add_labelled(&collection, true);
-    objects.is_deletion_requested = true;
-    for (is_partial, remaining) in [
+    let (resource, namespace) = (&collection.resource, &collection.namespace);
+    let ledger = session.gate().ledger();
+    ledger.update(|ledger| ledger.record(Writer::Load, resource, namespace, Creations::Accepted));
+    for (has_runners, remaining) in [
         (false, &["foreign", "cm-0", "unrecorded"][..]),
         (true, &["foreign", "cm-0"]),
     ] {
-        objects.is_partial = is_partial;
-        objects
-            .runner_grants
-            .extend(is_partial.then(|| "create:configmaps@ns-0".parse().unwrap()));
-        let recorded = session.objects().with_loads(objects.clone());
+        if has_runners {
+            let grants = ["create:configmaps@ns-0".parse().unwrap()];
+            session.add_runner_grants(&grants, false).await;
+        }
+        let recorded = session.objects().with_loads(LoadObjects {
+            has_runners,
+            is_deletion_requested: true,
+            ..LoadObjects::default()
+        });
         let report = clean_up(
             &test.cluster,
             &run_id(),
@@ -182,10 +189,8 @@ async fn reports_object_stuck_on_finalizer_and_deletes_others() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "create:configmaps@ns-0");
     session.create_namespace("mine", &[]).await.unwrap();
-    session
-        .create(&configmap("mine", "free").to_string())
-        .await
-        .unwrap();
+    let free = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"namespace": "mine", "name": "free"}});
+    session.create(&free.to_string()).await.unwrap();
     let mut held = configmap("ns-0", "held");
     held["metadata"]["finalizers"] = json!(["example.io/guard"]);
     session.create(&held.to_string()).await.unwrap();
@@ -206,7 +211,7 @@ async fn reports_object_stuck_on_finalizer_and_deletes_others() {
     );
     assert_eq!(
         json!(report.deleted),
-        json!({"configmaps": 1, "namespaces": 1})
+        json!({"leases.coordination.k8s.io": 1, "namespaces": 1})
     );
 }
 

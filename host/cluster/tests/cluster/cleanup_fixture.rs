@@ -175,6 +175,10 @@ pub(crate) async fn denying_deletion_of_config_maps(
     via_proxy(test, move |request| {
         if request.starts_with("DELETE") && request.contains("/configmaps") {
             ProxyAction::ForbidWith(message)
+        } else if request.contains("/selfsubjectaccessreviews") {
+            ProxyAction::Review {
+                is_allowed: message != RBAC_DENIAL,
+            }
         } else {
             ProxyAction::Forward
         }

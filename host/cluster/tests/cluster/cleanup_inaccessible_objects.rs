@@ -262,7 +262,7 @@ async fn rejected_creation_does_not_prevent_the_cleanup_of_other_namespaces() {
     for denied in [configmap("default", "b"), volume] {
         session.create(&denied.to_string()).await.unwrap_err();
     }
-    assert_eq!(session.objects().kinds().count(), 2);
+    assert_eq!(session.objects().kinds().len(), 2);
     let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
     assert!(report.is_complete(), "{report:?}");
     assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
@@ -342,15 +342,19 @@ async fn kind_that_runners_create_in_an_existing_namespace_must_be_listed() {
     for (grant, is_complete) in [
         ("create:configmaps@ns-0", false),
         ("create:configmaps@mine", true),
-        ("create:*@ns-0", true),
+        ("create:*@ns-0", false),
         ("create:*", false),
     ] {
         let test = TestCluster::start_plain().await;
-        let objects = set_up(&test, &[secret()]).await.with_loads(LoadObjects {
-            is_partial: true,
+        let session = test.session("r1", "create:secrets@ns-0");
+        session.create_namespace("mine", &[]).await.unwrap();
+        session.create(&secret().to_string()).await.unwrap();
+        session
+            .add_runner_grants(&[grant.parse().unwrap()], false)
+            .await;
+        let objects = session.objects().with_loads(LoadObjects {
+            has_runners: true,
             is_deletion_requested: true,
-            runner_grants: vec![grant.parse().unwrap()],
-            unreported_group_count: 1,
             ..LoadObjects::default()
         });
         let cluster = failing_lists(&test, "/configmaps", || ProxyAction::Forbid).await;
@@ -373,4 +377,14 @@ async fn secret_that_was_deleted_with_its_namespace_is_no_leftover() {
         .iter()
         .any(|object| object.resource == "secrets");
     assert_eq!(is_reported, has_secret(&test).await, "{report:?}");
+}
+
+#[tokio::test]
+async fn later_cleanup_sees_a_finalizer_complete_without_a_cluster_wide_list() {
+    let test = TestCluster::start_plain().await;
+    set_up(&test, &[secret(), held("mine", "held")]).await;
+    let cluster = failing_lists(&test, "/v1/configmaps", || ProxyAction::Forbid).await;
+    let report = clean_up_with_operator(&test, &cluster, None).await;
+    assert!(report.is_complete(), "{report:?}");
+    assert!(!has_secret(&test).await);
 }

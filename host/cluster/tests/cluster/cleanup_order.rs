@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     cleanup_fixture::{
-        RBAC_DENIAL, TIMEOUT, WEBHOOK_DENIAL, clean_up_with_operator,
+        POLL_INTERVAL, RBAC_DENIAL, TIMEOUT, WEBHOOK_DENIAL, clean_up_with_operator,
         clean_up_with_recreating_operator, create, denying_deletion_of_config_maps, has_secret,
         held, labelled, owned_by, secret, service_account, set_up, via_proxy,
     },
@@ -172,7 +172,7 @@ async fn never_deletes_a_dependent_outside_the_namespaces_of_the_run() {
     let parent = create(&test, &labelled(widget("ns-0", "parent"))).await;
     create(&test, &owned_by(&parent, labelled(service_account()))).await;
     create(&test, &owned_by(&parent, held("ns-0", "child"))).await;
-    // The parent remains, and no part of an operator is pending, so the cleanup reaches its last passes.
+    // The parent remains, and the run has no support object, so the cleanup reaches its last wave.
     let cluster = via_proxy(&test, |request| {
         if request.starts_with("DELETE") && request.contains("/widgets") {
             ProxyAction::ForbidWith(WEBHOOK_DENIAL)
@@ -197,8 +197,8 @@ async fn late_object_is_deleted_before_the_secret() {
     for late in [labelled(held("ns-0", "late")), held("mine", "unlabelled")] {
         let test = TestCluster::start_plain().await;
         set_up(&test, &[secret()]).await;
-        let endpoints = json!({"apiVersion": "v1", "kind": "Endpoints", "metadata": {"namespace": "ns-0", "name": "newest"}});
-        create(&test, &labelled(endpoints)).await;
+        let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"namespace": "ns-0", "name": "newest"}});
+        create(&test, &labelled(lease)).await;
         let (hold, mut responses) = mpsc::unbounded_channel();
         let first_deletion = Mutex::new(Some(hold));
         let cluster = via_proxy(&test, move |request| {
@@ -218,7 +218,7 @@ async fn late_object_is_deleted_before_the_secret() {
         };
         let (report, ()) = tokio::join!(clean_up_with_operator(&test, &cluster, None), create_late);
         assert!(report.is_complete(), "{report:?}");
-        assert_eq!(report.deleted["configmaps"], 1);
+        assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
     }
 }
 
@@ -240,4 +240,39 @@ async fn operator_that_recreates_its_object_is_deleted() {
     assert!(report.is_complete(), "{report:?}");
     // The last object is deleted after the operator.
     assert_eq!(report.deleted["configmaps"], 7, "{report:?}");
+}
+
+#[tokio::test]
+async fn objects_in_a_recreated_crd_are_not_of_the_run() {
+    let test = TestCluster::start_plain().await;
+    create(&test, &labelled(widget_crd())).await;
+    set_up(&test, &[secret(), held("ns-0", "held")]).await;
+    create(&test, &widget("ns-0", "of-the-load")).await;
+    let (hold, mut responses) = mpsc::unbounded_channel();
+    let cluster = via_proxy(&test, move |request| {
+        match request.starts_with("DELETE") && request.contains("/customresourcedefinitions") {
+            true => ProxyAction::HoldResponse(hold.clone()),
+            false => ProxyAction::Forward,
+        }
+    })
+    .await;
+    let start_another_run = async {
+        let release = responses.recv().await.unwrap();
+        while test
+            .names("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+            .await
+            .contains(&"widgets.example.io".to_owned())
+        {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        create(&test, &widget_crd()).await;
+        create(&test, &widget("ns-0", "foreign")).await;
+        release.send(()).unwrap();
+    };
+    let (report, ()) = tokio::join!(
+        clean_up_with_operator(&test, &cluster, None),
+        start_another_run
+    );
+    assert!(report.is_complete(), "{report:?}");
+    assert_eq!(test.names("example.io/v1", "Widget").await, ["foreign"]);
 }

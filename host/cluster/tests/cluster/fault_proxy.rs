@@ -16,8 +16,10 @@ pub(crate) enum ProxyAction {
     ForbidWith(&'static str),
     /// Responds with 429, and this many seconds in `Retry-After`.
     Throttle(u32),
-    /// Responds to an access review with a denial. The simulator does not serve access reviews.
-    DenyAccess,
+    /// Responds to an access review, which the simulator does not serve.
+    Review {
+        is_allowed: bool,
+    },
     /// Closes the connection without forwarding the request.
     DropConnection,
     /// Forwards the request, and holds the response until the receiver of the channel releases it.
@@ -79,9 +81,11 @@ async fn serve(
             let head = format!("429 Too Many Requests\r\nretry-after: {seconds}");
             return respond(&mut client, &head, r#"{"kind":"Status","code":429}"#).await;
         }
-        ProxyAction::DenyAccess => {
-            let review = r#"{"kind":"SelfSubjectAccessReview","status":{"allowed":false}}"#;
-            return respond(&mut client, "201 Created", review).await;
+        ProxyAction::Review { is_allowed } => {
+            let review = format!(
+                r#"{{"kind":"SelfSubjectAccessReview","status":{{"allowed":{is_allowed}}}}}"#
+            );
+            return respond(&mut client, "201 Created", &review).await;
         }
         ProxyAction::DropConnection => return Ok(()),
         ProxyAction::Forward => None,

@@ -31,9 +31,9 @@ async fn clean_up_after_runners(
         session.review_denied_runner_grants().await;
     }
     let loads = LoadObjects {
-        is_partial: true,
+        has_runners: true,
         is_deletion_requested: true,
-        ..session.gate().load_objects().clone()
+        ..LoadObjects::default()
     };
     let objects = session.objects().with_loads(loads);
     let at_end = via_proxy(test, move |request| match request.contains(forbidden) {
@@ -71,7 +71,7 @@ async fn denied_kind_is_not_required_after_a_throttled_discovery() {
             ProxyAction::Throttle(6)
         } else if request.contains("/selfsubjectaccessreviews") {
             is_reviewed_by_proxy.store(true, Ordering::Relaxed);
-            ProxyAction::DenyAccess
+            ProxyAction::Review { is_allowed: false }
         } else {
             ProxyAction::Forward
         }

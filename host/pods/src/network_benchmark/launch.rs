@@ -186,6 +186,7 @@ async fn stop_orchestrator(
     let objects = session.objects();
     let created_pods = objects
         .kinds()
+        .into_iter()
         .find(|(resource, _)| resource.group.is_empty() && resource.plural == "pods");
     let Some((pods, _)) = created_pods else {
         return Ok(None);

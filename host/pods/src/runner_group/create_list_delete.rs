@@ -454,6 +454,12 @@ pub async fn delete_namespace(
             Ok(current) if current["metadata"]["uid"] != namespace["metadata"]["uid"] => {
                 return Ok(true);
             }
+            Ok(current) if cleanup::waits_only_for_discovery(&current) => {
+                tracing::warn!(
+                    "namespace {name} is empty, but remains while an aggregated API is down; Kubernetes will remove it later"
+                );
+                return Ok(false);
+            }
             Ok(_) if Instant::now() >= deadline => {
                 return Err(StoreError::new(
                     format!("cannot delete namespace {name}"),

@@ -35,7 +35,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
-        cleanup::cleanup_command,
+        cleanup_command::cleanup_command,
         earlier_reports, run_id,
         signals::{self, CleanupGuard},
         target::kubeconfig_files,

@@ -4,8 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::anyhow;
 use kperf_cluster::{
-    Operation, OperationType, Session,
-    access::cleanup_scope::Location,
+    Operation, OperationType, SETUP_LABEL, Session,
+    access::ledger::Creations,
+    add_label,
     api::{ApiFailure, Code, Resource},
     session::{
         bulk::{BulkOptions, BulkOutcome, perform_all},
@@ -85,7 +86,7 @@ impl Setup {
         let mut settled_at = Instant::now();
         let total: u64 = self.templates().map(|template| template.count).sum();
         let mut done = 0;
-        for step in &self.steps {
+        for (position, step) in self.steps.iter().enumerate() {
             match step {
                 Step::Wait(duration) => {
                     let seconds = kperf_text::seconds(duration.as_secs_f64());
@@ -118,6 +119,7 @@ impl Setup {
                         session,
                         self.options.phase(*entry + 1),
                         template,
+                        position,
                         namespace,
                         (done, total),
                         listener,
@@ -172,10 +174,8 @@ impl Setup {
         };
         let flag = kperf_text::flag("--namespace", name);
         if !has_access(session, name).await.map_err(at(&flag))? {
-            session
-                .gate()
-                .cleanup_scope()
-                .deny(&Location::namespace(name));
+            let ledger = session.gate().ledger();
+            ledger.update(|ledger| ledger.record_namespace(name, Creations::Rejected));
         }
         Ok(())
     }
@@ -224,6 +224,7 @@ async fn create(
     session: &Arc<Session>,
     phase: String,
     template: &ObjectTemplate,
+    position: usize,
     run_namespace: &str,
     (done, total): (u64, u64),
     listener: &dyn SetupListener,
@@ -258,7 +259,8 @@ async fn create(
         stop_on_failure: true,
     };
     let operations = indices.into_iter().map(|index| {
-        let manifest = template.render_for(&resource, index);
+        let mut manifest = template.render_for(&resource, index);
+        add_label(&mut manifest, SETUP_LABEL, &position.to_string());
         Operation::from_manifest(OperationType::Create, manifest.to_string())
     });
     let on_progress = |created: u64, _: u64| {

@@ -1,5 +1,7 @@
 //! The set-up stage of a run.
 
+use kperf_cluster::access::cleanup_scope::CleanupScope;
+
 use super::SetupListener;
 use crate::{
     output::live_progress::LiveView,
@@ -22,8 +24,11 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         active.cleanup_guard = Some(if run.target.in_process_server() {
             CleanupGuard::without_warning()
         } else {
-            CleanupGuard::for_run(&run.id, run.current_cleanup_command())
+            CleanupGuard::for_run(&run.id, run.cleanup_command())
         });
+    }
+    if has_setup || measurement.creates_objects() {
+        run.warn_about_unavailable_apis(live);
     }
     if has_setup {
         measurement.apply_setup(run, live)?;
@@ -43,13 +48,32 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
 }
 
 impl Run {
+    /// Warns if Kubernetes will be unable to delete the run's namespaces. Later requests report an unusable target.
+    fn warn_about_unavailable_apis(&self, live: &LiveView) {
+        if self.job.setup.existing_namespace().is_some() || self.has_own_simulator() {
+            return;
+        }
+        let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
+            return;
+        };
+        for api in runtime.block_on(session.find_unavailable_apis()) {
+            live.warn(format!(
+                "the aggregated API {} is down, so Kubernetes cannot finish deleting any namespace; the run's namespaces \
+                 will remain, empty, until that API is back; to use an existing namespace, pass --namespace",
+                kperf_text::line(&api)
+            ));
+        }
+    }
+
     /// Warns if the set-up has found that the user cannot use the namespace. The load may be a test of denials.
     fn warn_about_inaccessible_namespace(&self, live: &LiveView) {
         let setup = &self.job.setup;
         // The objects of a set-up may grant the access.
         if let Some(namespace) = setup.existing_namespace()
             && setup.templates().next().is_none()
-            && self.cleanup_scope.snapshot().denied.contains(namespace)
+            && CleanupScope::of_run(&self.ledger.snapshot())
+                .denied
+                .contains(namespace)
         {
             live.warn(format!(
                 "{}: you lack the permission to list or create objects in this namespace; check its name and your roles",

@@ -199,7 +199,7 @@ impl Measurement for BenchmarkMeasurement {
         // create objects only in the run's namespaces.
         if benchmark.runners.is_some() {
             objects.may_create = true;
-            objects.is_partial |= objects.is_deletion_requested && benchmark.is_builtin;
+            objects.has_runners = benchmark.is_builtin;
         }
         objects
     }

@@ -9,8 +9,8 @@ pub(super) mod eks;
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_cluster::{
-    access::cleanup_scope::{Location, WHOLE_CLUSTER},
     access::grant::{Request, Verb},
+    access::ledger::{Creations, WHOLE_CLUSTER},
     provisioning::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
 use kperf_engine::StopSignal;
@@ -117,8 +117,8 @@ impl NodesHost for Host {
         self.start_node_pool_work().await;
         self.session
             .gate()
-            .cleanup_scope()
-            .add(&Location::namespace(WHOLE_CLUSTER));
+            .ledger()
+            .update(|ledger| ledger.record_namespace(WHOLE_CLUSTER, Creations::Possible));
         // Claim the name first. `add` would adopt an existing pool of the same name and size, which may belong to
         // another user, and the cleanup would delete it.
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;

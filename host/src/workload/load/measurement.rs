@@ -152,7 +152,7 @@ impl<'a> Workload for Load<'a> {
 
     fn open(self, run: &Run, _: &LiveView) -> Result<Self::Measurement, ExitError> {
         let job = &run.job;
-        let gate = Gate::new(job.access.clone()).with_cleanup_scope(&run.cleanup_scope);
+        let gate = Gate::new(job.access.clone()).with_ledger(&run.ledger);
         gate.load_objects().is_deletion_requested =
             job.deletes_load_objects && !job.cleanup.keep && !run.has_own_simulator();
         Ok(LoadMeasurement {

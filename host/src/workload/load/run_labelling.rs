@@ -12,6 +12,7 @@ use kperf_cluster::{
     RunId,
     access::{
         authorization_gate::Gate,
+        ledger::{Creations, Writer},
         load_objects::{Collection, Effect, add_resource},
         request_body::Labeller,
     },
@@ -253,7 +254,7 @@ impl Tracker {
         }
     }
 
-    /// Adds the collection of a request to the cleanup scope. A prefetched request may never be sent, so this happens later
+    /// Adds the collection of a request to the ledger. A prefetched request may never be sent, so this happens later
     /// than [`Self::inspect`].
     fn record_pending(&self, state: &mut TemplateState, path: &str) {
         let has_path = |latest: &Collection| {
@@ -267,9 +268,21 @@ impl Tracker {
             && let Effect::Create(collection) | Effect::Upsert(collection) =
                 self.effect(&state.method, path)
         {
-            self.gate.cleanup_scope().request(&collection.location());
+            self.record(&collection, Creations::Pending);
             state.scope_collection = Some(collection);
         }
+    }
+
+    fn record(
+        &self,
+        Collection {
+            resource,
+            namespace,
+        }: &Collection,
+        creations: Creations,
+    ) {
+        let ledger = self.gate.ledger();
+        ledger.update(|ledger| ledger.record(Writer::Load, resource, namespace, creations));
     }
 
     fn record_denial(&self, state: &TemplateState, path: &str) {
@@ -277,7 +290,7 @@ impl Tracker {
             && let Effect::Create(collection) | Effect::Upsert(collection) =
                 self.effect(&state.method, path)
         {
-            self.gate.cleanup_scope().deny(&collection.location());
+            self.record(&collection, Creations::Rejected);
         }
     }
 
@@ -291,9 +304,15 @@ impl Tracker {
         else {
             return false;
         };
-        self.gate.cleanup_scope().add(&collection.location());
+        self.record(
+            &collection,
+            if is_certain {
+                Creations::Accepted
+            } else {
+                Creations::Possible
+            },
+        );
         let mut objects = self.gate.load_objects();
-        objects.add_labelled(&collection, is_certain);
         let ends_with_setup =
             !state.has_added_label && self.setup_namespace == Some(collection.namespace);
         objects.expects_deletions |= ends_with_setup;

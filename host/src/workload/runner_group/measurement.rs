@@ -2,13 +2,12 @@
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use kperf_cluster::{
     access::{
-        cleanup_scope::{Location, WHOLE_CLUSTER},
+        ledger::{Creations, WHOLE_CLUSTER},
         load_objects::LoadObjects,
     },
-    api::Cluster,
     run_preview::Intents,
 };
 use kperf_engine::StopSignal;
@@ -16,29 +15,26 @@ use kperf_pods::runner_group::{check_permissions, namespace_exists};
 use tokio::task::JoinHandle;
 
 use super::{
-    Callbacks, Group, Launcher, OnInterrupt, PhaseEvent, RunningGroup, START_TIMEOUT, Site,
-    Supervision, Supervisor, deletion,
+    Group, Launcher, OnInterrupt, RunningGroup, START_TIMEOUT, Site, Supervision, deletion,
+    disposal::{Disposal, Lifetime},
+    launch_task::{Launch, Launched, describe_permissions},
     launcher_results::LauncherResults,
     report::{self, LiveResults},
     result::GroupResult,
     running_group::cluster_store,
-    start_in_cluster, start_locally,
-    supervisor::Supervised,
+    supervisor::{Ending, Supervised},
 };
 use crate::{
-    monitoring::server_metrics::request_labels::SeriesClasses,
-    output::{live_progress::LiveView, run_exporters::IntervalSender},
+    output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
     run::{
-        LiveThresholds, Measured, Measurement, Period, Preflight, Run, Timeout, Workload,
-        cleanup::CleanupOutcome, format_grants, job::Job, preview::DryRun,
-        record_group_collections, signals, target::RunTarget,
+        Measured, Measurement, Preflight, Run, Workload, cleanup::CleanupOutcome, job::Job,
+        preview::DryRun, record_group_collections, target::RunTarget,
     },
-    terminal,
     workload::load,
 };
 
@@ -73,6 +69,10 @@ impl GroupWorkload {
         Ok(runtime.block_on(namespace_exists(&cluster, namespace))?)
     }
 
+    fn lifetime(&self) -> Lifetime {
+        Lifetime::new(self.launcher.supervision, self.group.cleanup)
+    }
+
     /// Returns how many times the group sends its load.
     fn load_copies(&self) -> u32 {
         let plan = &self.group.bundle.plan;
@@ -88,7 +88,7 @@ impl Preflight for GroupWorkload {
             Some(_) => "plan:",
             None => "plan of each runner:",
         };
-        let remains = self.launcher.supervision != Supervision::Owned && !self.group.cleanup;
+        let remains = matches!(self.lifetime(), Lifetime::Detached | Lifetime::UntilDeleted);
         let mut plan = load::preview::plan(job, self.group.phases(), self.load_copies(), heading)?;
         self.group.update_grants();
         let group_plan = &self.group.bundle.plan;
@@ -141,31 +141,28 @@ impl Workload for GroupWorkload {
             task: None,
             running: None,
             supervised: None,
-            has_failed: false,
-            has_unread_reports: false,
+            ending: Ending::Normal,
         })
     }
 }
-
-fn describe_permissions(group: &Group) -> String {
-    let grants = format_grants(&group.account_grants()).unwrap_or_else(|| "none".to_owned());
-    format!("service account permissions: {grants}")
-}
-
-type Launched = Result<(RunningGroup, Option<Supervised>), ExitError>;
 
 pub(super) struct GroupMeasurement {
     workload: GroupWorkload,
     task: Option<JoinHandle<Launched>>,
     running: Option<RunningGroup>,
     supervised: Option<Supervised>,
-    has_failed: bool,
-    has_unread_reports: bool,
+    ending: Ending,
 }
 
 impl GroupMeasurement {
     fn supervision(&self) -> Supervision {
         self.workload.launcher.supervision
+    }
+
+    fn disposal(&self, run: &Run) -> Disposal {
+        self.workload
+            .lifetime()
+            .disposal(self.ending, run.job.cleanup.keep)
     }
 
     /// Whether the timeout also covers the start of the runners. Otherwise it covers only the load.
@@ -231,8 +228,10 @@ impl Measurement for GroupMeasurement {
 
     fn start(&mut self, run: &Run) -> Result<(), ExitError> {
         if let Site::Cluster { namespace } = &self.workload.launcher.site {
-            run.cleanup_scope.add(&Location::namespace(namespace));
-            run.cleanup_scope.add(&Location::namespace(WHOLE_CLUSTER));
+            run.ledger.update(|ledger| {
+                ledger.record_namespace(namespace, Creations::Possible);
+                ledger.record_namespace(WHOLE_CLUSTER, Creations::Possible);
+            });
         }
         let launch = Launch {
             group: self.workload.group.clone(),
@@ -288,8 +287,7 @@ impl Measurement for GroupMeasurement {
             return Ok(None);
         };
         let collected = run.runtime()?.block_on(supervised.collect(running, &stop));
-        (self.has_failed, self.has_unread_reports) =
-            (collected.has_failed, collected.has_unread_reports);
+        self.ending = collected.ending;
         let results = LiveResults {
             stream: self
                 .workload
@@ -311,8 +309,7 @@ impl Measurement for GroupMeasurement {
     }
 
     fn store(&mut self, measured: &Measured, run: &Run) -> anyhow::Result<()> {
-        let remains = !self.workload.group.cleanup
-            && (self.supervision() == Supervision::Attached || run.job.cleanup.keep);
+        let remains = self.disposal(run) != Disposal::Delete;
         let (Some(RunningGroup::Cluster { cluster, group }), true) = (&self.running, remains)
         else {
             return Ok(());
@@ -326,18 +323,14 @@ impl Measurement for GroupMeasurement {
     }
 
     fn load_objects(&self, run: &Run) -> LoadObjects {
-        let group = &self.workload.group;
-        let recorded = run
-            .session()
-            .map(|session| session.gate().load_objects().clone());
-        // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
+        let deletes_objects = self.workload.group.cleanup;
         LoadObjects {
             may_create: true,
-            is_partial: true,
-            is_deletion_requested: group.cleanup,
-            keeps_runner_group: self.has_unread_reports || !group.cleanup,
+            has_runners: true,
+            is_deletion_requested: deletes_objects,
+            keeps_runner_group: self.ending == Ending::UnreadReports || !deletes_objects,
             containers: run.job.containers.clone(),
-            ..recorded.unwrap_or_default()
+            ..LoadObjects::default()
         }
     }
 
@@ -346,163 +339,50 @@ impl Measurement for GroupMeasurement {
             return CleanupOutcome::default();
         };
         let options = run.job.cleanup;
-        match self.supervision() {
-            Supervision::Detached => CleanupOutcome::default(),
-            Supervision::Owned => run.clean_up_with(deletion::dispose(
-                cluster,
-                group,
-                options,
-                self.has_unread_reports,
-                live,
-            )),
-            Supervision::Attached if options.keep => deletion::keep(group),
-            Supervision::Attached if self.has_failed => run.clean_up_with(
-                deletion::delete_failed_group(&run.target, cluster, group, options.timeout, live),
-            ),
-            // The search for the load's objects finds the group only if the user may list the whole cluster.
-            Supervision::Attached if self.workload.group.cleanup && !self.has_unread_reports => {
-                run.clean_up_with(deletion::dispose(cluster, group, options, false, live))
+        run.clean_up_with(async {
+            match self.disposal(run) {
+                Disposal::Leave => CleanupOutcome::default(),
+                Disposal::Keep => deletion::keep(group),
+                Disposal::KeepUnreadReports => {
+                    deletion::dispose(cluster, group, options, true, live).await
+                }
+                Disposal::Delete => deletion::dispose(cluster, group, options, false, live).await,
+                Disposal::DeleteIfWithoutReports => {
+                    deletion::delete_failed_group(
+                        &run.target,
+                        cluster,
+                        group,
+                        options.timeout,
+                        live,
+                    )
+                    .await
+                }
             }
-            Supervision::Attached => CleanupOutcome::default(),
-        }
+        })
     }
 
     fn delete_infrastructure(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
-        let GroupWorkload {
-            launcher,
-            group,
-            had_namespace,
-        } = &self.workload;
-        // `cleanup: true` deletes a group together with the objects of its load.
-        let may_be_empty = self.running.is_none() || self.has_failed || group.cleanup;
-        let is_temporary =
-            launcher.supervision == Supervision::Owned || (!had_namespace && may_be_empty);
-        let (Site::Cluster { namespace }, Ok(session)) = (&launcher.site, run.session()) else {
+        let workload = &self.workload;
+        let ending = self.running.as_ref().map(|_| self.ending);
+        let (Site::Cluster { namespace }, Ok(session)) = (&workload.launcher.site, run.session())
+        else {
             return CleanupOutcome::default();
         };
+        if !workload
+            .lifetime()
+            .deletes_namespace(ending, !workload.had_namespace)
+        {
+            return CleanupOutcome::default();
+        }
         run.clean_up_with(async {
+            let timeout = run.job.cleanup.timeout;
             // The namespace is empty and shared, so it is no leftover of this run.
-            if is_temporary
-                && !self.has_unread_reports
-                && let Err(error) = deletion::delete_empty_namespace(
-                    session.cluster(),
-                    namespace,
-                    run.job.cleanup.timeout,
-                    live,
-                )
-                .await
+            if let Err(error) =
+                deletion::delete_empty_namespace(session.cluster(), namespace, timeout, live).await
             {
                 live.warn(error);
             }
             CleanupOutcome::default()
         })
-    }
-}
-
-/// The background task that starts a group and supervises it.
-struct Launch {
-    group: Group,
-    site: Site,
-    cluster: Cluster,
-    /// `None` if the command only creates the group.
-    on_interrupt: Option<OnInterrupt>,
-    is_timed_from_launch: bool,
-    /// Whether the command has other groups.
-    has_siblings: bool,
-    stop: StopSignal,
-    timeout: Timeout,
-    period: Period,
-    thresholds: LiveThresholds,
-    classes: Arc<SeriesClasses>,
-    exporters: IntervalSender,
-}
-
-impl Launch {
-    async fn run(self) -> Launched {
-        // Unlike `stop`, a threshold does not trigger this, because runners that accept commands stop by themselves.
-        let interrupt = StopSignal::new();
-        signals::install(&interrupt);
-        let mut running = match Box::pin(self.create(&interrupt)).await {
-            // The other groups may run for a long time.
-            Err(error) if self.has_siblings => {
-                let name = &self.group.name;
-                terminal::print_message(format_args!("runner group {name}: {error}"));
-                return Err(error.exit.with_error(anyhow!(
-                    "cannot create runner group {name}; any groups that were created are not affected"
-                )));
-            }
-            created => created?,
-        };
-        let Some(on_interrupt) = self.on_interrupt else {
-            return Ok((running, None));
-        };
-        let opening = self.period.clone().open_at(running.start_time());
-        let supervised = self.supervise(&mut running, &interrupt, on_interrupt).await;
-        drop(opening);
-        self.period.close();
-        Ok((running, Some(supervised)))
-    }
-
-    async fn create(&self, stop: &StopSignal) -> Result<RunningGroup, ExitError> {
-        let group = &self.group;
-        let namespace = match &self.site {
-            Site::Local(target) => return start_locally(group, target),
-            Site::Cluster { namespace } => namespace,
-        };
-        let running = start_in_cluster(group, &self.cluster, namespace, stop).await?;
-        terminal::print_message(format_args!(
-            "created runner group {} in namespace {namespace}: {}, run {}; {}",
-            group.name,
-            kperf_text::count(group.bundle.plan.count, "runner"),
-            group.run(),
-            describe_permissions(group)
-        ));
-        Ok(running)
-    }
-
-    async fn supervise(
-        &self,
-        running: &mut RunningGroup,
-        interrupt: &StopSignal,
-        on_interrupt: OnInterrupt,
-    ) -> Supervised {
-        let plan = &self.group.bundle.plan;
-        let supervisor = Supervisor {
-            plan,
-            classes: &self.classes,
-            stop: &self.stop,
-            interrupt,
-            on_interrupt,
-            log: &|text| terminal::print_message(text),
-        };
-        let start_timer = || self.timeout.start_without_abort(interrupt);
-        let terminates = matches!(on_interrupt, OnInterrupt::Terminate { .. });
-        let mut timer = (terminates && self.is_timed_from_launch).then(start_timer);
-        let mut feed = self.thresholds.feed(&self.stop);
-        let callbacks = Callbacks {
-            on_ready: &mut || {
-                timer.get_or_insert_with(start_timer);
-            },
-            on_start: &mut || {},
-            on_event: &mut |phase, event| {
-                if let PhaseEvent::Interval(interval) = &event {
-                    self.exporters.send(interval);
-                }
-                if event.apply_to(&mut feed, phase) {
-                    terminal::print_message(format_args!(
-                        "a threshold failed: aborting runner group {}",
-                        plan.name
-                    ));
-                }
-            },
-        };
-        let start_time = running.start_time();
-        let release = async {
-            if plan.streams_intervals {
-                start_time.await;
-            }
-            true
-        };
-        supervisor.run(running, release, callbacks).await
     }
 }

@@ -59,10 +59,17 @@ pub struct Supervised {
 pub struct Collected {
     pub result: Result<GroupResult, ExitError>,
     pub stream: StreamSummary,
-    /// Whether the group cannot start, or has finished without any report.
-    pub has_failed: bool,
-    /// Whether the group may have reports that this process could not read. Deleting the group would lose them.
-    pub has_unread_reports: bool,
+    pub ending: Ending,
+}
+
+/// How a group has ended, as far as that affects its deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    Normal,
+    /// The group cannot start, or has finished without any report.
+    Failed,
+    /// The group may have reports that this process could not read. Deleting the group would lose them.
+    UnreadReports,
 }
 
 impl Supervisor<'_> {
@@ -125,23 +132,24 @@ impl Supervisor<'_> {
 impl Supervised {
     /// Fetches and merges the reports. `stop` cancels the retries.
     pub async fn collect(self, running: &mut RunningGroup, stop: &StopSignal) -> Collected {
-        let (result, has_failed, has_unread_reports) = match self.is_finished {
+        let (result, ending) = match self.is_finished {
             Ok(is_finished) => {
                 let result = running.merge_reports(is_finished, stop).await;
-                let is_empty = result.as_ref().is_ok_and(|merged| merged.report.is_none());
-                let is_unread = result.is_err();
-                (result, is_finished && is_empty, is_unread)
+                let ending = match &result {
+                    Ok(merged) if is_finished && merged.report.is_none() => Ending::Failed,
+                    Ok(_) => Ending::Normal,
+                    Err(_) => Ending::UnreadReports,
+                };
+                (result, ending)
             }
-            Err(error) => {
-                let cannot_start = cannot_start(&error);
-                (Err(error), cannot_start, self.was_ready && !cannot_start)
-            }
+            Err(error) if cannot_start(&error) => (Err(error), Ending::Failed),
+            Err(error) if self.was_ready => (Err(error), Ending::UnreadReports),
+            Err(error) => (Err(error), Ending::Normal),
         };
         Collected {
             result,
             stream: self.stream,
-            has_failed,
-            has_unread_reports,
+            ending,
         }
     }
 }

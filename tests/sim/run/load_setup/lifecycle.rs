@@ -207,7 +207,7 @@ fn cleanup_names_why_a_namespace_is_terminating() {
     let fixture = Fixture::start();
     // The cleanup does not wait for Kubernetes' own finalizers before it deletes the namespace.
     let setup = "[{manifest: {apiVersion: v1, kind: Namespace, metadata: {name: held}}}, \
-        {count: 2, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$index, namespace: held, finalizers: [kubernetes.io/guard]}}}]";
+        {count: 2, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$index, namespace: held, finalizers: [kubernetes.io/pvc-protection]}}}]";
     fixture.write_profile(setup, "total: 1", GET_VERSION);
     let output = fixture
         .cli()

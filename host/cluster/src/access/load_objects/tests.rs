@@ -31,30 +31,3 @@ fn only_a_post_to_a_collection_is_a_creation() {
     let escaped = Effect::from_request("POST", "/api/v1/namespaces/a/b%69ndings");
     assert_eq!(escaped, Effect::Unknown);
 }
-
-#[test]
-fn version_that_created_an_object_is_recorded() {
-    let mut objects = LoadObjects::default();
-    for (version, is_certain) in [("v1beta1", false), ("v1", true), ("v2", false)] {
-        let path = format!("/apis/apps/{version}/namespaces/a/deployments");
-        objects.add_labelled(&created(&path), is_certain);
-    }
-    assert_eq!(objects.labelled["deployments.apps"].0.version, "v1");
-}
-
-#[test]
-fn record_is_bounded() {
-    let mut objects = LoadObjects::default();
-    objects.add_labelled(&created("/api/v1/namespaces/a/pods"), true);
-    assert_eq!(
-        objects.confining_namespaces(),
-        Some(["a".to_owned()].into())
-    );
-    for index in 0..1000 {
-        objects.add_labelled(&created(&format!("/api/v1/namespaces/n{index}/pods")), true);
-        objects.add_labelled(&created(&format!("/api/v1/r{index}")), true);
-    }
-    assert_eq!(objects.labelled["pods"].1, BTreeSet::from([String::new()]));
-    assert_eq!(objects.labelled.len(), MAX_RESOURCES);
-    assert!(objects.is_partial);
-}

@@ -30,7 +30,7 @@ fn aggregated_and_legacy_discovery_agree() {
         "apps",
         "v1",
     );
-    let mut aggregated = Vec::new();
+    let mut aggregated = DiscoveredApis::default();
     parse_aggregated(
         &json!({"items": [{"metadata": {"name": "apps"}, "versions": [{"version": "v1", "resources": [{
             "resource": "deployments", "responseKind": {"kind": "Deployment"}, "scope": "Namespaced",
@@ -38,7 +38,7 @@ fn aggregated_and_legacy_discovery_agree() {
         }]}]}]}),
         &mut aggregated,
     );
-    assert_eq!(flat, aggregated);
+    assert_eq!(flat, aggregated.resources);
     assert_eq!(flat[0].to_string(), "deployments.apps");
     assert!(flat[0].supports("list") && !flat[0].supports("delete"));
 }
@@ -53,7 +53,7 @@ fn discovers_subresources_without_parent_resource() {
         json!({"resources": [start, stop]}),
     );
     let flat = parse_resource_list(&list, group, "v1");
-    let mut aggregated = Vec::new();
+    let mut aggregated = DiscoveredApis::default();
     parse_aggregated(
         &json!({"items": [{"metadata": {"name": group}, "versions": [{"version": "v1", "resources": [{
             "resource": "virtualmachines", "responseKind": {"group": "", "version": "", "kind": ""},
@@ -61,7 +61,7 @@ fn discovers_subresources_without_parent_resource() {
         }]}]}]}),
         &mut aggregated,
     );
-    assert_eq!(flat, aggregated);
+    assert_eq!(flat, aggregated.resources);
     assert_eq!(flat[0].subresources, ["start", "stop"]);
     let discovery = Discovery::default();
     discovery.store("subresources.kubevirt.io/v1", flat);

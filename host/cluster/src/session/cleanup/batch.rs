@@ -1,163 +1,228 @@
-//! Groups the objects of a cleanup into batches. A kind is deleted as a whole, at the position of its oldest object:
-//! runs interleave their kinds, and a wait after each object would take hours.
+//! Assigns the objects of a cleanup to waves, and groups them into batches.
+//!
+//! A batch has the objects of one kind in one wave, and takes the position of its oldest object. Runs interleave their
+//! kinds, so a wait after each object would take hours.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use super::{
-    inventory::Inventory,
-    listed_object::{CreationOrder, ListedObject},
+    inventory::{Inventory, Kind},
+    listed_object::{CreationOrder, ListedObject, Status, owners_of_finalizer_objects},
+    wave::{Wave, is_admission_kind, is_api_service, is_definition, is_namespace, is_support_kind},
 };
-use crate::api::Resource;
+use crate::{access::load_objects::Containers, api::Resource};
 
-/// More workloads than this are part of the load, not of an operator.
-const MAX_OPERATOR_WORKLOADS: usize = 20;
+/// In a run without a set-up, more Deployments than this are the load and not a controller. Likewise for other `apps` kinds.
+const MAX_SUPPORT_WORKLOADS: usize = 20;
 
-/// Where the deletion of an object starts a finalizer. This separates the batches of one kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum FinalizerLocation {
-    None,
-    OnDependents,
-    /// The finalizers of a load's objects may need the recorded objects of the same kind.
-    OnRecordedObjects,
-    OnUnrecordedObjects,
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct BatchKey {
+    pub(super) wave: Wave,
+    pub(super) resource: Arc<Resource>,
+    /// Whether the deletion starts finalizers: those of the objects, of their dependents or of their contents.
+    pub(super) has_finalizers: bool,
 }
 
-impl FinalizerLocation {
-    fn of(object: &ListedObject, owner_uids: &HashSet<String>) -> Self {
-        match (object.has_finalizer, object.creation_ns) {
-            (true, Some(_)) => Self::OnRecordedObjects,
-            (true, None) => Self::OnUnrecordedObjects,
-            (false, _) if owner_uids.contains(&object.uid) => Self::OnDependents,
-            (false, _) => Self::None,
-        }
-    }
-}
-
-/// Objects of one kind that are deleted together.
-#[derive(Clone, Debug)]
-pub(super) struct Batch {
-    pub(super) resource: Box<Resource>,
-    pub(super) finalizers: FinalizerLocation,
-    pub(super) uids: HashSet<String>,
-    /// The name is empty if the kind is cluster-scoped.
-    pub(super) namespaces: BTreeSet<String>,
+#[derive(Debug)]
+pub(super) struct Batch<'a> {
+    pub(super) key: BatchKey,
+    pub(super) objects: Vec<&'a ListedObject>,
     pub(super) oldest: CreationOrder,
+    /// Support objects with finalizers are in an earlier wave, but never overtake another finalizer.
+    pub(super) is_support: bool,
+    /// Whether the batch has a CRD or a namespace whose deletion is the only way to delete a known object.
+    pub(super) has_undeletable_contents: bool,
 }
 
-impl Batch {
-    /// Groups the selected objects.
-    pub(super) fn group(
-        inventory: &Inventory,
-        is_selected: &dyn Fn(&Resource, &ListedObject) -> bool,
-    ) -> Vec<Self> {
-        let owner_uids = inventory.owners_of_finalizer_objects();
-        let objects = inventory
-            .objects()
-            .filter(|(resource, object)| is_selected(resource, object));
+/// What the order must remember about objects that are already gone.
+#[derive(Debug, Default)]
+pub(super) struct Batcher {
+    /// The newest object with the set-up label. `None` if the run has no set-up, or is of a release without that label.
+    end_of_setup: Option<CreationOrder>,
+    support_namespaces: BTreeSet<String>,
+}
+
+/// The relations between the listed objects.
+struct Relations<'a> {
+    uids: HashSet<&'a str>,
+    finalizer_owners: HashSet<String>,
+    /// The CRDs and namespaces with objects that the cleanup cannot delete itself.
+    with_undeletable_contents: Containers,
+    /// Likewise, if those objects start finalizers.
+    with_finalizers: Containers,
+    with_unlisted_objects: Containers,
+}
+
+impl Batcher {
+    /// Returns the batches in the order of their deletion: by wave, then those with finalizers, then the newest.
+    pub(super) fn batches<'a>(&mut self, inventory: &'a Inventory) -> Vec<Batch<'a>> {
+        let relations = Relations::new(inventory);
+        self.remember(inventory, &relations);
         let mut batches = BTreeMap::new();
-        for (resource, object) in objects {
-            let finalizers = FinalizerLocation::of(object, &owner_uids);
-            let batch = batches
-                .entry((resource, finalizers))
-                .or_insert_with(|| Self {
-                    resource: Box::new(resource.clone()),
-                    finalizers,
-                    uids: HashSet::new(),
-                    namespaces: BTreeSet::new(),
-                    oldest: object.creation_order(),
-                });
+        for (kind, object) in inventory.objects_and_dependents() {
+            if goes_with_container(inventory, kind, object) {
+                continue;
+            }
+            let resource = &kind.target.resource;
+            let has_finalizers = relations.starts_finalizers(resource, object);
+            let wave = self.wave(inventory, &relations, kind, object);
+            let key = BatchKey {
+                wave,
+                resource: Arc::clone(resource),
+                has_finalizers,
+            };
+            let batch = batches.entry(key.clone()).or_insert_with(|| Batch {
+                key,
+                objects: Vec::new(),
+                oldest: object.creation_order(),
+                is_support: false,
+                has_undeletable_contents: false,
+            });
+            batch.objects.push(object);
             batch.oldest = batch.oldest.min(object.creation_order());
-            batch.uids.insert(object.uid.clone());
-            batch.namespaces.insert(object.namespace.clone());
+            batch.is_support |= match wave {
+                Wave::Measurement | Wave::Setup => self.is_support(kind, object),
+                wave => matches!(wave, Wave::Support | Wave::SupportNamespaces),
+            };
+            batch.has_undeletable_contents |= relations
+                .with_undeletable_contents
+                .has(resource, &object.name);
         }
-        batches.into_values().collect()
-    }
-
-    /// Returns the batch to delete first. `namespace_may_go_early` moves pods before that namespace, whose deletion may not
-    /// shorten their grace period, and moves ConfigMaps and Services after it.
-    pub(super) fn first<'a>(
-        batches: &[&'a Self],
-        namespace_may_go_early: bool,
-    ) -> Option<&'a Self> {
-        let is_owner = |batch: &Self| {
-            batch.finalizers == FinalizerLocation::OnDependents && !batch.may_be_operator_part()
-        };
-        let owners = batches.iter().filter(|batch| is_owner(batch));
-        let newest_owner = owners.map(|batch| batch.oldest).max();
-        let rank = |batch: &Self| match batch.finalizers {
-            FinalizerLocation::None if !namespace_may_go_early => 1,
-            FinalizerLocation::None if batch.is_config_map_or_service() => 0,
-            FinalizerLocation::None if batch.resource.is("", "pods") => 2,
-            FinalizerLocation::None => 1,
-            _ if is_owner(batch) => 4,
-            FinalizerLocation::OnDependents => 3,
-            // The finalizers of a newer owner's dependents may need this part.
-            _ if batch.may_be_operator_part() && Some(batch.oldest) < newest_owner => 4,
-            _ => 5,
-        };
+        let mut batches: Vec<Batch<'a>> = batches.into_values().collect();
+        batches.sort_by_key(|batch| {
+            (
+                batch.key.wave,
+                !batch.key.has_finalizers,
+                Reverse(batch.oldest),
+            )
+        });
         batches
-            .iter()
-            .copied()
-            .max_by_key(|batch| (rank(batch), batch.oldest))
     }
 
-    /// The finalizers that this deletion starts may need the contents of a CRD or a namespace. For a part of an operator,
-    /// the opposite is more likely.
-    pub(super) fn precedes_containers(&self) -> bool {
-        self.finalizers != FinalizerLocation::None && !self.may_be_operator_part()
+    fn remember(&mut self, inventory: &Inventory, relations: &Relations<'_>) {
+        // Controllers copy the label to the dependents of the set-up, also during the measurement.
+        let setup = inventory
+            .objects()
+            .filter(|(_, object)| object.setup_position.is_some() && object.owner_uids.is_empty());
+        let newest = setup.map(|(_, object)| object.creation_order()).max();
+        self.end_of_setup = self.end_of_setup.max(newest);
+        for (kind, object) in inventory.objects() {
+            if !self.support_namespaces.contains(&object.namespace)
+                && self.is_support(kind, object)
+                && !relations.has_listed_owner(object)
+                && !relations.starts_finalizers(&kind.target.resource, object)
+            {
+                self.support_namespaces.insert(object.namespace.clone());
+            }
+        }
     }
 
-    /// A pod on a node without a kubelet terminates only after the node is deleted.
-    pub(super) fn may_block_namespace(&self) -> bool {
-        self.extends_api_server() || self.resource.is("", "nodes")
+    fn wave(
+        &self,
+        inventory: &Inventory,
+        relations: &Relations<'_>,
+        kind: &Kind,
+        object: &ListedObject,
+    ) -> Wave {
+        let resource = &kind.target.resource;
+        let has_finalizers = relations.starts_finalizers(resource, object);
+        // An APIService whose server is down blocks the deletion of every namespace.
+        let is_down = is_api_service(resource) && inventory.unavailable_apis.contains(&object.name);
+        if kind.is_recreated(object) {
+            Wave::Remainder
+        } else if is_admission_kind(resource) || is_down {
+            Wave::Admission
+        } else if relations.has_listed_owner(object) && object.status != Status::Terminating {
+            // A controller would recreate the object while its owner exists.
+            Wave::Remainder
+        } else if is_definition(resource) {
+            Wave::Definitions
+        } else if is_namespace(resource) {
+            match (
+                self.support_namespaces.contains(&object.name),
+                has_finalizers,
+            ) {
+                (false, _) => Wave::Namespaces,
+                // Only the deletion of the namespace starts these finalizers, which may need the other support objects.
+                (true, true) => Wave::Support,
+                (true, false) => Wave::SupportNamespaces,
+            }
+        } else if self.is_support(kind, object) && !has_finalizers {
+            Wave::Support
+        } else if self.is_from_setup(object) {
+            Wave::Setup
+        } else {
+            Wave::Measurement
+        }
     }
 
-    fn is_config_map_or_service(&self) -> bool {
-        self.resource.is("", "configmaps") || self.resource.is("", "services")
+    /// An update may have removed the label, and a controller may have created objects during the set-up.
+    fn is_from_setup(&self, object: &ListedObject) -> bool {
+        Some(object.creation_order()) <= self.end_of_setup
     }
 
-    pub(super) fn extends_api_server(&self) -> bool {
-        is_admission_control(&self.resource) || is_api_service(&self.resource)
-    }
-
-    pub(super) fn has_finalizers(&self) -> bool {
-        matches!(
-            self.finalizers,
-            FinalizerLocation::OnRecordedObjects | FinalizerLocation::OnUnrecordedObjects
-        )
-    }
-
-    pub(super) fn is_workload(&self) -> bool {
-        matches!(&*self.resource.group, "apps" | "batch") || self.resource.is("", "pods")
-    }
-
-    /// Without its controller, or the controller's permissions and credentials, a finalizer never completes.
-    pub(super) fn may_be_operator_part(&self) -> bool {
-        let is_load = self.is_workload() && self.uids.len() > MAX_OPERATOR_WORKLOADS;
-        is_operator_kind(&self.resource) && !is_load
-    }
-
-    /// Webhooks, admission policies, APF settings and the pods of a load must not outlive the run.
-    pub(super) fn affects_other_users(&self) -> bool {
-        is_admission_control(&self.resource)
-            || self.resource.group == "flowcontrol.apiserver.k8s.io"
-            || (self.is_workload() && !self.may_be_operator_part())
+    fn is_support(&self, kind: &Kind, object: &ListedObject) -> bool {
+        let resource = &kind.target.resource;
+        is_support_kind(resource)
+            && match self.end_of_setup {
+                Some(_) => object.setup_position.is_some() || self.is_from_setup(object),
+                None => {
+                    resource.group != "apps" || kind.listing.owned.len() <= MAX_SUPPORT_WORKLOADS
+                }
+            }
     }
 }
 
-/// See [`Batch::may_be_operator_part`].
-pub(super) fn is_operator_kind(resource: &Resource) -> bool {
-    matches!(
-        (&*resource.group, &*resource.plural),
-        ("apps" | "rbac.authorization.k8s.io", _) | ("", "secrets" | "serviceaccounts")
-    )
+impl<'a> Relations<'a> {
+    fn new(inventory: &'a Inventory) -> Self {
+        let objects: Vec<_> = inventory
+            .objects_and_dependents()
+            .map(|(_, object)| object)
+            .collect();
+        let mut relations = Self {
+            uids: objects.iter().map(|object| object.uid.as_str()).collect(),
+            finalizer_owners: owners_of_finalizer_objects(&objects),
+            with_undeletable_contents: Containers::default(),
+            with_finalizers: Containers::default(),
+            with_unlisted_objects: inventory.containers_with_unlisted_objects(),
+        };
+        for (kind, object) in inventory.objects() {
+            if goes_with_container(inventory, kind, object) {
+                let resource = &kind.target.resource;
+                let containers = inventory.containers.around(resource, &object.namespace);
+                if relations.starts_finalizers(resource, object) {
+                    relations.with_finalizers.extend(containers.clone());
+                }
+                relations.with_undeletable_contents.extend(containers);
+            }
+        }
+        relations
+    }
+
+    fn has_listed_owner(&self, object: &ListedObject) -> bool {
+        let mut owners = object.owner_uids.iter();
+        owners.any(|uid| self.uids.contains(uid.as_str()))
+    }
+
+    fn starts_finalizers(&self, resource: &Resource, object: &ListedObject) -> bool {
+        // A container that cannot be deleted does not start the finalizers that it may hold.
+        let may_hold_finalizers = self.with_finalizers.has(resource, &object.name)
+            || (self.with_unlisted_objects.has(resource, &object.name)
+                && !object.status.is_rejected());
+        object.has_finalizer
+            || self.finalizer_owners.contains(&object.uid)
+            || (may_hold_finalizers && !object.namespace_state.has_finished_finalizers)
+    }
 }
 
-pub(super) fn is_api_service(resource: &Resource) -> bool {
-    resource.is("apiregistration.k8s.io", "apiservices")
-}
-
-/// Webhooks and admission policies can reject the deletion of other objects.
-pub(super) fn is_admission_control(resource: &Resource) -> bool {
-    resource.group == "admissionregistration.k8s.io"
+/// Returns whether the cleanup leaves an object to the deletion of its CRD or namespace.
+fn goes_with_container(inventory: &Inventory, kind: &Kind, object: &ListedObject) -> bool {
+    (object.status == Status::Forbidden || kind.is_recreated(object))
+        && inventory
+            .containers
+            .contains(&kind.target.resource, &object.namespace)
 }

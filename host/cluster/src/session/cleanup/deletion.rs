@@ -1,72 +1,136 @@
 //! Deletes listed objects of one kind: by selector where it can match no other object, and otherwise by name.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::Instant;
 
 use super::{
-    label_search::{MATCH_ALL, map_concurrently, with_deadline},
-    listed_object::ListedObject,
+    label_search::{MATCH_ALL, is_transient, map_concurrently, review_permission, with_deadline},
+    listed_object::{ListedObject, Status},
     listing::{Cleaner, Listing},
+    wave::is_namespace,
 };
 use crate::{
-    access::run_id::RunId,
+    access::{
+        grant::Verb,
+        run_id::{RunId, SETUP_LABEL},
+    },
     api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope},
+    session::run_objects::Origin,
 };
 
 /// Timeout for the request that shortens the grace period of a namespace's pods.
 const SHORTEN_GRACE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The first failure in each namespace.
+type Failures = BTreeMap<String, ApiFailure>;
+
+/// How to delete a batch.
+struct Requests {
+    selector: String,
+    /// By namespace.
+    by_selector: BTreeMap<String, Vec<ListedObject>>,
+    by_name: Vec<ListedObject>,
+}
+
 impl Cleaner {
-    /// Deletes the run's objects that `is_due` accepts, unless they are terminating.
+    /// Deletes the run's objects with these UIDs. Returns, by namespace, the status and the error of failed deletions.
     pub(super) async fn delete(
         &self,
         resource: &Arc<Resource>,
         listing: &Listing,
-        is_due: impl Fn(&ListedObject) -> bool,
-    ) -> Result<(), ApiFailure> {
-        let (by_selector, mut by_name) = self.plan_requests(resource, listing, is_due);
+        uids: &HashSet<String>,
+    ) -> BTreeMap<String, (Status, ApiFailure)> {
+        let Requests {
+            selector,
+            by_selector,
+            mut by_name,
+        } = self.plan_requests(resource, listing, uids);
         let options = delete_options(resource);
-        let mut first_failure = Ok(());
-        let selector = match &self.recorded {
-            Some(recorded) => recorded.selector(&self.run),
-            None => self.run.selector(),
-        };
+        let mut failures = Failures::new();
         for (namespace, objects) in by_selector {
-            let scope = Scope::namespace(namespace).labels(selector.clone());
+            let scope = Scope::namespace(&namespace).labels(&selector);
             let call = self.cluster.delete_collection(resource, &scope, &options);
-            let result = with_deadline(self.deadline, call).await;
-            match result {
+            match ignore_not_found(with_deadline(self.deadline, call).await) {
+                Ok(()) => {}
                 // The role of a load may have only `delete`.
                 Err(failure) if failure.code == Code::Forbidden => by_name.extend(objects),
-                result => first_failure = first_failure.and(ignore_not_found(result)),
+                Err(failure) => drop(failures.insert(namespace, failure)),
             }
         }
-        let call = delete_each(&self.cluster, &self.run, resource, by_name, &options);
-        first_failure.and(with_deadline(self.deadline, call).await)
+        let deadline = Some(self.deadline);
+        failures.extend(
+            delete_by_name(
+                &self.cluster,
+                &self.run,
+                resource,
+                by_name,
+                &options,
+                deadline,
+            )
+            .await,
+        );
+        let mut statuses = BTreeMap::new();
+        for (namespace, failure) in failures {
+            let status = self.status_after(resource, &namespace, &failure).await;
+            statuses.insert(namespace, (status, failure));
+        }
+        statuses
     }
 
-    /// Returns the objects to delete by selector, by namespace, and the objects to delete by name.
+    /// Admission control also responds with 403, so an access review identifies a missing permission.
+    async fn status_after(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        failure: &ApiFailure,
+    ) -> Status {
+        let review = review_permission(
+            &self.cluster,
+            Verb::Delete,
+            resource,
+            namespace,
+            self.deadline,
+        );
+        if is_transient(failure) {
+            Status::Requested
+        } else if failure.code == Code::Forbidden && review.await != Ok(true) {
+            Status::Forbidden
+        } else {
+            Status::Rejected
+        }
+    }
+
     fn plan_requests(
         &self,
         resource: &Resource,
         listing: &Listing,
-        is_due: impl Fn(&ListedObject) -> bool,
-    ) -> (BTreeMap<String, Vec<ListedObject>>, Vec<ListedObject>) {
-        let (due, postponed): (Vec<&ListedObject>, Vec<&ListedObject>) = listing
+        uids: &HashSet<String>,
+    ) -> Requests {
+        let (due, mut postponed): (Vec<&ListedObject>, Vec<&ListedObject>) = listing
             .owned
             .values()
-            .filter(|object| !object.terminating)
-            .partition(|object| is_due(object));
+            .filter(|object| object.status != Status::Terminating)
+            .partition(|object| uids.contains(&object.uid));
+        let mut selector = self.objects.selector(&self.run);
+        let has_setup_label = |object: &&ListedObject| object.setup_position.is_some();
+        if postponed.iter().any(has_setup_label) && !due.iter().any(has_setup_label) {
+            selector += &format!(",!{SETUP_LABEL}");
+            postponed.retain(|object| !has_setup_label(object));
+        }
         // Namespaces cannot be deleted by selector.
         let can_select = resource.supports("deletecollection")
-            && !resource.is("", "namespaces")
+            && !is_namespace(resource)
             && postponed.iter().all(|object| !object.owner_uids.is_empty());
         let matches_only_run = |namespace: &str| {
-            let recorded = self.recorded.as_ref();
-            self.containers.namespaces.contains(namespace)
+            self.contents.containers.namespaces.contains(namespace)
                 || (listing.foreign.is_empty()
-                    && recorded.is_some_and(|recorded| recorded.owns_all_in(namespace)))
+                    && self.objects.origin == Origin::Run
+                    && self.objects.owns_all_in(namespace))
         };
         let (mut by_selector, mut by_name) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         for object in due {
@@ -79,11 +143,15 @@ impl Cleaner {
                 by_name.push(object.clone());
             }
         }
-        (by_selector, by_name)
+        Requests {
+            selector,
+            by_selector,
+            by_name,
+        }
     }
 }
 
-/// Deletes by name with a UID precondition, so that a new object with the same name is not deleted.
+/// Deletes the objects by name, and returns the first failure.
 pub(crate) async fn delete_each(
     cluster: &Cluster,
     run: &RunId,
@@ -91,15 +159,37 @@ pub(crate) async fn delete_each(
     objects: Vec<ListedObject>,
     options: &DeleteOptions,
 ) -> Result<(), ApiFailure> {
+    let mut failures = delete_by_name(cluster, run, resource, objects, options, None).await;
+    failures
+        .pop_first()
+        .map_or(Ok(()), |(_, failure)| Err(failure))
+}
+
+/// Uses a UID precondition, so that a new object with the same name is not deleted.
+async fn delete_by_name(
+    cluster: &Cluster,
+    run: &RunId,
+    resource: &Arc<Resource>,
+    objects: Vec<ListedObject>,
+    options: &DeleteOptions,
+    deadline: Option<Instant>,
+) -> Failures {
     let results = map_concurrently(objects, |object| {
         let (cluster, run, resource) = (cluster.clone(), run.clone(), Arc::clone(resource));
         let options = DeleteOptions {
             uid: (!object.uid.is_empty()).then(|| object.uid.clone()),
             ..options.clone()
         };
-        async move { delete_one(&cluster, &run, &resource, &object, &options).await }
+        async move {
+            let deletion = delete_one(&cluster, &run, &resource, &object, &options);
+            let result = match deadline {
+                Some(deadline) => with_deadline(deadline, deletion).await,
+                None => deletion.await,
+            };
+            Some((object.namespace, ignore_not_found(result).err()?))
+        }
     });
-    results.await.into_iter().try_for_each(ignore_not_found)
+    results.await.into_iter().flatten().rev().collect()
 }
 
 async fn delete_one(
@@ -113,7 +203,7 @@ async fn delete_one(
         namespace, name, ..
     } = object;
     match cluster.delete(resource, namespace, name, options).await {
-        Ok(()) if resource.is("", "namespaces") => {
+        Ok(()) if is_namespace(resource) => {
             shorten_pod_grace_periods(cluster, name).await;
             Ok(())
         }

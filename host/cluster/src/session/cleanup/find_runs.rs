@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::{
     age,
-    label_search::{deletable_resources, fold_metadata, map_concurrently, with_deadline},
+    label_search::{discover, fold_metadata, map_concurrently, with_deadline},
 };
 use crate::{
     access::{
@@ -62,7 +62,7 @@ pub async fn find_runs_in(
     timeout: Duration,
 ) -> Result<FoundRuns, ApiFailure> {
     let deadline = Instant::now() + timeout;
-    let mut resources = deletable_resources(cluster, deadline).await?;
+    let mut resources = discover(cluster, deadline).await?.resources;
     resources.retain(|resource| resource.namespaced || namespace.is_empty());
     let scope = Scope::namespace(namespace).labels(RUN_LABEL);
     let mut results = map_concurrently(resources, |resource| {

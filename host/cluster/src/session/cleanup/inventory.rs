@@ -1,374 +1,333 @@
-//! The state of each kind during a cleanup, from which its progress and its report are derived.
+//! The objects of a run that still exist, according to the latest lists.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::{
-    CleanupProgress, CleanupReport, LeftoverObject, RunObjects,
+    RunObjects,
+    gap::Gap,
     label_search::is_transient,
-    listed_object::{ListedObject, owners_of_finalizer_objects},
+    listed_object::{ListedObject, Status},
     listing::Listing,
-    stage::Stage,
-    targets::CleanupTarget,
+    targets::Target,
+    wave::{is_definition, is_namespace},
 };
 use crate::{
-    access::{load_objects::Containers, run_id::RUN_LABEL},
-    api::{ApiFailure, Code, Resource},
+    access::{ledger::WHOLE_CLUSTER, load_objects::Containers},
+    api::{ApiFailure, Code},
 };
 
-/// Maximum number of objects per resource that are reported by name.
-const MAX_NAMED: usize = 100;
-const MAX_ERRORS: usize = 20;
-const MAX_NAMES_IN_NOTE: usize = 5;
+const NAMESPACES: &str = "namespaces";
+const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
+/// How often the cleanup deletes new objects of a kind before it concludes that a controller recreates them.
+const MAX_RECREATIONS: u32 = 3;
 
 #[derive(Debug, Default)]
-pub(super) struct KindState {
-    pub(super) target: CleanupTarget,
-    /// The latest successful listing.
+pub(super) struct Kind {
+    pub(super) target: Target,
+    /// Where the latest list has failed, this has the objects of an earlier list.
     pub(super) listing: Listing,
-    /// Whether a listing has succeeded for the current scopes of `target`.
-    is_listed: bool,
-    pub(super) error: Option<ApiFailure>,
-    /// Why the latest deletion of a batch failed. A pass that deletes all objects sets `error` instead.
-    pub(super) batch_error: Option<ApiFailure>,
-    /// The objects of the run that an earlier listing had.
-    deleted: BTreeSet<String>,
+    /// The names of the run's objects that are gone.
+    pub(super) deleted: BTreeSet<String>,
+    /// Why the latest deletion failed.
+    pub(super) deletion_error: Option<ApiFailure>,
+    /// The UIDs of the objects that existed at the first deletion.
+    original_uids: Option<HashSet<String>>,
+    /// The number of deletions that included newer objects.
+    recreations: u32,
 }
 
-impl KindState {
+impl Kind {
     pub(super) fn update(&mut self, listing: Listing) {
-        self.is_listed = listing.denial.is_none();
         let previous = std::mem::replace(&mut self.listing, listing);
+        self.reconcile_gaps(&previous);
         for (name, object) in previous.owned {
+            let has_gap = self.listing.has_gap_in(&object.namespace);
             match self.listing.owned.get_mut(&name) {
-                Some(current) => current.inspected_reason = object.inspected_reason,
-                None => {
-                    self.deleted.insert(name);
-                }
+                Some(current) if current.uid == object.uid => current.continue_from(&object),
+                Some(_) => {}
+                None if has_gap => drop(self.listing.owned.insert(name, object)),
+                None => drop(self.deleted.insert(name)),
             }
         }
         self.deleted
             .retain(|name| !self.listing.owned.contains_key(name));
     }
 
-    /// Adds the namespaces in which the search has found objects with finalizers.
-    pub(super) fn add_search_result(&mut self, namespaces: BTreeSet<String>) {
-        self.is_listed &= namespaces.is_subset(&self.target.contained_in);
-        self.target.is_expected = true;
-        self.target.contained_in.extend(namespaces);
+    fn reconcile_gaps(&mut self, previous: &Listing) {
+        let Listing { gaps, listed, .. } = &mut self.listing;
+        let occupied: HashSet<&str> = (previous.owned.values())
+            .map(|object| object.namespace.as_str())
+            .collect();
+        gaps.retain(|namespace, gap| {
+            // An attempt that the deadline cuts short does not replace an error, which is more informative.
+            if let (Code::Timeout, Some(earlier)) = (gap.failure.code, previous.gaps.get(namespace))
+            {
+                *gap = earlier.clone();
+            }
+            // The run's own RoleBinding may have granted the permission, so an empty collection stays empty.
+            let was_empty = match namespace.as_str() {
+                WHOLE_CLUSTER => occupied.is_empty(),
+                name => !occupied.contains(name),
+            };
+            let stays_empty = gap.failure.code == Code::Forbidden
+                && was_empty
+                && (previous.listed.contains(namespace) || previous.listed.contains(WHOLE_CLUSTER));
+            if stays_empty {
+                listed.insert(namespace.clone());
+            }
+            !stays_empty
+        });
     }
 
-    /// Returns the namespaces in which the kind could not be listed. An empty name stands for the whole cluster.
-    pub(super) fn unlisted_namespaces(&self) -> Vec<&String> {
-        if self.is_listed {
-            self.listing.forbidden_namespaces.iter().collect()
-        } else {
-            self.target.namespaces().collect()
+    /// Records the deletion of the objects with these UIDs. `failures` has the status of those in failed namespaces.
+    pub(super) fn record_deletion(
+        &mut self,
+        uids: &HashSet<String>,
+        failures: &BTreeMap<String, (Status, ApiFailure)>,
+    ) {
+        let objects = self.listing.owned.values();
+        let original = self
+            .original_uids
+            .get_or_insert_with(|| objects.map(|object| object.uid.clone()).collect());
+        let mut has_new_objects = false;
+        for object in self.listing.owned.values_mut() {
+            if uids.contains(&object.uid) && object.status != Status::Terminating {
+                has_new_objects |= object.status == Status::Due && !original.contains(&object.uid);
+                object.status = failures
+                    .get(&object.namespace)
+                    .map_or(Status::Requested, |(status, _)| *status);
+            }
+        }
+        self.recreations += u32::from(has_new_objects);
+        if let Some((_, failure)) = failures.values().next()
+            && (failure.code != Code::Timeout || self.deletion_error.is_none())
+        {
+            self.deletion_error = Some(failure.clone());
         }
     }
 
-    pub(super) fn is_clean(&self) -> bool {
-        self.error.is_none() && self.listing.owned.is_empty()
-    }
-
-    pub(super) fn has_transient_error(&self) -> bool {
-        self.error.as_ref().is_some_and(is_transient)
-    }
-
-    /// An attempt that the deadline cuts short does not replace a transient error, which is more informative.
-    pub(super) fn set_batch_result(&mut self, result: Result<(), ApiFailure>) {
-        let is_timeout = result
+    /// Returns the reason why objects are not terminating although the cleanup has requested their deletion.
+    pub(super) fn blocking_error(&self) -> Option<&ApiFailure> {
+        let has_failed =
+            |object: &ListedObject| !matches!(object.status, Status::Due | Status::Terminating);
+        self.deletion_error
             .as_ref()
-            .is_err_and(|error| error.code == Code::Timeout);
-        if !(is_timeout && self.batch_error.as_ref().is_some_and(is_transient)) {
-            self.batch_error = result.err();
-        }
+            .filter(|_| self.listing.owned.values().any(has_failed))
     }
 
-    /// Returns the error of the latest pass, or else why the objects of a batch still exist.
-    fn blocking_error(&self) -> Option<&ApiFailure> {
-        let batch_error = self.batch_error.as_ref().filter(|_| !self.is_clean());
-        self.error.as_ref().or(batch_error)
+    pub(super) fn is_recreated(&self, object: &ListedObject) -> bool {
+        self.recreations >= MAX_RECREATIONS
+            && object.status == Status::Due
+            && self
+                .original_uids
+                .as_ref()
+                .is_some_and(|uids| !uids.contains(&object.uid))
     }
 
-    fn foreign_objects_note(&self) -> Option<String> {
-        let named: Vec<&str> = self.listing.foreign.iter().map(String::as_str).collect();
-        let (named, more) = named.split_at(named.len().min(MAX_NAMES_IN_NOTE));
-        if named.is_empty() {
-            return None;
-        }
-        let more = match more.len() {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        Some(format!(
-            "skipped objects that the run did not create: {}{more}; a controller may have copied the label {RUN_LABEL} to them",
-            named.join(", ")
-        ))
+    pub(super) fn has_temporary_gap(&self) -> bool {
+        self.listing
+            .gaps
+            .values()
+            .any(|gap| is_transient(&gap.failure))
     }
 
-    /// Returns a note that replaces the error once the run's namespaces are gone, or `None` if it remains an error.
-    fn deleted_with_namespaces_note(&self, recorded: Option<&RunObjects>) -> Option<String> {
-        let error = self
-            .error
-            .as_ref()
-            .filter(|_| self.target.resource.namespaced)?;
-        if recorded.is_some_and(|recorded| self.target.is_only_in_run_namespaces(recorded)) {
-            return Some(format!(
-                "deleted with the run's namespaces, but the deletion could not be verified: {error}"
-            ));
-        }
-        let is_unlistable = error.code == Code::Forbidden && self.listing.owned.is_empty();
-        (self.target.is_speculative && is_unlistable).then(|| {
-            format!("cannot check for objects outside any namespaces that the run created: {error}")
+    /// Returns whether the run has used the kind where no deletion of a CRD or a namespace prevents new objects.
+    pub(super) fn may_get_objects_outside(&self, containers: &Containers) -> bool {
+        let mut scopes = self.target.scopes.iter();
+        scopes.any(|(namespace, scope)| {
+            (scope.is_in_ledger || !self.deleted.is_empty())
+                && !containers.contains(&self.target.resource, namespace)
         })
+    }
+
+    /// Returns whether the cleanup waits for an object or a list of this kind.
+    pub(super) fn is_awaited(&self) -> bool {
+        self.listing
+            .owned
+            .values()
+            .any(|object| object.status != Status::Due)
+            || !self.listing.dependents.is_empty()
+            || self.has_temporary_gap()
+    }
+
+    pub(super) fn is_container(&self) -> bool {
+        is_namespace(&self.target.resource) || is_definition(&self.target.resource)
+    }
+
+    pub(super) fn is_unfinished(&self) -> bool {
+        !self.listing.owned.is_empty()
+            || !self.listing.dependents.is_empty()
+            || self.has_temporary_gap()
     }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
     /// By the name of the resource, such as `deployments.apps`.
-    pub(super) kinds: BTreeMap<String, KindState>,
-    /// The run's CRDs and namespaces in which the latest search for finalizers could not list every kind.
-    pub(super) unsearched_containers: Containers,
+    pub(super) kinds: BTreeMap<String, Kind>,
+    /// The run's CRDs and namespaces that any list has shown.
+    pub(super) containers: Containers,
+    /// The containers in which the search of their contents could not list every kind.
+    pub(super) unsearched: Containers,
+    /// The aggregated APIs that are down, as `VERSION.GROUP`, which is the name of their APIService.
+    pub(super) unavailable_apis: BTreeSet<String>,
+    /// The empty namespaces that Kubernetes will remove once those APIs are available.
+    pub(super) abandoned_namespaces: BTreeSet<String>,
+    /// By resource, a failed list in a namespace that is now gone.
+    pub(super) unverified: BTreeMap<String, ApiFailure>,
 }
 
 impl Inventory {
     /// Keeps the existing target if the kind is already known.
-    pub(super) fn add(&mut self, target: CleanupTarget) -> &mut KindState {
-        self.kinds
-            .entry(target.resource.to_string())
-            .or_insert_with(|| KindState {
-                target,
-                ..KindState::default()
-            })
-    }
-
-    pub(super) fn targets(&self, is_selected: impl Fn(&KindState) -> bool) -> Vec<CleanupTarget> {
-        self.kinds
-            .values()
-            .filter(|state| is_selected(state))
-            .map(|state| state.target.clone())
-            .collect()
-    }
-
-    /// Returns the kinds to list while the cleanup waits for finalizers.
-    pub(super) fn changing_kinds(&self) -> Vec<CleanupTarget> {
-        let terminating_containers: HashSet<&String> = self
-            .objects()
-            .filter(|(resource, object)| {
-                object.terminating && Stage::of(resource) != Stage::Objects
-            })
-            .map(|(_, object)| &object.name)
-            .collect();
-        let may_disappear = |object: &ListedObject| {
-            object.has_finalizer
-                || terminating_containers.contains(&object.name)
-                || terminating_containers.contains(&object.namespace)
-        };
-        self.targets(|state| {
-            state.listing.owned.values().any(may_disappear)
-                || !state.listing.dependents.is_empty()
-                || (state.target.is_expected && state.has_transient_error())
+    pub(super) fn add(&mut self, target: Target) -> &mut Kind {
+        let kind = self.kinds.entry(target.resource.to_string());
+        kind.or_insert_with(|| Kind {
+            target,
+            ..Kind::default()
         })
     }
 
-    /// Returns the objects of the run that still exist.
-    pub(super) fn objects(&self) -> impl Iterator<Item = (&Resource, &ListedObject)> {
-        self.kinds.values().flat_map(|state| {
-            let objects = state.listing.owned.values();
-            objects.map(|object| (&*state.target.resource, object))
+    pub(super) fn targets(&self, is_selected: impl Fn(&Kind) -> bool) -> Vec<Target> {
+        let kinds = self.kinds.values().filter(|kind| is_selected(kind));
+        kinds.map(|kind| kind.target.clone()).collect()
+    }
+
+    pub(super) fn objects(&self) -> impl Iterator<Item = (&Kind, &ListedObject)> {
+        let kinds = self.kinds.values();
+        kinds.flat_map(|kind| {
+            kind.listing
+                .owned
+                .values()
+                .map(move |object| (kind, object))
         })
     }
 
     /// See [`Listing::dependents`].
-    pub(super) fn dependents(&self) -> impl Iterator<Item = (&Resource, &ListedObject)> {
-        self.kinds.values().flat_map(|state| {
-            let dependents = state.listing.dependents.iter();
-            dependents.map(|object| (&*state.target.resource, object))
+    pub(super) fn dependents(&self) -> impl Iterator<Item = (&Kind, &ListedObject)> {
+        let kinds = self.kinds.values();
+        kinds.flat_map(|kind| {
+            kind.listing
+                .dependents
+                .iter()
+                .map(move |object| (kind, object))
         })
     }
 
-    pub(super) fn objects_and_dependents(
-        &self,
-    ) -> impl Iterator<Item = (&Resource, &ListedObject)> {
+    pub(super) fn objects_and_dependents(&self) -> impl Iterator<Item = (&Kind, &ListedObject)> {
         self.objects().chain(self.dependents())
     }
 
-    /// Like [`Self::objects_and_dependents`], without the kinds.
-    pub(super) fn listed_objects(&self) -> Vec<&ListedObject> {
-        self.objects_and_dependents()
-            .map(|(_, object)| object)
-            .collect()
-    }
-
-    pub(super) fn owners_of_finalizer_objects(&self) -> HashSet<String> {
-        owners_of_finalizer_objects(&self.listed_objects())
-    }
-
-    /// Returns the kinds that could not be listed, although the run has such objects outside its `containers`.
-    pub(super) fn unlisted_kinds_outside<'a>(
-        &'a self,
-        containers: &'a Containers,
-    ) -> impl Iterator<Item = &'a KindState> {
-        self.kinds.values().filter(|state| {
-            let CleanupTarget {
-                resource,
-                is_expected,
-                is_speculative,
-                ..
-            } = &state.target;
-            // The permission to search the whole cluster is optional.
-            let is_required = !is_speculative || state.has_transient_error();
-            let is_outside = |namespace: &String| !containers.contains(resource, namespace);
-            !state.is_listed
-                && *is_expected
-                && is_required
-                && state.target.namespaces().any(is_outside)
+    /// Returns the failed lists, with their namespaces.
+    pub(super) fn gaps(&self) -> impl Iterator<Item = (&Kind, &String, &Gap)> {
+        let kinds = self.kinds.values();
+        kinds.flat_map(|kind| {
+            kind.listing
+                .gaps
+                .iter()
+                .map(move |(namespace, gap)| (kind, namespace, gap))
         })
     }
 
-    /// If a kind cannot be listed, only the deletion of its CRD or namespace shows that its objects are gone. The
-    /// permission to list it may even be deleted with the namespace.
-    pub(super) fn forget_objects_in_deleted_containers(&mut self) {
-        let deleted = |kind: &str| {
-            let state = self.kinds.get(kind);
-            state.map(|state| state.deleted.clone()).unwrap_or_default()
+    /// Returns the UIDs of the objects of a kind whose deletion is worth a retry.
+    pub(super) fn failed_deletions(&self, name: &str) -> HashSet<String> {
+        let Some(kind) = self.kinds.get(name) else {
+            return HashSet::new();
         };
-        let namespaces = deleted("namespaces");
-        let definitions = deleted("customresourcedefinitions.apiextensions.k8s.io");
-        for (name, state) in &mut self.kinds {
-            if state.error.is_none() {
-                continue;
-            }
-            if definitions.contains(name) {
-                state.update(Listing::default());
-                state.error = None;
-            }
-            let gone = state
-                .listing
-                .owned
-                .extract_if(.., |_, object| namespaces.contains(&object.namespace));
-            state.deleted.extend(gone.map(|(name, _)| name));
-        }
-    }
-
-    fn batch_error(&self, resource: &Resource) -> Option<&ApiFailure> {
-        self.kinds.get(&resource.to_string())?.batch_error.as_ref()
-    }
-
-    /// Returns whether the latest deletion of this kind failed with an error that is not transient.
-    pub(super) fn is_deletion_rejected(&self, resource: &Resource) -> bool {
-        self.batch_error(resource)
-            .is_some_and(|error| !is_transient(error))
-    }
-
-    /// Admission control also responds with 403, so only the message identifies a denial by the authorizer.
-    pub(super) fn lacks_delete_permission(&self, resource: &Resource) -> bool {
-        self.batch_error(resource).is_some_and(|error| {
-            error.code == Code::Forbidden && error.message.contains("cannot delete resource")
-        })
-    }
-
-    /// Returns whether the run's namespaces were listed and none remains.
-    pub(super) fn are_namespaces_gone(&self) -> bool {
-        self.kinds
-            .get("namespaces")
-            .is_some_and(KindState::is_clean)
-    }
-
-    /// Returns the run's terminating namespaces. The progress names the first of them.
-    pub(super) fn terminating_namespaces(&mut self) -> Vec<(&Resource, &mut ListedObject)> {
-        let Some(state) = self.kinds.get_mut("namespaces") else {
-            return Vec::new();
-        };
-        let (mut namespaces, others): (Vec<_>, Vec<_>) = state
+        let objects = kind
             .listing
             .owned
-            .values_mut()
-            .filter(|namespace| namespace.terminating)
-            .map(|namespace| (&*state.target.resource, namespace))
-            .partition(|(_, namespace)| namespace.has_finalizer);
-        namespaces.extend(others);
-        namespaces
+            .values()
+            .filter(|object| match object.status {
+                Status::Requested | Status::Rejected => true,
+                Status::Forbidden => !self
+                    .containers
+                    .contains(&kind.target.resource, &object.namespace),
+                Status::Due | Status::Observed | Status::Terminating => false,
+            });
+        objects.map(|object| object.uid.clone()).collect()
     }
 
-    pub(super) fn progress(&self) -> CleanupProgress {
-        let error = self.kinds.iter().find_map(|(resource, state)| {
-            let error = state.blocking_error().filter(|error| is_transient(error))?;
-            Some(format!("{resource}: {error}"))
+    pub(super) fn has_temporary_gaps(&self) -> bool {
+        self.kinds.values().any(Kind::has_temporary_gap)
+    }
+
+    pub(super) fn namespaces_mut(&mut self) -> impl Iterator<Item = &mut ListedObject> {
+        let kind = self.kinds.get_mut(NAMESPACES);
+        kind.into_iter()
+            .flat_map(|kind| kind.listing.owned.values_mut())
+    }
+
+    /// Returns the CRDs and namespaces whose deletion may start finalizers that the cleanup cannot see.
+    pub(super) fn containers_with_unlisted_objects(&self) -> Containers {
+        let mut containers = self.unsearched.clone();
+        for (kind, namespace, _) in self.gaps().filter(|(_, _, gap)| gap.is_in_ledger) {
+            containers.extend(self.containers.around(&kind.target.resource, namespace));
+        }
+        containers
+    }
+
+    /// Returns the run's CRDs and namespaces that still exist. Another user may reuse the names of the others.
+    pub(super) fn existing_containers(&self) -> Containers {
+        let mut containers = Containers::default();
+        for kind in self.kinds.values().filter(|kind| kind.is_container()) {
+            for name in kind.listing.owned.keys() {
+                containers.add(&kind.target.resource, name);
+            }
+        }
+        containers
+    }
+
+    /// Call this after each list, once the ownership of the objects is established.
+    pub(super) fn update_containers(&mut self, run: &RunObjects) {
+        self.containers.extend(self.existing_containers());
+        if let Some(namespaces) = self.kinds.get_mut(NAMESPACES) {
+            let objects = &mut namespaces.listing.owned;
+            objects.retain(|name, _| !self.abandoned_namespaces.contains(name));
+            namespaces
+                .deleted
+                .retain(|name| !self.abandoned_namespaces.contains(name));
+        }
+        self.close_gaps_in_deleted_containers(run);
+    }
+
+    /// If a kind cannot be listed, only the deletion of its CRD or namespace shows that its objects are gone.
+    fn close_gaps_in_deleted_containers(&mut self, run: &RunObjects) {
+        let mut namespaces = self.containers.namespaces.clone();
+        namespaces.extend(
+            run.namespaces()
+                .filter(|name| run.created_namespace(name))
+                .cloned(),
+        );
+        let deleted = Containers {
+            namespaces: self.retain_deleted(NAMESPACES, namespaces),
+            definitions: self.retain_deleted(DEFINITIONS, self.containers.definitions.clone()),
+        };
+        for (name, kind) in &mut self.kinds {
+            let (resource, listing) = (&kind.target.resource, &mut kind.listing);
+            if listing.gaps.is_empty() {
+                continue;
+            }
+            for (_, gap) in listing
+                .gaps
+                .extract_if(.., |namespace, _| deleted.contains(resource, namespace))
+            {
+                if gap.is_in_ledger && !deleted.defines(resource) {
+                    self.unverified.insert(name.clone(), gap.failure);
+                }
+            }
+            let gone = listing.owned.extract_if(.., |_, object| {
+                deleted.contains(resource, &object.namespace)
+            });
+            kind.deleted.extend(gone.map(|(name, _)| name));
+        }
+    }
+
+    fn retain_deleted(&self, kind: &str, mut names: BTreeSet<String>) -> BTreeSet<String> {
+        let listing = self.kinds.get(kind).map(|kind| &kind.listing);
+        names.retain(|name| {
+            listing
+                .is_some_and(|listing| listing.gaps.is_empty() && !listing.owned.contains_key(name))
         });
-        let terminating = self
-            .objects_and_dependents()
-            .filter(|(_, object)| object.terminating)
-            .min_by_key(|(_, object)| !object.has_finalizer)
-            .map(|(resource, object)| to_leftover(resource, object).to_string());
-        CleanupProgress {
-            deleted: self
-                .kinds
-                .values()
-                .map(|state| state.deleted.len() as u64)
-                .sum(),
-            remaining: self.objects().count() as u64,
-            blocker: error.or(terminating),
-        }
-    }
-
-    pub(super) fn into_report(self, recorded: Option<&RunObjects>) -> CleanupReport {
-        let are_namespaces_gone = self.are_namespaces_gone();
-        let mut report = CleanupReport::default();
-        let has_leftovers = self.objects().next().is_some();
-        let dependent = self
-            .dependents()
-            .filter(|(_, object)| object.has_finalizer && (object.terminating || has_leftovers))
-            .max_by_key(|(_, object)| object.terminating);
-        if let Some((resource, object)) = dependent {
-            let dependent = to_leftover(resource, object);
-            report.notes.push(format!(
-                "a dependent of the run's objects remains: {dependent}"
-            ));
-        }
-        for (resource, mut state) in self.kinds {
-            if let Some(note) = state.foreign_objects_note() {
-                report.notes.push(format!("{resource}: {note}"));
-            }
-            if are_namespaces_gone && let Some(note) = state.deleted_with_namespaces_note(recorded)
-            {
-                report.notes.push(format!("{resource}: {note}"));
-                // These come from a pass before the namespaces were deleted.
-                state.update(Listing::default());
-                state.error = None;
-            }
-            if !state.deleted.is_empty() {
-                report
-                    .deleted
-                    .insert(resource.clone(), state.deleted.len() as u64);
-            }
-            report.leftover_count += state.listing.owned.len() as u64;
-            for object in state.listing.owned.values().take(MAX_NAMED) {
-                report
-                    .leftovers
-                    .push(to_leftover(&state.target.resource, object));
-            }
-            if let Some(error) = state.blocking_error()
-                && report.errors.len() < MAX_ERRORS
-            {
-                report.errors.push(format!("{resource}: {error}"));
-            }
-        }
-        report
-    }
-}
-
-fn to_leftover(resource: &Resource, object: &ListedObject) -> LeftoverObject {
-    LeftoverObject {
-        resource: resource.to_string(),
-        namespace: object.namespace.clone(),
-        name: object.name.clone(),
-        is_terminating: object.terminating,
-        reason: object
-            .inspected_reason
-            .as_ref()
-            .unwrap_or(&object.reason)
-            .clone(),
+        names
     }
 }

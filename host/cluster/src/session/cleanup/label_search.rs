@@ -6,10 +6,16 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
-use crate::api::{
-    ApiFailure, Cluster, Code, Pager, Resource, Scope,
-    backoff::{Backoff, retry_with},
-    default_retry,
+use crate::{
+    access::{
+        grant::{Request, Verb},
+        rbac_preflight::review_request,
+    },
+    api::{
+        ApiFailure, Cluster, Code, DiscoveredApis, Pager, Resource, Scope,
+        backoff::{Backoff, retry_with},
+        default_retry,
+    },
 };
 
 const CONCURRENCY: usize = 16;
@@ -70,27 +76,52 @@ pub(super) async fn with_deadline<T>(
     deadline: Instant,
     call: impl Future<Output = Result<T, ApiFailure>>,
 ) -> Result<T, ApiFailure> {
-    match tokio::time::timeout_at(deadline, default_retry::until(deadline, call)).await {
-        Ok(result) => result,
-        Err(_) => Err(ApiFailure::new(
+    let timeout = || {
+        ApiFailure::new(
             Code::Timeout,
             "the cleanup timed out before the server responded",
-        )),
+        )
+    };
+    if Instant::now() >= deadline {
+        return Err(timeout());
     }
+    let result = tokio::time::timeout_at(deadline, default_retry::until(deadline, call)).await;
+    result.unwrap_or_else(|_| Err(timeout()))
 }
 
-/// Returns all resources in which a run without a record may have objects, including custom resources.
-pub(crate) async fn deletable_resources(
+/// Returns the resources in which a run without a record may have objects.
+pub(crate) async fn discover(
     cluster: &Cluster,
     deadline: Instant,
-) -> Result<Vec<Resource>, ApiFailure> {
-    let mut resources = with_deadline(deadline, cluster.resources()).await?;
-    resources.retain(|resource| resource.supports("list") && resource.supports("delete"));
-    // Events expire automatically. An OpenShift Project is a view of a namespace, which must be deleted last.
-    resources.retain(|resource| {
-        resource.plural != "events" && !resource.is("project.openshift.io", "projects")
+) -> Result<DiscoveredApis, ApiFailure> {
+    let mut apis = with_deadline(deadline, cluster.discover()).await?;
+    apis.resources.retain(|resource| {
+        // Events expire automatically. An OpenShift Project is a view of a namespace, which must be deleted last.
+        let is_excluded =
+            resource.plural == "events" || resource.is("project.openshift.io", "projects");
+        let is_down = apis.unavailable.contains(&resource.api_service_name());
+        resource.supports("list") && resource.supports("delete") && !is_excluded && !is_down
     });
-    Ok(resources)
+    Ok(apis)
+}
+
+/// Returns whether the user has a permission for a collection.
+pub(crate) async fn review_permission(
+    cluster: &Cluster,
+    verb: Verb,
+    resource: &Resource,
+    namespace: &str,
+    deadline: Instant,
+) -> Result<bool, ApiFailure> {
+    let request = Request {
+        verb,
+        group: &resource.group,
+        resource: &resource.plural,
+        subresource: "",
+        namespace: Some(namespace),
+        name: None,
+    };
+    with_deadline(deadline, review_request(cluster, request)).await
 }
 
 /// Folds the metadata of all objects in the scope into a `T`, page by page.
@@ -101,7 +132,19 @@ pub(super) async fn fold_metadata<T: Default>(
     deadline: Instant,
     add: impl Fn(&mut T, &Value),
 ) -> Result<T, ApiFailure> {
-    let mut pager = Pager::for_metadata(resource, scope)?;
+    let pager = Pager::for_metadata(resource, scope)?;
+    fold_pages(cluster, pager, deadline, |result, object| {
+        add(result, &object["metadata"])
+    })
+    .await
+}
+
+pub(super) async fn fold_pages<T: Default>(
+    cluster: &Cluster,
+    mut pager: Pager,
+    deadline: Instant,
+    add: impl Fn(&mut T, &Value),
+) -> Result<T, ApiFailure> {
     let mut result = T::default();
     while let Some(request) = pager.next_request() {
         let response = with_deadline(deadline, cluster.send(request)).await;
@@ -110,7 +153,7 @@ pub(super) async fn fold_metadata<T: Default>(
             continue;
         };
         for object in &page {
-            add(&mut result, &object["metadata"]);
+            add(&mut result, object);
         }
     }
     Ok(result)

@@ -5,9 +5,29 @@ use std::collections::{HashMap, HashSet};
 use serde_json::Value;
 
 use crate::{
-    access::{run_id::RunId, run_start::creation_second},
+    access::{
+        run_id::{RunId, SETUP_LABEL},
+        run_start::creation_second,
+    },
     api::json_accessors::{array_items, full_name, string_or_empty},
 };
+
+/// The finalizers of Kubernetes' own controllers, which need no object of the run. The domain is no indication, because
+/// installed controllers use `k8s.io` too, as those of Gateway API do.
+const BUILTIN_FINALIZERS: [&str; 12] = [
+    "orphan",
+    "foregroundDeletion",
+    "kubernetes",
+    "kubernetes.io/pv-controller",
+    "kubernetes.io/pv-protection",
+    "kubernetes.io/pvc-protection",
+    "kubernetes.io/vac-protection",
+    "batch.kubernetes.io/job-tracking",
+    "customresourcecleanup.apiextensions.k8s.io",
+    "networking.k8s.io/service-cidr-finalizer",
+    "resource.kubernetes.io/delete-protection",
+    "service.kubernetes.io/load-balancer-cleanup",
+];
 
 #[derive(Clone, Debug)]
 pub(crate) struct ListedObject {
@@ -18,25 +38,60 @@ pub(crate) struct ListedObject {
     pub(super) creation_second: Option<i64>,
     /// When the session requested the object; `None` if the session did not create it.
     pub(super) creation_ns: Option<u64>,
+    /// The value of [`SETUP_LABEL`].
+    pub(super) setup_position: Option<u64>,
     resource_version: u64,
     /// Whether the object has the run label, so that a deletion by selector includes it.
     pub(super) is_selectable: bool,
     /// Whether a controller that is not part of Kubernetes must finalize the object.
     pub(super) has_finalizer: bool,
-    /// Whether the object has a deletion timestamp.
-    pub(super) terminating: bool,
+    pub(super) status: Status,
     pub(super) reason: String,
-    /// A more precise reason than the metadata shows. Only namespaces have one.
-    pub(super) inspected_reason: Option<String>,
+    pub(super) namespace_state: NamespaceState,
 }
 
-/// Sorts objects by their creation. Within a second, the session's objects precede those of loads, and the resource
-/// version approximates the remaining order.
-pub(super) type CreationOrder = (Option<i64>, u64, u64);
+/// How far the deletion of an object has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
+    /// The cleanup has not requested the deletion.
+    Due,
+    /// The garbage collector deletes the object after its owners. The cleanup never does, because owners can change.
+    Observed,
+    /// The request had no effect so far, or has failed with a transient error.
+    Requested,
+    /// The server has rejected the request, for example because of an admission policy.
+    Rejected,
+    /// The user lacks the permission to delete the object.
+    Forbidden,
+    /// The object has a deletion timestamp.
+    Terminating,
+}
+
+impl Status {
+    /// Returns whether the deletion has failed with an error that is not transient.
+    pub(super) fn is_rejected(self) -> bool {
+        matches!(self, Self::Rejected | Self::Forbidden)
+    }
+}
+
+/// What the namespace controller has reported about a terminating namespace. All fields are false for other objects.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct NamespaceState {
+    /// The controller sets its conditions only after it has requested the deletion of all objects.
+    pub(super) has_conditions: bool,
+    pub(super) has_finished_finalizers: bool,
+    /// The namespace is empty, and remains only because an aggregated API is down.
+    pub(super) waits_only_for_discovery: bool,
+}
+
+/// Sorts objects by their creation. Timestamps have whole seconds, so the session's record, the position in the set-up
+/// and the resource version decide within a second.
+pub(super) type CreationOrder = (Option<i64>, u64, u64, u64);
 
 impl ListedObject {
     pub(crate) fn new(run: &RunId, metadata: &Value) -> Self {
         let text = |key: &str| string_or_empty(&metadata[key]);
+        let position = metadata["labels"][SETUP_LABEL].as_str();
         Self {
             namespace: text("namespace"),
             name: text("name"),
@@ -46,12 +101,39 @@ impl ListedObject {
                 .collect(),
             creation_second: creation_second(metadata),
             creation_ns: None,
+            setup_position: position.and_then(|text| text.parse().ok()),
             resource_version: text("resourceVersion").parse().unwrap_or_default(),
             is_selectable: run.is_label_of(metadata),
-            has_finalizer: has_custom_finalizer(metadata),
-            terminating: !metadata["deletionTimestamp"].is_null(),
-            reason: deletion_status(metadata),
-            inspected_reason: None,
+            has_finalizer: finalizers(metadata).any(|name| !BUILTIN_FINALIZERS.contains(&name)),
+            status: match metadata["deletionTimestamp"] {
+                Value::Null => Status::Due,
+                _ => Status::Terminating,
+            },
+            reason: describe_deletion(metadata, &finalizers(metadata).collect::<Vec<_>>()),
+            namespace_state: NamespaceState::default(),
+        }
+    }
+
+    /// Adds what the status of a Namespace shows.
+    pub(super) fn read_namespace_status(&mut self, namespace: &Value) {
+        let has = |kind: &str, status: &str| {
+            array_items(&namespace["status"]["conditions"])
+                .any(|condition| condition["type"] == kind && condition["status"] == status)
+        };
+        self.reason = namespace_deletion_status(namespace);
+        self.namespace_state = NamespaceState {
+            has_conditions: !namespace_conditions(namespace).is_empty(),
+            has_finished_finalizers: has("NamespaceFinalizersRemaining", "False"),
+            waits_only_for_discovery: waits_only_for_discovery(namespace),
+        };
+    }
+
+    /// Keeps what the cleanup knows from an earlier list of the same object.
+    pub(super) fn continue_from(&mut self, earlier: &Self) {
+        // The deletion itself changes the resource version, which would make the object appear newer.
+        self.resource_version = earlier.resource_version;
+        if self.status == Status::Due {
+            self.status = earlier.status;
         }
     }
 
@@ -64,24 +146,11 @@ impl ListedObject {
         !self.owner_uids.is_empty() && self.owner_uids.iter().all(|uid| uids.contains(uid))
     }
 
-    /// Returns whether the namespace controller has reported objects with custom finalizers in this namespace. Only the
-    /// message of its condition names the finalizers.
-    pub(super) fn contains_custom_finalizers(&self) -> bool {
-        let reason = self.inspected_reason.as_deref().unwrap_or_default();
-        let Some((_, rest)) = reason.split_once("has finalizers remaining: ") else {
-            return false;
-        };
-        let entries = rest.split(';').next().unwrap_or_default();
-        entries.split(',').any(|entry| {
-            let finalizer = entry.trim_start().split(' ').next().unwrap_or_default();
-            !is_builtin_finalizer(finalizer)
-        })
-    }
-
     pub(super) fn creation_order(&self) -> CreationOrder {
         (
             self.creation_second,
             self.creation_ns.unwrap_or(u64::MAX),
+            self.setup_position.unwrap_or(u64::MAX),
             self.resource_version,
         )
     }
@@ -102,8 +171,7 @@ pub(super) fn add_dependents(uids: &mut HashSet<String>, objects: &[&ListedObjec
     }
 }
 
-/// Returns the UIDs of the direct and indirect owners of the objects with finalizers. A controller would recreate an
-/// object whose owner still exists.
+/// Returns the UIDs of the direct and indirect owners of the objects with finalizers.
 pub(super) fn owners_of_finalizer_objects(objects: &[&ListedObject]) -> HashSet<String> {
     let by_uid: HashMap<&String, &ListedObject> = objects
         .iter()
@@ -125,28 +193,8 @@ pub(super) fn owners_of_finalizer_objects(objects: &[&ListedObject]) -> HashSet<
     owners
 }
 
-/// Kubernetes' own finalizers need no object of the run. Some, such as that of a PersistentVolumeClaim, even wait for
-/// the deletion of older objects.
-fn is_builtin_finalizer(finalizer: &str) -> bool {
-    let domain = finalizer.split('/').next().unwrap_or_default();
-    let mut parts = domain.rsplit('.');
-    matches!(
-        (parts.next(), parts.next()),
-        (Some("io"), Some("k8s" | "kubernetes")) | (Some("orphan" | "foregroundDeletion"), None)
-    )
-}
-
-fn has_custom_finalizer(metadata: &Value) -> bool {
-    !array_items(&metadata["finalizers"])
-        .filter_map(Value::as_str)
-        .all(is_builtin_finalizer)
-}
-
-fn deletion_status(metadata: &Value) -> String {
-    let finalizers: Vec<&str> = array_items(&metadata["finalizers"])
-        .filter_map(Value::as_str)
-        .collect();
-    describe_deletion(metadata, &finalizers)
+fn finalizers(parent: &Value) -> impl Iterator<Item = &str> {
+    array_items(&parent["finalizers"]).filter_map(Value::as_str)
 }
 
 fn describe_deletion(metadata: &Value, finalizers: &[&str]) -> String {
@@ -160,22 +208,41 @@ fn describe_deletion(metadata: &Value, finalizers: &[&str]) -> String {
 
 /// Describes why a namespace still exists: the messages of its conditions, and its own finalizers.
 pub(crate) fn namespace_deletion_status(namespace: &Value) -> String {
-    let metadata = &namespace["metadata"];
-    // The finalizer `kubernetes` only stands for the deletion of the contents.
-    let finalizers: Vec<&str> = array_items(&metadata["finalizers"])
-        .chain(array_items(&namespace["spec"]["finalizers"]))
-        .filter_map(Value::as_str)
-        .filter(|finalizer| *finalizer != "kubernetes")
-        .collect();
+    let finalizers = namespace_finalizers(namespace);
     let mut reasons = namespace_conditions(namespace);
     if reasons.is_empty() || !finalizers.is_empty() {
-        reasons.push(describe_deletion(metadata, &finalizers));
+        reasons.push(describe_deletion(&namespace["metadata"], &finalizers));
     }
     reasons.join("; ")
 }
 
+/// Returns whether a terminating namespace is empty, and remains only because an aggregated API is down. Kubernetes
+/// removes it once that API is available or unregistered.
+pub fn waits_only_for_discovery(namespace: &Value) -> bool {
+    let mut problems = array_items(&namespace["status"]["conditions"])
+        .filter(|condition| condition["status"] == "True")
+        .map(|condition| &condition["type"]);
+    let is_empty = array_items(&namespace["status"]["conditions"]).any(|condition| {
+        condition["type"] == "NamespaceContentRemaining" && condition["status"] == "False"
+    });
+    is_empty
+        && problems
+            .next()
+            .is_some_and(|kind| kind == "NamespaceDeletionDiscoveryFailure")
+        && problems.next().is_none()
+        && namespace_finalizers(namespace).is_empty()
+}
+
+/// Omits the finalizer `kubernetes`, which only stands for the deletion of the contents.
+fn namespace_finalizers(namespace: &Value) -> Vec<&str> {
+    finalizers(&namespace["metadata"])
+        .chain(finalizers(&namespace["spec"]))
+        .filter(|finalizer| *finalizer != "kubernetes")
+        .collect()
+}
+
 /// Returns the messages about remaining content, finalizers of that content, and failures of discovery or deletion.
-pub(super) fn namespace_conditions(namespace: &Value) -> Vec<String> {
+fn namespace_conditions(namespace: &Value) -> Vec<String> {
     array_items(&namespace["status"]["conditions"])
         .filter(|condition| condition["status"] == "True")
         .filter_map(|condition| Some(condition["message"].as_str()?.to_owned()))

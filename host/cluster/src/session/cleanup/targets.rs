@@ -1,101 +1,140 @@
-//! The kinds that a cleanup lists, and the namespaces in which it lists them.
+//! Derives from the ledger which kinds a cleanup lists, and in which namespaces.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use tokio::time::Instant;
-
-use super::{
-    RunObjects,
-    label_search::{deletable_resources, retry_until},
+use super::{RunObjects, wave::is_namespace};
+use crate::{
+    access::ledger::{Creations, Entry, WHOLE_CLUSTER, Writer},
+    api::Resource,
 };
-use crate::api::{ApiFailure, Cluster, Resource};
 
-/// An empty namespace name stands for the whole cluster.
+/// With more namespaces, a kind is listed once for the whole cluster, if the user has that permission.
+pub(super) const MAX_LISTED_NAMESPACES: usize = 16;
+
 #[derive(Clone, Debug, Default)]
-pub(super) struct CleanupTarget {
+pub(super) struct Target {
     pub(super) resource: Arc<Resource>,
-    /// Where the session created objects. `None` if it did not create this kind.
-    pub(super) recorded_in: Option<BTreeSet<String>>,
-    /// Where the run label identifies the objects, because their UIDs are unknown.
-    pub(super) labelled_in: BTreeSet<String>,
-    /// Where objects with finalizers are deleted with the run's namespaces, CRDs or custom resources. They may lack the
-    /// run label. The cleanup only observes those outside the run's namespaces and CRDs.
-    pub(super) contained_in: BTreeSet<String>,
-    /// Whether the kind is only listed because the run's kinds are unknown.
-    pub(super) is_speculative: bool,
-    /// Whether the search has found objects of this kind, or the record has some outside the run's namespaces.
-    pub(super) is_expected: bool,
+    /// Where to list the objects of the run. [`WHOLE_CLUSTER`] sorts first, and makes the other lists unnecessary.
+    pub(super) scopes: BTreeMap<String, ListScope>,
+    /// Where the [search of the run's CRDs and namespaces](super::content_search) has found objects of this kind.
+    pub(super) content_scopes: BTreeSet<String>,
 }
 
-impl CleanupTarget {
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ListScope {
+    /// Whether the run may have objects here according to its ledger. Otherwise the list is only a search.
+    pub(super) is_in_ledger: bool,
+    /// Whether to list all objects, because those of the session may have lost the run label.
+    pub(super) is_unfiltered: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Targets {
+    /// By the name of the resource, such as `deployments.apps`.
+    pub(super) kinds: BTreeMap<String, Target>,
+    /// The collections of the ledger whose kind the discovery does not show.
+    pub(super) unresolved: Vec<(Arc<Resource>, String)>,
+}
+
+impl Target {
     pub(super) fn new(resource: Arc<Resource>) -> Self {
         Self {
             resource,
             ..Self::default()
         }
     }
-
-    /// Returns all namespaces in which the kind is listed.
-    pub(super) fn namespaces(&self) -> impl Iterator<Item = &String> {
-        let recorded = self.recorded_in.iter().flatten();
-        recorded.chain(&self.labelled_in).chain(&self.contained_in)
-    }
-
-    /// Returns whether the run created the kind only in its own namespaces.
-    pub(super) fn is_only_in_run_namespaces(&self, recorded: &RunObjects) -> bool {
-        let mut namespaces = self.recorded_in.iter().flatten().chain(&self.labelled_in);
-        self.resource.namespaced
-            && namespaces.all(|namespace| recorded.created_namespace(namespace))
-    }
 }
 
-/// Returns the recorded kinds, and all kinds of the server if the record is missing or partial.
-pub(super) async fn find(
-    cluster: &Cluster,
-    recorded: Option<&RunObjects>,
-    deadline: Instant,
-) -> Result<Vec<CleanupTarget>, ApiFailure> {
-    let mut targets = BTreeMap::new();
-    for (resource, namespaces) in recorded.into_iter().flat_map(RunObjects::kinds) {
-        entry(&mut targets, resource).recorded_in = Some(namespaces.clone());
-    }
-    match recorded.map(RunObjects::loads) {
-        Some(loads) if !loads.is_deletion_requested => {}
-        Some(loads) if !loads.is_partial => {
-            for (resource, namespaces) in loads.labelled.values() {
-                entry(&mut targets, resource).labelled_in = namespaces.clone();
-            }
-        }
-        _ => {
-            for resource in retry_until(deadline, || deletable_resources(cluster, deadline)).await?
-            {
-                let target = entry(&mut targets, &Arc::new(resource));
-                target.labelled_in = BTreeSet::from([String::new()]);
-                let is_of_runners =
-                    recorded.is_some_and(|run| run.is_created_by_runners(&target.resource));
-                target.is_speculative = target.recorded_in.is_none() && !is_of_runners;
-                // The user may be unable to search the whole cluster.
-                let namespaces = recorded.map(|run| run.load_namespaces(&target.resource));
-                target.labelled_in.extend(namespaces.unwrap_or_default());
-            }
-        }
-    }
-    for target in targets.values_mut() {
-        target.is_expected = recorded.is_some_and(|recorded| {
-            recorded.has_created(&target.resource) && !target.is_only_in_run_namespaces(recorded)
-        });
-    }
-    Ok(targets.into_values().collect())
+/// Returns whether [`find`] needs the kinds of the server.
+pub(super) fn needs_discovery(objects: &RunObjects) -> bool {
+    objects.searches_all_kinds() || !objects.existing_namespaces.is_empty()
 }
 
-fn entry<'a>(
-    targets: &'a mut BTreeMap<String, CleanupTarget>,
-    resource: &Arc<Resource>,
-) -> &'a mut CleanupTarget {
+pub(super) fn find(objects: &RunObjects, discovered: &[Resource]) -> Targets {
+    let mut targets = Targets::default();
+    for entry in objects.ledger.entries_of(Writer::Session) {
+        targets.add_session_entry(objects, &entry);
+    }
+    for resource in discovered {
+        targets.add_searches(objects, &Arc::new(resource.clone()));
+    }
+    for entry in objects.ledger.entries() {
+        let is_of_load = entry.writer != Writer::Session && objects.includes(entry.writer);
+        if is_of_load && entry.creations >= Creations::Possible {
+            targets.add_load_entry(&entry, discovered);
+        }
+    }
+    for target in targets.kinds.values_mut() {
+        if target.scopes.len() > MAX_LISTED_NAMESPACES {
+            target.scopes.entry(WHOLE_CLUSTER.to_owned()).or_default();
+        }
+    }
     targets
-        .entry(resource.to_string())
-        .or_insert_with(|| CleanupTarget::new(Arc::clone(resource)))
+}
+
+impl Targets {
+    fn add_session_entry(&mut self, objects: &RunObjects, entry: &Entry<'_>) {
+        let is_unfiltered = objects.may_lose_label
+            && !is_namespace(entry.resource)
+            && !objects.created_namespace(entry.namespace);
+        if !is_unfiltered {
+            self.scope(entry.resource, WHOLE_CLUSTER);
+        }
+        *self.scope(entry.resource, entry.namespace) = ListScope {
+            is_in_ledger: entry.may_have_objects,
+            is_unfiltered,
+        };
+    }
+
+    fn add_searches(&mut self, objects: &RunObjects, resource: &Arc<Resource>) {
+        if objects.searches_all_kinds() {
+            self.scope(resource, WHOLE_CLUSTER);
+        }
+        let has_scope = |namespace: &str| resource.namespaced || namespace == WHOLE_CLUSTER;
+        if objects.includes(Writer::Runner) {
+            for namespace in objects.ledger.unnamed_collections(resource) {
+                if has_scope(namespace) {
+                    self.scope(resource, namespace).is_in_ledger = true;
+                }
+            }
+        }
+        for namespace in &objects.existing_namespaces {
+            if resource.namespaced != (namespace == WHOLE_CLUSTER) {
+                self.scope(resource, namespace);
+            }
+        }
+    }
+
+    fn add_load_entry(&mut self, entry: &Entry<'_>, discovered: &[Resource]) {
+        let Resource {
+            group,
+            plural,
+            version,
+            ..
+        } = &**entry.resource;
+        let resource = match discovered.iter().find(|found| found.is(group, plural)) {
+            Some(found) => Arc::new(found.clone()),
+            None if !version.is_empty() => Arc::clone(entry.resource),
+            None if entry.may_have_objects => {
+                let collection = (Arc::clone(entry.resource), entry.namespace.to_owned());
+                return self.unresolved.push(collection);
+            }
+            None => return,
+        };
+        let namespace = if resource.namespaced {
+            entry.namespace
+        } else {
+            WHOLE_CLUSTER
+        };
+        self.scope(&resource, namespace).is_in_ledger |= entry.may_have_objects;
+    }
+
+    fn scope(&mut self, resource: &Arc<Resource>, namespace: &str) -> &mut ListScope {
+        let target = self.kinds.entry(resource.to_string());
+        let target = target.or_insert_with(|| Target::new(Arc::clone(resource)));
+        target.scopes.entry(namespace.to_owned()).or_default()
+    }
 }

@@ -20,21 +20,6 @@ fn metadata(namespace: &str, name: &str, uid: &str) -> Value {
 }
 
 #[test]
-fn records_kind_once_across_api_versions() {
-    let mut objects = RunObjects::default();
-    objects.add(&resource("v1beta1"), "a");
-    objects.add(&resource("v1"), "b");
-    objects.add(&resource("v1"), "a");
-    assert_eq!(objects.kinds().count(), 1);
-    for version in ["v1", "v1beta1", "v2"] {
-        assert_eq!(objects.namespaces_for(&resource(version)), ["a", "b"]);
-    }
-    let mut other = (*resource("v1")).clone();
-    other.group = "example.com".into();
-    assert!(objects.namespaces_for(&other).is_empty());
-}
-
-#[test]
 fn run_owns_objects_by_uid_or_namespace() {
     let timings = Arc::new(RequestTimings::default());
     let mut objects = RunObjects::with_timings(Arc::clone(&timings));
@@ -44,7 +29,7 @@ fn run_owns_objects_by_uid_or_namespace() {
         response_ns: 2,
     };
     timings.record(&widgets, "theirs", "a", "1", timing);
-    objects.add_requested_namespace("theirs");
+    objects.start_creation(&Resource::unresolved("", "namespaces"), "", "theirs");
     objects.add_namespace("mine", "3");
     for (object, expected) in [
         (metadata("theirs", "a", "1"), true),
@@ -64,9 +49,9 @@ fn run_owns_object_by_name_while_create_request_is_pending() {
     let object = metadata("theirs", "a", "1");
     objects.start_creation(&widgets, "theirs", "a");
     objects.start_creation(&widgets, "theirs", "a");
-    objects.finish_creation(&widgets, "theirs", "a", false);
+    objects.finish_creation(&widgets, "theirs", "a");
     assert!(objects.owns(&widgets, &object));
-    objects.finish_creation(&widgets, "theirs", "a", false);
+    objects.finish_creation(&widgets, "theirs", "a");
     assert!(!objects.has_pending_creations());
     assert!(!objects.owns(&widgets, &object));
 

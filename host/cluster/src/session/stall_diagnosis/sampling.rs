@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::is_workload;
 use crate::{
+    access::ledger::Writer,
     api::{
         ApiFailure, Code, PreparedRequest, Scope,
         json_accessors::{array_items, string_or_empty},
@@ -72,7 +73,7 @@ impl Session {
                 run_objects.created_namespace(namespace) && !self.owns_namespace(namespace);
             !is_deleted && self.may_inspect(namespace)
         });
-        namespaces.into_iter().cloned().collect()
+        namespaces
     }
 
     /// Returns the objects of the first page, each with its kind.
@@ -103,9 +104,9 @@ impl Session {
     /// namespaces.
     pub(super) fn may_inspect(&self, namespace: &str) -> bool {
         let has_run_objects = || {
-            let objects = self.objects.lock();
-            let mut kinds = objects.kinds();
-            kinds.any(|(_, namespaces)| namespaces.contains(namespace))
+            let ledger = self.gate.ledger().read();
+            let mut entries = ledger.entries_of(Writer::Session);
+            entries.any(|entry| entry.namespace == namespace)
         };
         self.owns_namespace(namespace) || (self.gate.trusts_builtin() && has_run_objects())
     }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use kperf_cluster::{
     OUTER_RUN_LABEL,
-    access::cleanup_scope::{Location, WHOLE_CLUSTER},
+    access::ledger::{Creations, WHOLE_CLUSTER},
 };
 use kperf_engine::StopSignal;
 use kperf_formats::report_names::MetricName;
@@ -288,8 +288,8 @@ impl Host {
         if !is_local {
             self.session
                 .gate()
-                .cleanup_scope()
-                .add(&Location::namespace(WHOLE_CLUSTER));
+                .ledger()
+                .update(|ledger| ledger.record_namespace(WHOLE_CLUSTER, Creations::Possible));
         }
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");

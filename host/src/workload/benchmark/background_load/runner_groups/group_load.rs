@@ -34,8 +34,8 @@ use crate::{
             result_recorder::{Recorder, RunnerGroupInfo},
         },
         runner_group::{
-            Callbacks, Collected, Group, GroupResult, LOST_INTERVALS, OnInterrupt, PhaseEvent,
-            Placement, RunningGroup, START_TIMEOUT, StreamSummary, Supervisor, dispose,
+            Callbacks, Collected, Ending, Group, GroupResult, LOST_INTERVALS, OnInterrupt,
+            PhaseEvent, Placement, RunningGroup, START_TIMEOUT, StreamSummary, Supervisor, dispose,
         },
     },
 };
@@ -106,7 +106,7 @@ impl GroupLoad {
         let RunningGroup::Cluster { cluster, group } = &running else {
             return CleanupOutcome::default();
         };
-        let has_unread_reports = collected.has_unread_reports && !is_unused;
+        let has_unread_reports = collected.ending == Ending::UnreadReports && !is_unused;
         dispose(
             cluster,
             group,

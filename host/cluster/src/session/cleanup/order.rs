@@ -1,0 +1,193 @@
+//! Decides which batch to delete next, and when to wait.
+//!
+//! The API does not show what a finalizer needs. The rule assumes that it may need any support object and any older object,
+//! and that it may wait for newer objects to go. So a pending finalizer holds back all later batches, with two exceptions:
+//!
+//! - After a stall, the newer objects follow.
+//! - After half of the timeout, everything but the support objects follows. A run that may have installed a controller keeps
+//!   its whole set-up instead, so that a later cleanup can still succeed.
+
+use std::{
+    collections::{HashMap, HashSet},
+    time::Duration,
+};
+
+use tokio::time::Instant;
+
+use super::{
+    batch::{Batch, BatchKey, Batcher},
+    inventory::Inventory,
+    label_search::is_transient,
+    listed_object::{CreationOrder, ListedObject, Status},
+    wave::{Wave, is_controller_kind},
+};
+
+/// A batch has stalled if none of its objects has gone for this long. A rejected deletion is retried for as long, because
+/// the removal of a webhook takes effect with a delay.
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The garbage collector discovers a new CRD within 30 s. A dependent that is not terminating after this time may have
+/// a new owner, or the cluster may have no garbage collector.
+const GARBAGE_COLLECTOR_TIMEOUT: Duration = Duration::from_secs(45);
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Request the deletion of the objects with these UIDs.
+    Delete(BatchKey, HashSet<String>),
+    /// Retry what has failed, and list the remaining objects again.
+    Wait,
+    /// Nothing is left, or waiting cannot help.
+    End,
+}
+
+/// A batch whose deletion has started, or a kind that cannot be listed.
+struct Blocker {
+    wave: Wave,
+    has_finalizers: bool,
+    /// `None` if the objects are unknown.
+    oldest: Option<CreationOrder>,
+    is_stalled: bool,
+    /// Whether the server keeps rejecting the requests, so that waiting cannot help.
+    is_rejected: bool,
+}
+
+pub(super) struct Order {
+    batcher: Batcher,
+    /// The size of each batch whose deletion has started, and when that size last changed.
+    progress: HashMap<BatchKey, (usize, Instant)>,
+    half_time: Instant,
+    /// Whether the latest step has held back a batch.
+    pub(super) retains_objects: bool,
+}
+
+impl Order {
+    pub(super) fn new(half_time: Instant) -> Self {
+        Self {
+            batcher: Batcher::default(),
+            progress: HashMap::new(),
+            half_time,
+            retains_objects: false,
+        }
+    }
+
+    pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
+        let batches = self.batcher.batches(inventory);
+        let is_past_half_time = now >= self.half_time;
+        let has_controller = (batches.iter()).any(|batch| {
+            batch.is_support && is_due(batch) && is_controller_kind(&batch.key.resource)
+        });
+        let mut blockers = unlisted_kinds(inventory, is_past_half_time, has_controller);
+        self.progress
+            .retain(|key, _| batches.iter().any(|batch| batch.key == *key));
+        self.retains_objects = false;
+        for batch in &batches {
+            let is_held =
+                |blocker: &Blocker| blocker.holds_back(batch, is_past_half_time, has_controller);
+            if is_due(batch) && !blockers.iter().any(is_held) {
+                self.progress.remove(&batch.key);
+                let due = batch
+                    .objects
+                    .iter()
+                    .filter(|object| object.status == Status::Due);
+                return Step::Delete(
+                    batch.key.clone(),
+                    due.map(|object| object.uid.clone()).collect(),
+                );
+            }
+            self.retains_objects |= is_due(batch);
+            blockers.extend(self.blocker(batch, now));
+        }
+        let has_objects = inventory.objects().next().is_some();
+        let may_progress = has_objects && blockers.iter().any(|blocker| !blocker.is_rejected);
+        if may_progress || inventory.has_temporary_gaps() {
+            Step::Wait
+        } else {
+            Step::End
+        }
+    }
+
+    /// Returns `None` if there is nothing to wait for in the batch.
+    fn blocker(&mut self, batch: &Batch<'_>, now: Instant) -> Option<Blocker> {
+        let started: Vec<&ListedObject> = (batch.objects.iter().copied())
+            .filter(|object| object.status != Status::Due)
+            // The owner of such a dependent still exists.
+            .filter(|object| object.status != Status::Observed || batch.key.wave != Wave::Remainder)
+            .collect();
+        let oldest = started.iter().map(|object| object.creation_order()).min()?;
+        let (size, since) = self.progress.entry(batch.key.clone()).or_insert((0, now));
+        if *size != started.len() {
+            (*size, *since) = (started.len(), now);
+        }
+        let all_are =
+            |is_match: fn(Status) -> bool| started.iter().all(|object| is_match(object.status));
+        if all_are(|status| status == Status::Observed) && now >= *since + GARBAGE_COLLECTOR_TIMEOUT
+        {
+            return None;
+        }
+        let is_stalled = now >= *since + STALL_TIMEOUT;
+        Some(Blocker {
+            wave: batch.key.wave,
+            has_finalizers: batch.key.has_finalizers,
+            oldest: Some(oldest),
+            is_stalled,
+            is_rejected: is_stalled && all_are(Status::is_rejected),
+        })
+    }
+}
+
+impl Blocker {
+    fn holds_back(&self, batch: &Batch<'_>, is_past_half_time: bool, has_controller: bool) -> bool {
+        let wave = batch.key.wave;
+        if !self.has_finalizers {
+            // Such objects may wait for a later wave, as a PersistentVolumeClaim waits for its pods.
+            return wave > self.wave
+                && self.wave < Wave::Namespaces
+                && !self.is_stalled
+                && !is_past_half_time;
+        }
+        if batch.is_support {
+            // Unknown objects do not hold back the finalizers of known objects.
+            return wave >= self.wave;
+        }
+        let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
+        let follows_stall = self.is_stalled && is_newer && wave <= Wave::Setup;
+        let follows_timeout = (is_past_half_time || self.is_rejected)
+            && (!has_controller || wave <= Wave::Measurement || batch.has_undeletable_contents);
+        wave >= self.wave && !follows_stall && !follows_timeout
+    }
+}
+
+fn is_due(batch: &Batch<'_>) -> bool {
+    batch
+        .objects
+        .iter()
+        .any(|object| object.status == Status::Due)
+}
+
+/// A kind that cannot be listed may have finalizers, so it holds back the CRDs, the namespaces and the support objects. It
+/// does so beyond half of the timeout, or after a denial, only if the run may have installed a controller for that kind.
+fn unlisted_kinds(
+    inventory: &Inventory,
+    is_past_half_time: bool,
+    has_controller: bool,
+) -> Vec<Blocker> {
+    inventory
+        .gaps()
+        .filter(|(kind, namespace, gap)| {
+            let is_contained = inventory
+                .containers
+                .contains(&kind.target.resource, namespace);
+            (has_controller && gap.is_in_ledger && !is_contained)
+                || (is_transient(&gap.failure) && !is_past_half_time)
+        })
+        .map(|(_, _, gap)| Blocker {
+            wave: Wave::Definitions,
+            has_finalizers: true,
+            oldest: None,
+            is_stalled: true,
+            is_rejected: !is_transient(&gap.failure),
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;
