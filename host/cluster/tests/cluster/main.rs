@@ -12,6 +12,7 @@ mod bulk;
 mod cleanup;
 mod cleanup_fixture;
 mod cleanup_inaccessible_objects;
+mod cleanup_model;
 mod cleanup_order;
 mod dataset;
 mod fault_proxy;
