@@ -43,6 +43,7 @@ mod pushgateway;
 mod rbac;
 mod shell_completion;
 mod tenant_cleanup;
+mod unavailable_api;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.
 fn admin_kubeconfig(plane: &kperf_control_plane::ControlPlane) -> String {

@@ -3,6 +3,7 @@
 mod benchmark_thresholds;
 mod cleanup_list;
 mod cleanup_ownership;
+mod cleanup_waves;
 mod common_features;
 mod dry_run_outputs;
 mod earlier_reports;
