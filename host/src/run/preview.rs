@@ -117,7 +117,13 @@ pub(super) fn dry_run<W: Preflight>(
         let Some(mut plan) = dry_run.plan else {
             continue;
         };
-        plan.setup.print_plan();
+        let reused = plan.cluster.as_ref().map(|cluster| {
+            inspect(cluster, shutdown::signal(), async |inspector| {
+                plan.setup.find_reused_objects(inspector).await
+            })
+        });
+        plan.setup
+            .print_plan(&reused.transpose()?.unwrap_or_default());
         plan.description.iter().for_each(print_message);
         print_message(cleanup);
         plan.setup.add_intents(&mut plan.intents);

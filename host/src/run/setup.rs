@@ -11,7 +11,12 @@ mod readiness;
 mod stage;
 mod warnings;
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::bail;
 use kperf_cluster::{
@@ -332,7 +337,8 @@ impl Setup {
     }
 
     /// Prints the steps, for a dry run or the confirmation.
-    pub fn print_plan(&self) {
+    /// `existing` has the positions of the steps whose object is reused.
+    pub fn print_plan(&self, existing: &BTreeSet<usize>) {
         let Some(namespace) = self.namespace() else {
             return;
         };
@@ -349,13 +355,16 @@ impl Setup {
                 "use {namespace} for namespaced objects that name no namespace"
             ));
         }
-        let steps = self.steps.iter().take(MAX_PLAN_STEPS);
-        lines.extend(steps.map(|step| match step {
+        let steps = self.steps.iter().enumerate().take(MAX_PLAN_STEPS);
+        lines.extend(steps.map(|(position, step)| match step {
             Step::WaitUntilReady { .. } => {
                 "wait until the objects of this entry are ready".to_owned()
             }
             Step::Create { template, .. } if self.is_existing_namespace(template) => {
                 format!("leave {} unchanged", template.describe())
+            }
+            Step::Create { template, .. } if existing.contains(&position) => {
+                format!("use the existing {}, and keep it", template.describe())
             }
             Step::Create { template, .. } => format!("create {}", template.describe()),
             Step::Wait(duration) => format!("wait {}", kperf_text::seconds(duration.as_secs_f64())),
@@ -364,6 +373,37 @@ impl Setup {
         lines.extend((omitted > 0).then(|| format!("and {omitted} more")));
         let lines: Vec<String> = lines.iter().map(|line| kperf_text::line(line)).collect();
         print_message(format_args!("setup:\n  {}", lines.join("\n  ")));
+    }
+
+    /// Returns the positions of the steps whose CRD or namespace exists, for [`Self::print_plan`].
+    pub(super) async fn find_reused_objects(&self, inspector: &mut Inspector) -> BTreeSet<usize> {
+        let mut positions = BTreeSet::new();
+        for (position, step) in self.steps.iter().enumerate().take(MAX_PLAN_STEPS) {
+            let Some(template) = step.template().filter(|template| template.count == 1) else {
+                continue;
+            };
+            let exists = match template.defined_kinds().first() {
+                // A tenant may be unable to get CRDs, but discovery shows their kinds.
+                Some(defined) => {
+                    let resolved = inspector
+                        .resolve_kind(&defined.api_version(), &defined.kind)
+                        .await;
+                    matches!(resolved, Ok(Some(_)))
+                }
+                None if template.first().kind == "Namespace" => {
+                    let namespaces = Resource {
+                        version: "v1".to_owned(),
+                        ..Resource::unresolved("", "namespaces")
+                    };
+                    inspector
+                        .can_get(&namespaces, "", &template.first().name)
+                        .await
+                }
+                None => false,
+            };
+            positions.extend(exists.then_some(position));
+        }
+        positions
     }
 
     /// Describes the existing objects that would fail the set-up. Skips objects that the user may not get.

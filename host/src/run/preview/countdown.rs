@@ -1,6 +1,6 @@
 //! Gives the user five seconds to abort a run that changes existing objects in the implicit current context.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::anyhow;
 use kperf_cluster::run_preview::Intents;
@@ -40,7 +40,7 @@ pub fn confirm<W: Preflight>(
     let intents = &mut Intents::default();
     for (job, workload) in plans {
         intents.merge(&workload.writes(job, target, live)?);
-        job.setup.print_plan();
+        job.setup.print_plan(&BTreeSet::new());
     }
     let mut objects = Vec::new();
     if intents.may_affect_existing() {

@@ -45,6 +45,13 @@ fn keeps_objects_on_request_and_reuses_an_existing_crd() {
         .assert_exit_code(0)
         .assert_stderr_contains(&["widgets.example.com already exists"]);
     fixture
+        .cli()
+        .run("run profile.yaml --dry-run")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
+            "use the existing CustomResourceDefinition widgets.example.com, and keep it",
+        ]);
+    fixture
         .kperf
         .write("crd.yaml", &CRD.replace("name: v1", "name: v2"));
     fixture
