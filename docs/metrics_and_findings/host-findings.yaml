@@ -442,7 +442,7 @@
       fix: "Run `cleanup --run ID` when you no longer need them, or pass `--cleanup` next time."
     - code: cleanup/untracked
       severity: [info]
-      meaning: "The load created objects [without the run label](cleanup.md#objects-that-are-not-tracked), or may have removed the label."
+      meaning: "The load created objects [without the run label](run-objects.md#objects-that-are-not-tracked), or may have removed the label."
       fix: "Delete them yourself, or create them in the run's namespace."
     - code: cleanup/note
       severity: [info]

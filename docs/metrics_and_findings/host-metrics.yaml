@@ -90,7 +90,7 @@
   metrics:
     - {name: objects_remaining, unit: count, labels: [resource], meaning: "Objects with the run label that exist after the run."}
     - {name: objects_created, unit: count, meaning: "Objects with the run label that the runners of a group created, including those that they deleted."}
-    - {name: collection_runners, unit: count, labels: [resource, namespace], meaning: "Runners that may have created objects with the run label in a collection outside the run's own namespaces and CRDs. `namespace` is omitted for a cluster-scoped resource, or if a runner used more than 16 namespaces. A runner's own report has a sample without labels if it names all its collections."}
+    - {name: collection_runners, unit: count, labels: [resource, namespace], meaning: "Runners that may have created objects with the run label in a collection outside the run's own namespaces and CRDs. `namespace` is omitted for a cluster-scoped resource, or if a runner used more than 64 namespaces. A runner's own report has a sample without labels if it names all its collections."}
     - {name: objects_untracked, unit: count, meaning: "Upper bound of the objects that were created without the run label."}
 
 - title: Counters
