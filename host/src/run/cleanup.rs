@@ -268,7 +268,7 @@ fn conclude_cleanup(
         let example = report
             .leftovers
             .iter()
-            .min_by_key(|leftover| !leftover.is_terminating);
+            .min_by_key(|leftover| !leftover.is_blocker);
         let example = example.map_or_else(String::new, |leftover| {
             format!(
                 " ({})",

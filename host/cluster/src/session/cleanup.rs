@@ -65,7 +65,8 @@ pub struct LeftoverObject {
     pub name: String,
     /// The reason why the object still exists, such as `waiting for finalizer example.io/guard`.
     pub reason: String,
-    pub is_terminating: bool,
+    /// False if the object only waits for the deletion of others.
+    pub is_blocker: bool,
 }
 
 impl fmt::Display for LeftoverObject {

@@ -35,6 +35,14 @@ async fn assert_repeatable_after(
     assert_eq!(report.errors, [format!("configmaps: {denial}")]);
     assert!(report.notes[0].contains("resolve the error"), "{report:?}");
     assert!(has_secret(test).await, "{report:?}");
+    for leftover in &report.leftovers {
+        let has_failed = leftover.reason == "the deletion has failed";
+        assert_eq!(leftover.is_blocker, has_failed, "{leftover}");
+    }
+    assert!(
+        report.leftovers.iter().any(|leftover| leftover.is_blocker),
+        "{report:?}"
+    );
 
     let report = clean_up_with_operator(test, &test.cluster, None).await;
     assert!(report.is_complete(), "{report:?}");

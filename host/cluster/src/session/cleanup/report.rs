@@ -209,7 +209,12 @@ fn to_leftover(kind: &Kind, object: &ListedObject) -> LeftoverObject {
         resource: kind.target.resource.to_string(),
         namespace: object.namespace.clone(),
         name: object.name.clone(),
-        is_terminating: object.status == Status::Terminating,
-        reason: object.reason.clone(),
+        is_blocker: object.status != Status::Due,
+        reason: match object.status {
+            Status::Requested | Status::Rejected | Status::Forbidden => {
+                "the deletion has failed".to_owned()
+            }
+            Status::Due | Status::Observed | Status::Terminating => object.reason.clone(),
+        },
     }
 }
