@@ -3,18 +3,12 @@
 use std::{convert::Infallible, time::Duration};
 
 use kperf_report::Report;
-use kperf_results::{
-    terminal_summary::{Style, render_report},
-    threshold::ThresholdSpec,
-};
+use kperf_results::threshold::ThresholdSpec;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::evaluate_thresholds;
-use crate::{
-    monitoring::server_metrics::prometheus::QueryThresholds,
-    terminal::{print_message, summary},
-};
+use crate::{monitoring::server_metrics::prometheus::QueryThresholds, terminal::summary};
 
 /// Kubernetes needs about half of this time to delete an empty namespace.
 const DELAY: Duration = Duration::from_secs(12);
@@ -38,14 +32,7 @@ impl InterimSummary {
         let scheduled = self.0.lock().take();
         if let Some((mut report, _)) = scheduled {
             evaluate_thresholds(&mut report, thresholds, QueryThresholds::default());
-            let style = Style {
-                colour: false,
-                ..summary::style(true)
-            };
-            let figures = render_report(&report, style);
-            print_message(format_args!(
-                "\nThe cleanup is still running. The figures so far:\n\n{figures}"
-            ));
+            summary::print_interim(&report);
         }
         std::future::pending().await
     }

@@ -87,6 +87,14 @@ pub fn print_report(report: &Report, on_stderr: bool) -> bool {
     Summary::from_report(report, on_stderr).print()
 }
 
+/// Prints the figures of a run that has no result yet, on standard error.
+pub fn print_interim(report: &Report) {
+    let figures = render_report(report, style(true));
+    // The line breaks keep a progress bar from overwriting the text.
+    let text = format!("\n\nThe cleanup is still running. The figures so far:\n\n{figures}\n");
+    print_sanitised(&text, true).ok();
+}
+
 /// Omits the result line for the summaries so far: a dry run has no result, and the launcher of a pod reports the result
 /// of the pod.
 pub fn discard_results() {
