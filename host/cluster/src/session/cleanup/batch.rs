@@ -121,6 +121,7 @@ impl Batcher {
         }
     }
 
+    /// A CRD or a namespace that stands in for an object with a finalizer is placed like any other object with a finalizer.
     fn wave(
         &self,
         inventory: &Inventory,
@@ -139,18 +140,17 @@ impl Batcher {
         } else if relations.has_listed_owner(object) && object.status != Status::Terminating {
             // A controller would recreate the object while its owner exists.
             Wave::Remainder
-        } else if is_definition(resource) {
-            Wave::Definitions
-        } else if is_namespace(resource) {
-            match (
-                self.support_namespaces.contains(&object.name),
-                has_finalizers,
-            ) {
-                (false, _) => Wave::Namespaces,
-                // Only the deletion of the namespace starts these finalizers, which may need the other support objects.
-                (true, true) => Wave::Support,
-                (true, false) => Wave::SupportNamespaces,
+        } else if is_namespace(resource) && self.support_namespaces.contains(&object.name) {
+            // Only the deletion of the namespace starts its finalizers, which may need the other support objects.
+            if has_finalizers {
+                Wave::Support
+            } else {
+                Wave::SupportNamespaces
             }
+        } else if is_namespace(resource) && !relations.with_finalizers.has(resource, &object.name) {
+            Wave::Namespaces
+        } else if is_definition(resource) && !has_finalizers {
+            Wave::Definitions
         } else if self.is_support(kind, object) && !has_finalizers {
             Wave::Support
         } else if self.is_from_setup(object) {

@@ -9,7 +9,7 @@ use super::{
     listed_object::{ListedObject, Status},
     listing::Listing,
     targets::Target,
-    wave::{is_definition, is_namespace},
+    wave::is_container,
 };
 use crate::{
     access::{ledger::WHOLE_CLUSTER, load_objects::Containers},
@@ -151,7 +151,7 @@ impl Kind {
     }
 
     pub(super) fn is_container(&self) -> bool {
-        is_namespace(&self.target.resource) || is_definition(&self.target.resource)
+        is_container(&self.target.resource)
     }
 
     pub(super) fn is_unfinished(&self) -> bool {

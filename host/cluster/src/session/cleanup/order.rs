@@ -19,7 +19,7 @@ use super::{
     inventory::Inventory,
     label_search::is_transient,
     listed_object::{CreationOrder, ListedObject, Status},
-    wave::{Wave, is_controller_kind},
+    wave::{Wave, is_container, is_controller_kind},
 };
 
 /// A batch has stalled if none of its objects has gone for this long. A rejected deletion is retried for as long, because
@@ -43,7 +43,7 @@ pub(super) enum Step {
 struct Blocker {
     wave: Wave,
     has_finalizers: bool,
-    /// `None` if the objects are unknown.
+    /// `None` if the age of the objects is unknown, as for the contents of a CRD or a namespace.
     oldest: Option<CreationOrder>,
     is_stalled: bool,
     /// Whether the server keeps rejecting the requests, so that waiting cannot help.
@@ -127,7 +127,7 @@ impl Order {
         Some(Blocker {
             wave: batch.key.wave,
             has_finalizers: batch.key.has_finalizers,
-            oldest: Some(oldest),
+            oldest: Some(oldest).filter(|_| !is_container(&batch.key.resource)),
             is_stalled,
             is_rejected: is_stalled && all_are(Status::is_rejected),
         })

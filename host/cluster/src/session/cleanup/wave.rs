@@ -27,6 +27,11 @@ pub(super) fn is_definition(resource: &Resource) -> bool {
     resource.is("apiextensions.k8s.io", "customresourcedefinitions")
 }
 
+/// The deletion of a CRD or a namespace deletes its objects.
+pub(super) fn is_container(resource: &Resource) -> bool {
+    is_namespace(resource) || is_definition(resource)
+}
+
 pub(super) fn is_api_service(resource: &Resource) -> bool {
     resource.is("apiregistration.k8s.io", "apiservices")
 }

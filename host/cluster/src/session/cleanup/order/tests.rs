@@ -77,7 +77,7 @@ impl Cleanup {
                 if uids.contains(&object.uid) {
                     object.status = Status::Terminating;
                 }
-                batch.has_finalizers && (object.has_finalizer || name == "namespaces")
+                batch.has_finalizers && (object.has_finalizer || is_container(&batch.resource))
                     || !uids.contains(&object.uid)
             });
             deleted.push(name);
@@ -245,4 +245,21 @@ fn objects_that_own_each_other_are_deleted() {
         cleanup.add(kind, json!({"ownerReferences": [{"uid": owner}]}));
     }
     assert_eq!(cleanup.deletions_at(Duration::ZERO), ["eggs", "hens"]);
+}
+
+#[test]
+fn container_of_a_forbidden_finalizer_precedes_the_objects_that_it_may_need() {
+    for (container, name) in [(CRDS, "widgets"), ("namespaces", "work")] {
+        let mut cleanup = Cleanup::new();
+        cleanup.add(container, json!({"name": name}));
+        cleanup.add_plain(&["issuers", "secrets"]);
+        let mut widget = held();
+        widget["namespace"] = "work".into();
+        cleanup.add("widgets", widget).status = Status::Forbidden;
+        assert_eq!(cleanup.deletions_at(Duration::ZERO), [container]);
+        assert!(cleanup.deletions_at(STALL_TIMEOUT).is_empty());
+        cleanup.finalize("widgets");
+        cleanup.finalize(container);
+        assert_eq!(cleanup.deletions_at(STALL_TIMEOUT), ["issuers", "secrets"]);
+    }
 }
