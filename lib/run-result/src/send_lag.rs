@@ -12,15 +12,15 @@ const MIN_NOTICEABLE_LAG: f64 = 0.001;
 const MIN_PAUSE: f64 = 0.5;
 
 #[derive(Clone, Copy, Debug)]
-enum SendLag<'a> {
-    /// The load with the highest p99 send lag.
-    Load { p99: f64, load: &'a Phase },
+enum SendLag {
+    /// The highest p99 send lag of the loads.
+    Load { p99: f64 },
     /// Bulk operations record the pauses of the process instead.
     Pause { seconds: f64 },
 }
 
-impl<'a> SendLag<'a> {
-    fn of(report: &'a Report) -> Option<Self> {
+impl SendLag {
+    fn of(report: &Report) -> Option<Self> {
         let (bulks, loads): (Vec<&Phase>, Vec<&Phase>) =
             measured::phases(&report.phases).partition(|phase| phase.is_bulk());
         let pauses = bulks
@@ -30,7 +30,7 @@ impl<'a> SendLag<'a> {
             .map(|seconds| Self::Pause { seconds });
         let lags = loads.into_iter().filter_map(|load| {
             let p99 = load.metric(metric::SEND_LAG_P99)?;
-            Some(Self::Load { p99, load })
+            Some(Self::Load { p99 })
         });
         lags.chain(pauses)
             .max_by(|a, b| a.seconds().total_cmp(&b.seconds()))
@@ -38,29 +38,24 @@ impl<'a> SendLag<'a> {
 
     fn seconds(self) -> f64 {
         match self {
-            Self::Load { p99: seconds, .. } | Self::Pause { seconds } => seconds,
+            Self::Load { p99: seconds } | Self::Pause { seconds } => seconds,
         }
     }
 }
 
-/// Returns a remark in parentheses, after a space, that compares the send lag with the latency. The remark is
+/// Returns a remark in parentheses, after a space, on how much latency the send lag may explain. The remark is
 /// empty if the lag is unknown, or if a warning describes it.
 pub fn send_lag_remark(report: &Report, format_seconds: impl Fn(f64) -> String) -> String {
     let Some(lag) = SendLag::of(report).filter(|_| send_lag_warning(report).is_none()) else {
         return String::new();
     };
     let time = format_seconds(lag.seconds());
-    let SendLag::Load { p99, load } = lag else {
-        return format!(" (latencies may include a pause of {time})");
-    };
-    let latency_ns = load.overall.response_time.quantile_ns(0.99);
-    let Some(latency_ns) = latency_ns.filter(|_| p99 >= MIN_NOTICEABLE_LAG) else {
-        return format!(" (send lag p99 {time})");
-    };
-    let latency = format_seconds(latency_ns as f64 / 1e9);
-    let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
-    match loads.count() {
-        1 => format!(" (send lag p99 {time}, with a p99 latency of {latency})"),
-        _ => format!(" (send lag p99 {time} in a load with a p99 of {latency})"),
+    match lag {
+        SendLag::Pause { .. } => format!(" (latencies may include a pause of {time})"),
+        SendLag::Load { p99 } if p99 < MIN_NOTICEABLE_LAG => format!(" (send lag p99 {time})"),
+        SendLag::Load { p99 } => {
+            let latency = format_seconds(DELAYS_PER_REQUEST * p99);
+            format!(" (send lag p99 {time} may explain {latency} of latency)")
+        }
     }
 }

@@ -64,11 +64,11 @@ fn status_line_has_a_send_lag_that_decides_nothing() {
     for (seconds, expected) in [
         (
             0.0025,
-            "Load generator degraded (send lag p99 2.50 ms, with a p99 latency of ",
+            "Load generator degraded (send lag p99 2.50 ms may explain 5.00 ms of latency)",
         ),
         (
             0.2,
-            "Load generator degraded (send lag p99 200 ms, with a p99 latency of ",
+            "Load generator degraded (send lag p99 200 ms may explain 400 ms of latency)",
         ),
     ] {
         let summary = summarise(
