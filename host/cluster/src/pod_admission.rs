@@ -23,7 +23,7 @@ pub enum Admission {
     },
 }
 
-/// Predicts the admission of `count` pods from `template`. Returns `None` if the user may not create a pod as a dry
+/// Predicts the admission of `count` pods from `template`. Returns `None` if the user is not permitted to create a pod as a dry
 /// run. Nothing is stored.
 pub async fn predict(
     cluster: &Cluster,

@@ -406,7 +406,7 @@ impl Setup {
         positions
     }
 
-    /// Describes the existing objects that would fail the set-up. Skips objects that the user may not get.
+    /// Describes the existing objects that would fail the set-up. Skips objects that the user is not permitted to get.
     pub(super) async fn find_conflicts(&self, inspector: &mut Inspector) -> Vec<String> {
         let mut objects = Vec::new();
         for index in 0..MAX_CHECKED_COPIES {

@@ -82,7 +82,7 @@ impl QuotaDemand {
 }
 
 impl Inspector {
-    /// Describes each limit of a quota that the run would exceed. Skips the quotas that the user may not list.
+    /// Describes each limit of a quota that the run would exceed. Skips the quotas that the user is not permitted to list.
     pub async fn exceeded_quotas(&mut self, intents: &Intents) -> Vec<String> {
         let mut exceeded = Vec::new();
         for (namespace, amounts) in &intents.quota_demand.0 {

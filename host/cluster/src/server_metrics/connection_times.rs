@@ -24,7 +24,7 @@ const PROBES: usize = 60;
 const INTERVAL: Duration = Duration::from_millis(47);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns the times for a new connection and a trivial request, by instance. Empty if the user may not identify the instances.
+/// Returns the times for a new connection and a trivial request, by instance. Empty if the user is not permitted to identify the instances.
 pub async fn connection_times(target: &Target) -> BTreeMap<String, Vec<Duration>> {
     let client = Arc::new(MetricsClient::new(target.clone()));
     let endpoints = resolve_endpoints(target, &SystemResolver)

@@ -438,7 +438,7 @@ pub async fn delete_namespace(
     };
     match cluster.delete(&namespaces, "", name, &options).await {
         Ok(()) => {}
-        // The user may not delete namespaces. Keep the namespace; the next group can reuse it.
+        // The user is not permitted to delete namespaces. Keep the namespace; the next group can reuse it.
         Err(failure) if failure.code == Code::Forbidden => {
             tracing::warn!("cannot delete namespace {name}, leaving it in place: {failure}");
             return Ok(false);

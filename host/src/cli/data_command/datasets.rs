@@ -31,7 +31,7 @@ pub(super) fn add(
     runtime
         .block_on(dataset::add(cluster, spec, qps, burst, &stop, &on_progress))
         .map_err(with_exit_code)?;
-    // A larger set may already exist. If the user may not list sets, report the requested number.
+    // A larger set may already exist. If the user is not permitted to list sets, report the requested number.
     let names = std::slice::from_ref(&spec.name);
     let sets = dataset::list(cluster, spec.kind, &spec.namespace, names, &stop);
     let sets = runtime.block_on(sets).unwrap_or_default();

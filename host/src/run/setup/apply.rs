@@ -201,7 +201,7 @@ impl Setup {
     }
 }
 
-/// Returns false if the user may neither get the namespace nor use any kind in it. Fails if it does not exist.
+/// Returns false if the user is permitted neither to get the namespace nor to use any kind in it. Fails if it does not exist.
 async fn has_access(session: &Session, namespace: &str) -> Result<bool, ApiFailure> {
     let session = session.without_grant_checks();
     match session.get("v1", "Namespace", "", namespace).await {
@@ -409,7 +409,7 @@ async fn wait_until_served(session: &Session, definition: &Value) -> Result<(), 
     Ok(())
 }
 
-/// Fails if the CRD's names conflict with another CRD. Returns true if the user may not get the CRD.
+/// Fails if the CRD's names conflict with another CRD. Returns true if the user is not permitted to get the CRD.
 async fn is_established(session: &Session, definition: &Value) -> Result<bool, ApiFailure> {
     let stored = match session
         .get(CRD_API_VERSION, CRD_KIND, "", name(definition))
