@@ -13,9 +13,9 @@ use crate::{
 
 /// Larger factors are not shown exactly.
 const MAX_FACTOR: f64 = 10_000.0;
-/// A confidence interval says nothing if its ends are further apart than this factor.
+/// A confidence interval is uninformative if its ends are further apart than this factor.
 pub(crate) const MAX_INTERVAL_SPAN: f64 = 10.0;
-/// Stands for a confidence interval that says nothing.
+/// Stands for an uninformative confidence interval.
 pub const TOO_FEW_RUNS: &str = "too few runs";
 /// The measure whose changes are absolute differences.
 pub(crate) const ERROR_RATIO: &str = "failed";
