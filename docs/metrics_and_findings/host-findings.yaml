@@ -145,6 +145,12 @@
     - code: threshold/inconclusive
       severity: [warning]
       meaning: "A metric has no samples, or the [bounds](../guides/thresholds.md#uncertainty) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
+    - code: threshold-exceeded
+      severity: [warning, error]
+      meaning: "A threshold of a benchmark's own file failed, such as that of a kube-burner measurement or of an incident's load. It is a warning if the file does not enforce it."
+    - code: threshold-passed
+      severity: [info]
+      meaning: "A threshold of a benchmark's own file passed."
     - code: threshold/not-evaluated
       severity: [warning]
       meaning: "A benchmark ended before it evaluated a threshold of its own file, for example after an abort, a signal or a timeout. Or the bounds of the value, such as those of a pause of kperf-host, lie on both sides of the limit."

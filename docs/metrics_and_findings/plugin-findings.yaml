@@ -18,12 +18,6 @@
       severity: [warning, error]
       meaning: "A measurement was skipped or is incomplete. It is an error if nothing could be measured."
       fix: "Provide what the message names, such as a permission or `--prometheus`."
-    - code: threshold-exceeded
-      severity: [warning, error]
-      meaning: "A threshold of a kube-burner file, a ClusterLoader2 file or an incident's load failed. It is a warning if the file does not enforce it."
-    - code: threshold-passed
-      severity: [info]
-      meaning: "A threshold of a kube-burner file, a ClusterLoader2 file or an incident's load passed."
     - code: creation-failed
       severity: [error]
       meaning: "Objects could not be created."

@@ -74,6 +74,7 @@ use crate::identity::{Identity, describe};
 use crate::report::EndState;
 
 pub mod findings;
+mod latencies;
 
 /// The clocks from which latencies can be computed.
 pub mod clock {
@@ -92,8 +93,11 @@ pub mod prelude {
         self, Action, Bulk, BulkOptions, BulkOutcome, Kind, Operation, Scope,
     };
     #[doc(no_inline)]
+    pub use super::run::ThresholdStatus;
+    #[doc(no_inline)]
     pub use super::tracking::{
-        Check, Latency, Milestone, Stamp, Tracked, Tracker, TrackerCounts, TrackerOptions,
+        self, Check, Latency, LatencySample, LatencySamples, LatencyThreshold, Milestone,
+        ObjectRecord, Stamp, Timestamp, Tracked, Tracker, TrackerCounts, TrackerOptions,
     };
     pub use super::{
         Benchmark, RunContext, Verdict, clock, findings, load, nodes, prometheus, run, servers,
@@ -147,7 +151,7 @@ macro_rules! export_benchmark {
     ($plugin:ty $(, $key:ident = $value:expr)* $(,)?) => {
         $crate::__export!(
             world: BENCHMARK, "component-type:kperf:benchmark",
-            exports: [benchmark::benchmark => __export_kperf_benchmark_benchmark_0_1_7_cabi],
+            exports: [benchmark::benchmark => __export_kperf_benchmark_benchmark_0_1_8_cabi],
             plugin: $crate::benchmark::Component, $plugin $(, $key = $value)*
         );
     };

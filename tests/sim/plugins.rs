@@ -1,6 +1,7 @@
 //! Plugins: their installation, grants, sandbox and authoring tools.
 
 mod attacks;
+mod benchmark_interface;
 mod grants;
 mod misbehaving_plugins;
 mod oci_registry_credentials;

@@ -11,8 +11,8 @@ use std::{
 use kperf_runtime::{
     Failure, Plugin, async_trait,
     benchmark::{
-        ClusterHost, Judged, LoadHost, NodesHost, PrometheusHost, RunContext, RunHost, ServersHost,
-        TrackingHost, UnsupportedCalls,
+        ClusterHost, Evaluation, LoadHost, NodesHost, Part, PrometheusHost, RunContext, RunHost,
+        ServersHost, ThresholdStatus, TrackingHost, UnsupportedCalls,
     },
     failure,
 };
@@ -100,11 +100,16 @@ impl RunHost for DenyingHost {
         Ok(())
     }
 
-    async fn judge(&self, _: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
-        let unmeasured = Judged {
+    async fn sleep_unless_stalled(&self, ms: u64) -> Result<(), Failure> {
+        self.sleep(ms).await
+    }
+
+    async fn evaluate(&self, _: Part, thresholds: Vec<String>) -> Result<Vec<Evaluation>, Failure> {
+        let unmeasured = Evaluation {
+            status: ThresholdStatus::NoSamples,
             measured: None,
             unit: String::new(),
-            passed: false,
+            explanation: None,
         };
         Ok(vec![unmeasured; thresholds.len()])
     }

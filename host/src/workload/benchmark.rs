@@ -18,6 +18,7 @@ mod impact_and_diagnosis;
 mod kperf_bench_output;
 mod measured_work;
 mod measurement;
+mod object_latencies;
 mod object_tracking;
 mod outage;
 mod part_results;

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 /// Name of the document.
 pub const DOCUMENT: &str = "finding-subjects";
 
-/// Name of the document by which a benchmark sets the subject of its next finding. The host adds the text to
-/// [`DOCUMENT`].
+/// Name of the document by which a benchmark for `kperf:benchmark` 0.1.7 or earlier sets the subject of its next finding.
 pub const NEXT_SUBJECT: &str = "finding-subject";
 
 /// The subject of a finding that can only explain a threshold without a value. Outputs for humans omit it otherwise,

@@ -4,7 +4,6 @@ pub mod finding_subjects;
 pub mod go_duration;
 pub mod go_json;
 pub mod gzip_base64;
-pub mod host_captures;
 pub mod json_pointer;
 pub mod latency_component;
 pub mod missing_samples;

@@ -1,7 +1,6 @@
 //! Why objects of a benchmark have no sample in a distribution.
 //!
-//! A plugin describes its next distribution by reporting one [`MissingSamples`] as the document [`NEXT_DISTRIBUTION`].
-//! The host collects these descriptions, and those of its trackers, in the report's document [`DOCUMENT`].
+//! The host stores one [`MissingSamples`] for each such distribution in the report's document [`DOCUMENT`].
 
 use std::collections::BTreeMap;
 
@@ -11,8 +10,6 @@ use crate::start_delay::StartDelay;
 
 /// A JSON array of [`MissingSamples`].
 pub const DOCUMENT: &str = "missing-samples";
-/// The host does not add this document to the report.
-pub const NEXT_DISTRIBUTION: &str = "kperf-host.io/missing-samples";
 
 /// Ages are rounded down to fewer digits than this number has, which limits the size of a description.
 const AGE_PRECISION: u64 = 1000;
@@ -93,7 +90,6 @@ impl Creations {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MissingSamples {
-    /// The host sets the name and the labels.
     pub distribution: String,
     pub labels: BTreeMap<String, String>,
     /// Objects that do not exist because a creation failed. The distribution does not count them as `missing`.
@@ -112,32 +108,9 @@ pub struct MissingSamples {
     /// How much the samples may lack, because they start at an object's first watch event instead of its creation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_delay: Option<StartDelay>,
-    /// If this is set, the host derives `failed` or `possibly_failed` from the run's requests.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tracked: Option<TrackedResource>,
-}
-
-/// The objects that a distribution describes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TrackedResource {
-    pub plural: String,
-    pub since_unix_us: u64,
-    /// True if a selector may exclude some of the objects that the run creates.
-    pub is_filtered: bool,
 }
 
 impl MissingSamples {
-    pub fn for_resource(plural: &str, since_unix_us: u64, is_filtered: bool) -> Self {
-        Self {
-            tracked: Some(TrackedResource {
-                plural: plural.to_owned(),
-                since_unix_us,
-                is_filtered,
-            }),
-            ..Self::default()
-        }
-    }
-
     pub fn add_pending(&mut self, age_ns: u64) {
         let (age_ms, mut step) = (age_ns / 1_000_000, 1);
         while age_ms / step >= AGE_PRECISION {

@@ -5,31 +5,8 @@
 
 use std::{fmt, ops::Deref};
 
-/// The document by which a plugin marks its next bulk as set-up or cleanup. Its text is the name of the bulk, and the host
-/// does not add it to the report. The released `bulk-options` have no such field.
-pub const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
-/// The document by which a plugin ends its set-up before its first load or bulk.
-pub const MEASUREMENT_START_DOCUMENT: &str = "kperf-host.io/measurement-start";
-
-/// The documents by which a plugin announces a threshold of its own file, and then marks it as evaluated. Their text is
-/// the subject of the threshold. The host lists the thresholds that are still pending when the plugin ends.
-pub const PENDING_THRESHOLD_DOCUMENT: &str = "kperf-host.io/pending-threshold";
-/// See [`PENDING_THRESHOLD_DOCUMENT`].
-pub const EVALUATED_THRESHOLD_DOCUMENT: &str = "kperf-host.io/evaluated-threshold";
-
-/// A bulk operation with this name only declares its requests, also in a real run.
-pub const DECLARATION: &str = "kperf-host.io/declaration";
-/// A bulk operation with this name only declares requests that the run can do without.
-pub const OPTIONAL_DECLARATION: &str = "kperf-host.io/optional-declaration";
-/// The annotation by which a declared creation states for how many objects it stands.
-pub const COUNT_ANNOTATION: &str = "kperf-host.io/count";
-
-/// The label of the run context that is present if the run has top-level thresholds, which the host evaluates.
-pub const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
 /// The label of the run context that is present with `--keep`.
 pub const KEEP_LABEL: &str = "kperf-host.io/keep";
-/// The prefix of a label of the run context for each distribution of objects whose threshold aborts the run.
-pub const ABORT_LABEL_PREFIX: &str = "kperf-host.io/abort.";
 
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident) => {

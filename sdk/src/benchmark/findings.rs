@@ -25,3 +25,13 @@ pub fn warning(code: &str, message: &str) {
 pub fn error(code: &str, message: &str) {
     report(Severity::Error, code, message);
 }
+
+/// Reports a finding about a step or a measurement. `subject` names its JUnit test case.
+pub fn report_about(subject: &str, severity: Severity, code: &str, message: &str) {
+    run::report_finding_about(subject, severity.as_str(), code, message);
+}
+
+/// Reports a warning that matters only if a threshold has no value. Outputs for humans omit it otherwise.
+pub fn detail(code: &str, message: &str) {
+    report_about("kperf-host.io/detail", Severity::Warning, code, message);
+}

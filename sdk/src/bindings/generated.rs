@@ -96,6 +96,44 @@ pub mod kperf {
           f.debug_struct("Operation").field("verb", &self.verb).field("of", &self.of).field("namespace", &self.namespace).field("name", &self.name).field("subresource", &self.subresource).field("patch-type", &self.patch_type).field("body", &self.body).finish()
         }
       }
+      /// Whether a run needs the permission for a request. Since 0.1.8.
+      #[repr(u8)]
+      #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+      pub enum Need {
+        /// The run fails without the permission.
+        Required,
+        /// The run continues if the request is denied.
+        Optional,
+      }
+      impl ::core::fmt::Debug for Need {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          match self {
+            Need::Required => {
+              f.debug_tuple("Need::Required").finish()
+            }
+            Need::Optional => {
+              f.debug_tuple("Need::Optional").finish()
+            }
+          }
+        }
+      }
+
+      impl Need{
+        #[doc(hidden)]
+        pub unsafe fn _lift(val: u8) -> Need{
+          if !cfg!(debug_assertions) {
+            return unsafe { ::core::mem::transmute(val) };
+          }
+
+          match val {
+            0 => Need::Required,
+            1 => Need::Optional,
+
+            _ => panic!("invalid enum discriminant"),
+          }
+        }
+      }
+
       /// Operations that run sequentially and count as one unit for rate limiting.
       #[derive(Clone, PartialEq)]
       pub struct Action {
@@ -190,7 +228,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -238,7 +276,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
             fn drop(_: i32, );
@@ -315,7 +353,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
@@ -356,7 +394,7 @@ pub mod kperf {
           let len2 = vec2.len();
           let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "discover"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -475,7 +513,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -562,7 +600,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -661,7 +699,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -752,7 +790,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -850,7 +888,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -957,7 +995,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1067,7 +1105,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1195,7 +1233,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1298,7 +1336,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1398,7 +1436,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1462,6 +1500,117 @@ pub mod kperf {
           result25
         }
       }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Declares requests without sending them. A dry run lists their objects, and checks their permissions and grants. In a real
+      /// run, `run.apply-setup` checks their grants. The verb may also be `list`, `watch` or `deletecollection`, and an empty name
+      /// stands for objects that do not exist yet. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let secret = Operation::get(Kind::new("v1", "Secret"), &namespace, "token");
+      /// cluster::declare(&[secret], cluster::Need::Optional);
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn declare(operations: &[Operation],need: Need,) -> (){
+        unsafe {
+          let vec10 = operations;
+          let len10 = vec10.len();
+          let layout10 = _rt::alloc::Layout::from_size_align(vec10.len() * (16*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result10, _cleanup10) = wit_bindgen::rt::Cleanup::new(layout10);for (i, e) in vec10.into_iter().enumerate() {
+            let base = result10.add(i * (16*::core::mem::size_of::<*const u8>()));
+            {
+              let Operation{ verb:verb0, of:of0, namespace:namespace0, name:name0, subresource:subresource0, patch_type:patch_type0, body:body0, } = e;
+              let vec1 = verb0;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len1;
+              *base.add(0).cast::<*mut u8>() = ptr1.cast_mut();
+              let Kind{ api_version:api_version2, kind:kind2, } = of0;
+              let vec3 = api_version2;
+              let ptr3 = vec3.as_ptr().cast::<u8>();
+              let len3 = vec3.len();
+              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
+              let vec4 = kind2;
+              let ptr4 = vec4.as_ptr().cast::<u8>();
+              let len4 = vec4.len();
+              *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+              *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
+              let vec5 = namespace0;
+              let ptr5 = vec5.as_ptr().cast::<u8>();
+              let len5 = vec5.len();
+              *base.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+              *base.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
+              let vec6 = name0;
+              let ptr6 = vec6.as_ptr().cast::<u8>();
+              let len6 = vec6.len();
+              *base.add(9*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+              *base.add(8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
+              let vec7 = subresource0;
+              let ptr7 = vec7.as_ptr().cast::<u8>();
+              let len7 = vec7.len();
+              *base.add(11*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+              *base.add(10*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
+              let vec8 = patch_type0;
+              let ptr8 = vec8.as_ptr().cast::<u8>();
+              let len8 = vec8.len();
+              *base.add(13*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+              *base.add(12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+              let vec9 = body0;
+              let ptr9 = vec9.as_ptr().cast::<u8>();
+              let len9 = vec9.len();
+              *base.add(15*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
+              *base.add(14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr9.cast_mut();
+            }
+          }
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "declare"]
+            fn wit_import11(_: *mut u8, _: usize, _: i32, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import11(_: *mut u8, _: usize, _: i32, ) { unreachable!() }
+          wit_import11(result10, len10, need.clone() as i32);
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Declares the creation of `count` objects like the manifest. A dry run also compares them with the quotas of their
+      /// namespace. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let manifest = json!({
+      ///     "apiVersion": "v1", "kind": "ConfigMap",
+      ///     "metadata": { "namespace": namespace, "generateName": "settings-" },
+      /// });
+      /// cluster::declare_creations(&manifest.to_string(), 500);
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn declare_creations(manifest: &str,count: u64,) -> (){
+        unsafe {
+          let vec0 = manifest;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "declare-creations"]
+            fn wit_import1(_: *mut u8, _: usize, _: i64, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, _: i64, ) { unreachable!() }
+          wit_import1(ptr0.cast_mut(), len0, _rt::as_i64(&count));
+        }
+      }
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
         /// Creates an empty bulk operation. If the options are invalid, the first call to `push` or `finish` fails.
@@ -1481,9 +1630,42 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
+              fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32 { unreachable!() }
+            let ret = wit_import2(ptr1.cast_mut(), len1, _rt::as_f64(rate_per_second0), _rt::as_i32(burst0), match scheduled0 { true => 1, false => 0 }, _rt::as_i32(in_flight0), match stop_on_failure0 { true => 1, false => 0 });
+            Bulk::from_handle(ret as u32)
+          }
+        }
+      }
+      impl Bulk {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Like the constructor, for a bulk that is set-up or cleanup. It implies `run.start-setup`. The report has its phase, but its
+        /// requests count towards no total and no threshold. Since 0.1.8.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let bulk = Bulk::unmeasured(&BulkOptions::unpaced("create test objects", 50));
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn unmeasured(options: &BulkOptions,) -> Bulk{
+          unsafe {
+            let BulkOptions{ name:name0, rate_per_second:rate_per_second0, burst:burst0, scheduled:scheduled0, in_flight:in_flight0, stop_on_failure:stop_on_failure0, } = options;
+            let vec1 = name0;
+            let ptr1 = vec1.as_ptr().cast::<u8>();
+            let len1 = vec1.len();
+
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            unsafe extern "C" {
+              #[link_name = "[static]bulk.unmeasured"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
             }
 
@@ -1586,7 +1768,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1674,7 +1856,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1826,7 +2008,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1931,7 +2113,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1967,7 +2149,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -1996,7 +2178,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -2035,7 +2217,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2131,7 +2313,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch-url"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2245,7 +2427,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
             let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]call.exec"]
               fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2335,7 +2517,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]call.next"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2421,1954 +2603,6 @@ pub mod kperf {
             };
             result24
           }
-        }
-      }
-
-    }
-
-    /// Tracks many objects through milestones with a single watch. The host timestamps each transition when it receives the event.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod tracking {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      #[doc(hidden)] pub use super::super::super::kperf::benchmark::cluster::Kind;
-      #[doc(hidden)] pub use super::super::super::kperf::benchmark::cluster::Scope;
-      /// A condition on a field of an object.
-      #[derive(Clone, PartialEq)]
-      pub struct Check {
-        /// A JSON pointer (RFC 6901), extended with `[key=value]` segments that select a list element:
-        /// `/status/conditions/[type=Ready]/status`.
-        pub path: _rt::String,
-        /// `exists`, `absent`, `equals`, `not-equals`, `one-of` (value is a list), `at-least`, `at-most` (numbers), `equals-field`,
-        /// `at-least-field` (value is a path; a missing number at `path` counts as 0).
-        pub op: _rt::String,
-        /// JSON; empty for `exists` and `absent`.
-        pub value: _rt::String,
-      }
-      impl ::core::fmt::Debug for Check {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Check").field("path", &self.path).field("op", &self.op).field("value", &self.value).finish()
-        }
-      }
-      /// A point in an object's lifecycle, reached at most once. The names `gone`, `present`, `sent` and `answered` are reserved: see
-      /// `tracker`.
-      #[derive(Clone, PartialEq)]
-      pub struct Milestone {
-        /// Identifies the milestone in `wait`, `report_latency` and the report.
-        pub name: _rt::String,
-        /// Conditions that must all hold; empty = reached as soon as the object is seen.
-        pub checks: _rt::Vec::<Check>,
-        /// True if deleting the object reaches the milestone, regardless of the checks.
-        pub on_deletion: bool,
-        /// Path of the object's own RFC 3339 timestamp for this milestone, such as `/metadata/creationTimestamp`; empty = none.
-        pub api_time: _rt::String,
-      }
-      impl ::core::fmt::Debug for Milestone {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Milestone").field("name", &self.name).field("checks", &self.checks).field("on-deletion", &self.on_deletion).field("api-time", &self.api_time).finish()
-        }
-      }
-      /// Options for a tracker.
-      #[derive(Clone, PartialEq)]
-      pub struct TrackerOptions {
-        /// Name of the tracker in the report and in progress output.
-        pub name: _rt::String,
-        /// The kind of objects to watch.
-        pub of: Kind,
-        /// Namespace and selectors of the watch.
-        pub within: Scope,
-        /// 1 to 32 milestones, in display order.
-        pub milestones: _rt::Vec::<Milestone>,
-        /// Paths whose latest value is kept for each object.
-        pub capture: _rt::Vec::<_rt::String>,
-      }
-      impl ::core::fmt::Debug for TrackerOptions {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("TrackerOptions").field("name", &self.name).field("of", &self.of).field("within", &self.within).field("milestones", &self.milestones).field("capture", &self.capture).finish()
-        }
-      }
-      /// The number of objects that reached a milestone.
-      #[derive(Clone, PartialEq)]
-      pub struct MilestoneCount {
-        /// Name of the milestone.
-        pub name: _rt::String,
-        /// Objects that reached it, deleted ones included.
-        pub reached: u64,
-      }
-      impl ::core::fmt::Debug for MilestoneCount {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("MilestoneCount").field("name", &self.name).field("reached", &self.reached).finish()
-        }
-      }
-      /// A tracker's current counters.
-      #[derive(Clone, PartialEq)]
-      pub struct TrackerCounts {
-        /// Total number of objects seen.
-        pub seen: u64,
-        /// Objects that exist now.
-        pub present: u64,
-        /// One count per milestone, in order.
-        pub milestones: _rt::Vec::<MilestoneCount>,
-        /// Watch events received.
-        pub events: u64,
-        /// Number of times the watch was re-established.
-        pub reconnects: u64,
-        /// Number of times all objects were listed again.
-        pub relists: u64,
-      }
-      impl ::core::fmt::Debug for TrackerCounts {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("TrackerCounts").field("seen", &self.seen).field("present", &self.present).field("milestones", &self.milestones).field("events", &self.events).field("reconnects", &self.reconnects).field("relists", &self.relists).finish()
-        }
-      }
-      /// The time at which an object reached a milestone. Both timestamps are 0 if it never did.
-      #[repr(C)]
-      #[derive(Clone, Copy, PartialEq)]
-      pub struct Stamp {
-        /// Receive time, in nanoseconds from the start of the run.
-        pub received_ns: u64,
-        /// The object's own timestamp, in microseconds since the Unix epoch; 0 = none.
-        pub api_unix_us: u64,
-        /// False if `received_ns` is only an upper bound, because the transition happened before the tracker started or while the
-        /// watch was disconnected. Latencies on the `received` clock exclude inexact timestamps.
-        pub exact: bool,
-      }
-      impl ::core::fmt::Debug for Stamp {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Stamp").field("received-ns", &self.received_ns).field("api-unix-us", &self.api_unix_us).field("exact", &self.exact).finish()
-        }
-      }
-      /// An object that a tracker has seen.
-      #[derive(Clone, PartialEq)]
-      pub struct Tracked {
-        /// Empty for cluster-scoped kinds.
-        pub namespace: _rt::String,
-        /// Name of the object.
-        pub name: _rt::String,
-        /// Distinguishes the object from an earlier object with the same name.
-        pub uid: _rt::String,
-        /// When the request that created the object was sent, in nanoseconds from the start of the run; 0 = not created by a
-        /// bulk of this run.
-        pub sent_ns: u64,
-        /// When the response to that request arrived, on the same clock.
-        pub answered_ns: u64,
-        /// One timestamp per milestone, in order.
-        pub stamps: _rt::Vec::<Stamp>,
-        /// The latest value of each `capture` path, in order, as JSON; empty = none.
-        pub captures: _rt::Vec::<_rt::String>,
-      }
-      impl ::core::fmt::Debug for Tracked {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Tracked").field("namespace", &self.namespace).field("name", &self.name).field("uid", &self.uid).field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("stamps", &self.stamps).field("captures", &self.captures).finish()
-        }
-      }
-      /// A successful request that changed an object. Since 0.1.5.
-      #[repr(C)]
-      #[derive(Clone, Copy, PartialEq)]
-      pub struct WriteTiming {
-        /// When the first attempt was sent, in nanoseconds from the start of the run.
-        pub sent_ns: u64,
-        /// When the response arrived, on the same clock.
-        pub answered_ns: u64,
-        /// `metadata.generation` in the response; 0 = none.
-        pub generation: u64,
-      }
-      impl ::core::fmt::Debug for WriteTiming {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("WriteTiming").field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("generation", &self.generation).finish()
-        }
-      }
-      /// The requests that changed an object after the run created it. Since 0.1.5.
-      #[repr(C)]
-      #[derive(Clone, Copy, PartialEq)]
-      pub struct ObjectWrites {
-        /// The latest update, patch or apply.
-        pub updated: ::core::option::Option<WriteTiming>,
-        /// The first deletion by name.
-        pub deleted: ::core::option::Option<WriteTiming>,
-      }
-      impl ::core::fmt::Debug for ObjectWrites {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("ObjectWrites").field("updated", &self.updated).field("deleted", &self.deleted).finish()
-        }
-      }
-      /// A watch that recovers from expiry, broken connections and server restarts.
-
-      #[derive(Debug)]
-      #[repr(transparent)]
-      pub struct Tracker{
-        handle: _rt::Resource<Tracker>,
-      }
-
-      impl Tracker{
-        #[doc(hidden)]
-        pub unsafe fn from_handle(handle: u32) -> Self {
-          Self {
-            handle: unsafe { _rt::Resource::from_handle(handle) },
-          }
-        }
-
-        #[doc(hidden)]
-        pub fn take_handle(&self) -> u32 {
-          _rt::Resource::take_handle(&self.handle)
-        }
-
-        #[doc(hidden)]
-        pub fn handle(&self) -> u32 {
-          _rt::Resource::handle(&self.handle)
-        }
-      }
-      
-
-      unsafe impl _rt::WasmResource for Tracker{
-        #[inline]
-        unsafe fn drop(_handle: u32) {
-          
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-          unsafe extern "C" {
-            #[link_name = "[resource-drop]tracker"]
-            fn drop(_: i32, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
-          
-          unsafe { drop(_handle as i32); }
-        }
-      }
-      
-      /// Summary of a latency distribution, in nanoseconds.
-      #[repr(C)]
-      #[derive(Clone, Copy, PartialEq)]
-      pub struct Latency {
-        /// Objects that reached both milestones.
-        pub count: u64,
-        /// Objects that lack either milestone.
-        pub missing: u64,
-        /// The minimum.
-        pub min_ns: u64,
-        /// The median.
-        pub p50_ns: u64,
-        /// The 90th percentile.
-        pub p90_ns: u64,
-        /// The 95th percentile.
-        pub p95_ns: u64,
-        /// The 99th percentile.
-        pub p99_ns: u64,
-        /// The maximum.
-        pub max_ns: u64,
-        /// The arithmetic mean.
-        pub mean_ns: f64,
-      }
-      impl ::core::fmt::Debug for Latency {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Latency").field("count", &self.count).field("missing", &self.missing).field("min-ns", &self.min_ns).field("p50-ns", &self.p50_ns).field("p90-ns", &self.p90_ns).field("p95-ns", &self.p95_ns).field("p99-ns", &self.p99_ns).field("max-ns", &self.max_ns).field("mean-ns", &self.mean_ns).finish()
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Starts the watch and returns after the initial list. Requires `list` and `watch`.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// let tracker = Tracker::start(
-        ///     &TrackerOptions::new("pods", Kind::new("v1", "Pod"), Scope::namespace(&namespace))
-        ///         .milestone(Milestone::new("scheduled").when(Check::exists("/spec/nodeName")))
-        ///         .milestone(Milestone::new("ready").when(Check::condition("Ready")))
-        ///         .capture("/spec/nodeName"),
-        /// )?;
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn start(options: &TrackerOptions,) -> ::core::result::Result<Tracker,Failure>{
-          unsafe {
-            let mut cleanup_list = _rt::Vec::new();
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let TrackerOptions{ name:name0, of:of0, within:within0, milestones:milestones0, capture:capture0, } = options;
-            let vec1 = name0;
-            let ptr1 = vec1.as_ptr().cast::<u8>();
-            let len1 = vec1.len();
-            let super::super::super::kperf::benchmark::cluster::Kind{ api_version:api_version2, kind:kind2, } = of0;
-            let vec3 = api_version2;
-            let ptr3 = vec3.as_ptr().cast::<u8>();
-            let len3 = vec3.len();
-            let vec4 = kind2;
-            let ptr4 = vec4.as_ptr().cast::<u8>();
-            let len4 = vec4.len();
-            let super::super::super::kperf::benchmark::cluster::Scope{ namespace:namespace5, label_selector:label_selector5, field_selector:field_selector5, } = within0;
-            let vec6 = namespace5;
-            let ptr6 = vec6.as_ptr().cast::<u8>();
-            let len6 = vec6.len();
-            let vec7 = label_selector5;
-            let ptr7 = vec7.as_ptr().cast::<u8>();
-            let len7 = vec7.len();
-            let vec8 = field_selector5;
-            let ptr8 = vec8.as_ptr().cast::<u8>();
-            let len8 = vec8.len();
-            let vec17 = milestones0;
-            let len17 = vec17.len();
-            let layout17 = _rt::alloc::Layout::from_size_align(vec17.len() * (7*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-            let (result17, _cleanup17) = wit_bindgen::rt::Cleanup::new(layout17);for (i, e) in vec17.into_iter().enumerate() {
-              let base = result17.add(i * (7*::core::mem::size_of::<*const u8>()));
-              {
-                let Milestone{ name:name9, checks:checks9, on_deletion:on_deletion9, api_time:api_time9, } = e;
-                let vec10 = name9;
-                let ptr10 = vec10.as_ptr().cast::<u8>();
-                let len10 = vec10.len();
-                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
-                *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
-                let vec15 = checks9;
-                let len15 = vec15.len();
-                let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);cleanup_list.extend(_cleanup15);
-                for (i, e) in vec15.into_iter().enumerate() {
-                  let base = result15.add(i * (6*::core::mem::size_of::<*const u8>()));
-                  {
-                    let Check{ path:path11, op:op11, value:value11, } = e;
-                    let vec12 = path11;
-                    let ptr12 = vec12.as_ptr().cast::<u8>();
-                    let len12 = vec12.len();
-                    *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
-                    *base.add(0).cast::<*mut u8>() = ptr12.cast_mut();
-                    let vec13 = op11;
-                    let ptr13 = vec13.as_ptr().cast::<u8>();
-                    let len13 = vec13.len();
-                    *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
-                    *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr13.cast_mut();
-                    let vec14 = value11;
-                    let ptr14 = vec14.as_ptr().cast::<u8>();
-                    let len14 = vec14.len();
-                    *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-                    *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
-                  }
-                }
-                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
-                *base.add(4*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match on_deletion9 { true => 1, false => 0 }) as u8;
-                let vec16 = api_time9;
-                let ptr16 = vec16.as_ptr().cast::<u8>();
-                let len16 = vec16.len();
-                *base.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len16;
-                *base.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr16.cast_mut();
-              }
-            }
-            let vec19 = capture0;
-            let len19 = vec19.len();
-            let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-            let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);for (i, e) in vec19.into_iter().enumerate() {
-              let base = result19.add(i * (2*::core::mem::size_of::<*const u8>()));
-              {
-                let vec18 = e;
-                let ptr18 = vec18.as_ptr().cast::<u8>();
-                let len18 = vec18.len();
-                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-                *base.add(0).cast::<*mut u8>() = ptr18.cast_mut();
-              }
-            }
-            let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[static]tracker.start"]
-              fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-            wit_import21(ptr1.cast_mut(), len1, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8.cast_mut(), len8, result17, len17, result19, len19, ptr20);
-            let l22 = i32::from(*ptr20.add(0).cast::<u8>());
-            let result39 = match l22 {
-              0 => {
-                let e = {
-                  let l23 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-
-                  Tracker::from_handle(l23 as u32)
-                };
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l24 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l25 = *ptr20.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len26 = l25;
-                  let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
-                  let l27 = *ptr20.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l28 = *ptr20.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len29 = l28;
-                  let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
-                  let l30 = *ptr20.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l31 = *ptr20.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base38 = l30;
-                  let len38 = l31;
-                  let mut result38 = _rt::Vec::with_capacity(len38);
-                  for i in 0..len38 {
-                    let base = base38.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e38 = {
-                      let l32 = *base.add(0).cast::<*mut u8>();
-                      let l33 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len34 = l33;
-                      let bytes34 = _rt::Vec::from_raw_parts(l32.cast(), len34, len34);
-                      let l35 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l36 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len37 = l36;
-                      let bytes37 = _rt::Vec::from_raw_parts(l35.cast(), len37, len37);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes34),
-                        value: _rt::string_lift(bytes37),
-                      }
-                    };
-                    result38.push(e38);
-                  }
-                  _rt::cabi_dealloc(base38, len38 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes26),
-                    message: _rt::string_lift(bytes29),
-                    hints: result38,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result39
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Returns the number of objects seen so far and the number that reached each milestone.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// let counts = tracker.counts();
-        /// for milestone in &counts.milestones {
-        ///     run::progress(&milestone.name, milestone.reached, counts.seen);
-        /// }
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn counts(&self,) -> TrackerCounts{
-          unsafe {
-
-            #[repr(align(8))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 40+2*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.counts"]
-              fn wit_import1(_: i32, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, ptr0);
-            let l2 = *ptr0.add(0).cast::<i64>();
-            let l3 = *ptr0.add(8).cast::<i64>();
-            let l4 = *ptr0.add(16).cast::<*mut u8>();
-            let l5 = *ptr0.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let base10 = l4;
-            let len10 = l5;
-            let mut result10 = _rt::Vec::with_capacity(len10);
-            for i in 0..len10 {
-              let base = base10.add(i * (8+2*::core::mem::size_of::<*const u8>()));
-              let e10 = {
-                let l6 = *base.add(0).cast::<*mut u8>();
-                let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len8 = l7;
-                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-                let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-
-                MilestoneCount{
-                  name: _rt::string_lift(bytes8),
-                  reached: l9 as u64,
-                }
-              };
-              result10.push(e10);
-            }
-            _rt::cabi_dealloc(base10, len10 * (8+2*::core::mem::size_of::<*const u8>()), 8);
-            let l11 = *ptr0.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-            let l12 = *ptr0.add(24+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-            let l13 = *ptr0.add(32+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-            let result14 = TrackerCounts{
-              seen: l2 as u64,
-              present: l3 as u64,
-              milestones: result10,
-              events: l11 as u64,
-              reconnects: l12 as u64,
-              relists: l13 as u64,
-            };
-            result14
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Waits until at least `count` objects have reached the milestone. A `timeout` failure reports how many did. The milestone
-        /// `gone` counts deleted objects; `present` waits until at most `count` objects exist.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// // Ten pods, within a minute.
-        /// tracker.wait("ready", 10, 60_000)?;
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn wait(&self,milestone: &str,count: u64,timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
-          unsafe {
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let vec0 = milestone;
-            let ptr0 = vec0.as_ptr().cast::<u8>();
-            let len0 = vec0.len();
-            let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.wait"]
-              fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, ) { unreachable!() }
-            wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, _rt::as_i64(&count), _rt::as_i64(&timeout_ms), ptr1);
-            let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-            let result19 = match l3 {
-              0 => {
-                let e = ();
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len6 = l5;
-                  let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                  let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len9 = l8;
-                  let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                  let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base18 = l10;
-                  let len18 = l11;
-                  let mut result18 = _rt::Vec::with_capacity(len18);
-                  for i in 0..len18 {
-                    let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e18 = {
-                      let l12 = *base.add(0).cast::<*mut u8>();
-                      let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len14 = l13;
-                      let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                      let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len17 = l16;
-                      let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes14),
-                        value: _rt::string_lift(bytes17),
-                      }
-                    };
-                    result18.push(e18);
-                  }
-                  _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes6),
-                    message: _rt::string_lift(bytes9),
-                    hints: result18,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result19
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Returns up to 1,000 objects starting at `offset`, in the order first seen. An empty list marks the end.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// let mut pods = Vec::new();
-        /// loop {
-        ///     let page = tracker.objects(pods.len() as u64);
-        ///     if page.is_empty() {
-        ///         break;
-        ///     }
-        ///     pods.extend(page);
-        /// }
-        /// for pod in pods {
-        ///     kperf_sdk::info!("{} is on the node {}", pod.name, pod.captures[0]);
-        /// }
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn objects(&self,offset: u64,) -> _rt::Vec::<Tracked>{
-          unsafe {
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.objects"]
-              fn wit_import1(_: i32, _: i64, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
-            let l2 = *ptr0.add(0).cast::<*mut u8>();
-            let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let base27 = l2;
-            let len27 = l3;
-            let mut result27 = _rt::Vec::with_capacity(len27);
-            for i in 0..len27 {
-              let base = base27.add(i * (16+10*::core::mem::size_of::<*const u8>()));
-              let e27 = {
-                let l4 = *base.add(0).cast::<*mut u8>();
-                let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len6 = l5;
-                let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len9 = l8;
-                let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len12 = l11;
-                let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l16 = *base.add(16+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base20 = l15;
-                let len20 = l16;
-                let mut result20 = _rt::Vec::with_capacity(len20);
-                for i in 0..len20 {
-                  let base = base20.add(i * 24);
-                  let e20 = {
-                    let l17 = *base.add(0).cast::<i64>();
-                    let l18 = *base.add(8).cast::<i64>();
-                    let l19 = i32::from(*base.add(16).cast::<u8>());
-
-                    Stamp{
-                      received_ns: l17 as u64,
-                      api_unix_us: l18 as u64,
-                      exact: _rt::bool_lift(l19 as u8),
-                    }
-                  };
-                  result20.push(e20);
-                }
-                _rt::cabi_dealloc(base20, len20 * 24, 8);
-                let l21 = *base.add(16+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l22 = *base.add(16+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base26 = l21;
-                let len26 = l22;
-                let mut result26 = _rt::Vec::with_capacity(len26);
-                for i in 0..len26 {
-                  let base = base26.add(i * (2*::core::mem::size_of::<*const u8>()));
-                  let e26 = {
-                    let l23 = *base.add(0).cast::<*mut u8>();
-                    let l24 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len25 = l24;
-                    let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
-
-                    _rt::string_lift(bytes25)
-                  };
-                  result26.push(e26);
-                }
-                _rt::cabi_dealloc(base26, len26 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                Tracked{
-                  namespace: _rt::string_lift(bytes6),
-                  name: _rt::string_lift(bytes9),
-                  uid: _rt::string_lift(bytes12),
-                  sent_ns: l13 as u64,
-                  answered_ns: l14 as u64,
-                  stamps: result20,
-                  captures: result26,
-                }
-              };
-              result27.push(e27);
-            }
-            _rt::cabi_dealloc(base27, len27 * (16+10*::core::mem::size_of::<*const u8>()), 8);
-            let result28 = result27;
-            result28
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Returns the run's writes to up to 1,000 objects starting at `offset`, in the order of `objects`. Use them to measure a
-        /// latency from each object's own update or deletion. Objects that the run did not create have no writes. Since 0.1.5.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// for (pod, writes) in tracker.objects(0).iter().zip(tracker.writes(0)) {
-        ///     if let Some(deletion) = writes.deleted {
-        ///         kperf_sdk::info!("the deletion of {} was sent at {} ns", pod.name, deletion.sent_ns);
-        ///     }
-        /// }
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn writes(&self,offset: u64,) -> _rt::Vec::<ObjectWrites>{
-          unsafe {
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.writes"]
-              fn wit_import1(_: i32, _: i64, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
-            let l2 = *ptr0.add(0).cast::<*mut u8>();
-            let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let base12 = l2;
-            let len12 = l3;
-            let mut result12 = _rt::Vec::with_capacity(len12);
-            for i in 0..len12 {
-              let base = base12.add(i * 64);
-              let e12 = {
-                let l4 = i32::from(*base.add(0).cast::<u8>());
-                let l8 = i32::from(*base.add(32).cast::<u8>());
-
-                ObjectWrites{
-                  updated: match l4 {
-                    0 => None,
-                    1 => {
-                      let e = {
-                        let l5 = *base.add(8).cast::<i64>();
-                        let l6 = *base.add(16).cast::<i64>();
-                        let l7 = *base.add(24).cast::<i64>();
-
-                        WriteTiming{
-                          sent_ns: l5 as u64,
-                          answered_ns: l6 as u64,
-                          generation: l7 as u64,
-                        }
-                      };
-                      Some(e)
-                    }
-                    _ => _rt::invalid_enum_discriminant(),
-                  },
-                  deleted: match l8 {
-                    0 => None,
-                    1 => {
-                      let e = {
-                        let l9 = *base.add(40).cast::<i64>();
-                        let l10 = *base.add(48).cast::<i64>();
-                        let l11 = *base.add(56).cast::<i64>();
-
-                        WriteTiming{
-                          sent_ns: l9 as u64,
-                          answered_ns: l10 as u64,
-                          generation: l11 as u64,
-                        }
-                      };
-                      Some(e)
-                    }
-                    _ => _rt::invalid_enum_discriminant(),
-                  },
-                }
-              };
-              result12.push(e12);
-            }
-            _rt::cabi_dealloc(base12, len12 * 64, 8);
-            let result13 = result12;
-            result13
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Lets thresholds with an abort evaluate the distribution `name` before it is reported. Its latencies run from each object's
-        /// `request` (`create`, `update` or `delete`) to the milestone. `planned` is the final number of objects. Failure code:
-        /// `invalid`. Since 0.1.6.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// tracker.monitor_latency("startup", None, "create", "running", 100)?;
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn monitor_latency(&self,name: &str,part: ::core::option::Option<&str>,request: &str,milestone: &str,planned: u64,) -> ::core::result::Result<(),Failure>{
-          unsafe {
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let vec0 = name;
-            let ptr0 = vec0.as_ptr().cast::<u8>();
-            let len0 = vec0.len();
-            let (result2_0,result2_1,result2_2,) = match part {
-              Some(e) => {
-                let vec1 = e;
-                let ptr1 = vec1.as_ptr().cast::<u8>();
-                let len1 = vec1.len();
-
-                (1i32, ptr1.cast_mut(), len1)
-              },
-              None => {
-                (0i32, ::core::ptr::null_mut(), 0usize)
-              },
-            };let vec3 = request;
-            let ptr3 = vec3.as_ptr().cast::<u8>();
-            let len3 = vec3.len();
-            let vec4 = milestone;
-            let ptr4 = vec4.as_ptr().cast::<u8>();
-            let len4 = vec4.len();
-            let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.monitor-latency"]
-              fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
-            wit_import6((self).handle() as i32, ptr0.cast_mut(), len0, result2_0, result2_1, result2_2, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, _rt::as_i64(&planned), ptr5);
-            let l7 = i32::from(*ptr5.add(0).cast::<u8>());
-            let result23 = match l7 {
-              0 => {
-                let e = ();
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l8 = *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l9 = *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len10 = l9;
-                  let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                  let l11 = *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l12 = *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len13 = l12;
-                  let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-                  let l14 = *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l15 = *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base22 = l14;
-                  let len22 = l15;
-                  let mut result22 = _rt::Vec::with_capacity(len22);
-                  for i in 0..len22 {
-                    let base = base22.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e22 = {
-                      let l16 = *base.add(0).cast::<*mut u8>();
-                      let l17 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len18 = l17;
-                      let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-                      let l19 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l20 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len21 = l20;
-                      let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes18),
-                        value: _rt::string_lift(bytes21),
-                      }
-                    };
-                    result22.push(e22);
-                  }
-                  _rt::cabi_dealloc(base22, len22 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes10),
-                    message: _rt::string_lift(bytes13),
-                    hints: result22,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result23
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Adds the latency between two milestones to the report as the distribution `name`, and returns its summary. Only objects
-        /// that reached both milestones count. `from` and `to` are milestones; `from` may also be `sent` or `answered`. `clock` is
-        /// `received` or `api`. A negative latency counts as 0, or as missing if `from` is `sent`.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// let startup = tracker.report_latency("startup", &[], "sent", "ready", clock::RECEIVED)?;
-        /// let is_fast = startup.p99_ns < 5_000_000_000;
-        /// let verdict = Verdict::passed_if(is_fast, "99 % of the pods must be ready within 5 s");
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn report_latency(&self,name: &str,labels: &[Label],from: &str,to: &str,clock: &str,) -> ::core::result::Result<Latency,Failure>{
-          unsafe {
-
-            #[repr(align(8))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 80]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 80]);
-            let vec0 = name;
-            let ptr0 = vec0.as_ptr().cast::<u8>();
-            let len0 = vec0.len();
-            let vec4 = labels;
-            let len4 = vec4.len();
-            let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-            let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
-              let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
-              {
-                let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
-                let vec2 = key1;
-                let ptr2 = vec2.as_ptr().cast::<u8>();
-                let len2 = vec2.len();
-                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
-                *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
-                let vec3 = value1;
-                let ptr3 = vec3.as_ptr().cast::<u8>();
-                let len3 = vec3.len();
-                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
-              }
-            }
-            let vec5 = from;
-            let ptr5 = vec5.as_ptr().cast::<u8>();
-            let len5 = vec5.len();
-            let vec6 = to;
-            let ptr6 = vec6.as_ptr().cast::<u8>();
-            let len6 = vec6.len();
-            let vec7 = clock;
-            let ptr7 = vec7.as_ptr().cast::<u8>();
-            let len7 = vec7.len();
-            let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.report-latency"]
-              fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-            wit_import9((self).handle() as i32, ptr0.cast_mut(), len0, result4, len4, ptr5.cast_mut(), len5, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8);
-            let l10 = i32::from(*ptr8.add(0).cast::<u8>());
-            let result35 = match l10 {
-              0 => {
-                let e = {
-                  let l11 = *ptr8.add(8).cast::<i64>();
-                  let l12 = *ptr8.add(16).cast::<i64>();
-                  let l13 = *ptr8.add(24).cast::<i64>();
-                  let l14 = *ptr8.add(32).cast::<i64>();
-                  let l15 = *ptr8.add(40).cast::<i64>();
-                  let l16 = *ptr8.add(48).cast::<i64>();
-                  let l17 = *ptr8.add(56).cast::<i64>();
-                  let l18 = *ptr8.add(64).cast::<i64>();
-                  let l19 = *ptr8.add(72).cast::<f64>();
-
-                  Latency{
-                    count: l11 as u64,
-                    missing: l12 as u64,
-                    min_ns: l13 as u64,
-                    p50_ns: l14 as u64,
-                    p90_ns: l15 as u64,
-                    p95_ns: l16 as u64,
-                    p99_ns: l17 as u64,
-                    max_ns: l18 as u64,
-                    mean_ns: l19,
-                  }
-                };
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l20 = *ptr8.add(8).cast::<*mut u8>();
-                  let l21 = *ptr8.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len22 = l21;
-                  let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-                  let l23 = *ptr8.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l24 = *ptr8.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len25 = l24;
-                  let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
-                  let l26 = *ptr8.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l27 = *ptr8.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base34 = l26;
-                  let len34 = l27;
-                  let mut result34 = _rt::Vec::with_capacity(len34);
-                  for i in 0..len34 {
-                    let base = base34.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e34 = {
-                      let l28 = *base.add(0).cast::<*mut u8>();
-                      let l29 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len30 = l29;
-                      let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-                      let l31 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l32 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len33 = l32;
-                      let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes30),
-                        value: _rt::string_lift(bytes33),
-                      }
-                    };
-                    result34.push(e34);
-                  }
-                  _rt::cabi_dealloc(base34, len34 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes22),
-                    message: _rt::string_lift(bytes25),
-                    hints: result34,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result35
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Adds every object and its timestamps to the report.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// tracker.wait("ready", 10, 60_000)?;
-        /// tracker.report_objects();
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn report_objects(&self,) -> (){
-          unsafe {
-
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.report-objects"]
-              fn wit_import0(_: i32, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
-            wit_import0((self).handle() as i32);
-          }
-        }
-      }
-      impl Tracker {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Stops the watch. The recorded data remains readable.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// tracker.stop();
-        /// run::report_metric("watch_events", tracker.counts().events as f64, "objects", &[]);
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn stop(&self,) -> (){
-          unsafe {
-
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]tracker.stop"]
-              fn wit_import0(_: i32, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
-            wit_import0((self).handle() as i32);
-          }
-        }
-      }
-
-    }
-
-    /// Runs load phases on the load engine, in the foreground or background. Each request is checked against the grants, like a
-    /// `cluster` call. A denied request ends the phase as `failed` and names the missing grant. Objects written by a load do not get
-    /// the run label, so POST, PUT and PATCH are limited to the run's own namespaces regardless of grants.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod load {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      /// Summary of a phase. The report has the full results.
-      #[derive(Clone, PartialEq)]
-      pub struct Outcome {
-        /// Requests that were sent.
-        pub sent: u64,
-        /// Requests that succeeded.
-        pub succeeded: u64,
-        /// Requests that failed.
-        pub failed: u64,
-        /// How long the load ran.
-        pub length_ns: u64,
-        /// Requests per second over that time.
-        pub achieved_rate: f64,
-        /// Median response time, measured from each request's scheduled send time.
-        pub response_p50_ns: u64,
-        /// 99th percentile of the response time.
-        pub response_p99_ns: u64,
-        /// `completed`, `interrupted` or `failed`.
-        pub ended: _rt::String,
-        /// The reason for a failure; otherwise empty.
-        pub reason: _rt::String,
-      }
-      impl ::core::fmt::Debug for Outcome {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Outcome").field("sent", &self.sent).field("succeeded", &self.succeeded).field("failed", &self.failed).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("response-p50-ns", &self.response_p50_ns).field("response-p99-ns", &self.response_p99_ns).field("ended", &self.ended).field("reason", &self.reason).finish()
-        }
-      }
-      /// A load that runs in the background.
-
-      #[derive(Debug)]
-      #[repr(transparent)]
-      pub struct Phase{
-        handle: _rt::Resource<Phase>,
-      }
-
-      impl Phase{
-        #[doc(hidden)]
-        pub unsafe fn from_handle(handle: u32) -> Self {
-          Self {
-            handle: unsafe { _rt::Resource::from_handle(handle) },
-          }
-        }
-
-        #[doc(hidden)]
-        pub fn take_handle(&self) -> u32 {
-          _rt::Resource::take_handle(&self.handle)
-        }
-
-        #[doc(hidden)]
-        pub fn handle(&self) -> u32 {
-          _rt::Resource::handle(&self.handle)
-        }
-      }
-      
-
-      unsafe impl _rt::WasmResource for Phase{
-        #[inline]
-        unsafe fn drop(_handle: u32) {
-          
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
-          unsafe extern "C" {
-            #[link_name = "[resource-drop]phase"]
-            fn drop(_: i32, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
-          
-          unsafe { drop(_handle as i32); }
-        }
-      }
-      
-      #[allow(unused_unsafe, clippy::all)]
-      /// Validates a load as `phase.start` would, without sending a request. Call it before the benchmark changes the cluster,
-      /// and in a dry run, so that an invalid profile is rejected early. Failure codes: `invalid`, `denied`.
-      ///
-      /// ```no_run
-      /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// let profile = json!({ "version": 1, "specs": [{
-      ///     "rate": 100, "duration": 5,
-      ///     "requests": [{ "shares": 1, "staleList": { "version": "v1", "resource": "pods" } }],
-      /// }] });
-      /// load::validate("lists", &profile.to_string(), 1)
-      ///     .map_err(|failure| Failure::invalid_config("lists", failure.message))?;
-      /// # Ok(()) }
-      /// ```
-      #[allow(async_fn_in_trait)]
-      pub fn validate(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<(),Failure>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = name;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let vec1 = profile;
-          let ptr1 = vec1.as_ptr().cast::<u8>();
-          let len1 = vec1.len();
-          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
-          unsafe extern "C" {
-            #[link_name = "validate"]
-            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
-          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
-          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-          let result20 = match l4 {
-            0 => {
-              let e = ();
-              Ok(e)
-            }
-            1 => {
-              let e = {
-                let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len7 = l6;
-                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
-                let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len10 = l9;
-                let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base19 = l11;
-                let len19 = l12;
-                let mut result19 = _rt::Vec::with_capacity(len19);
-                for i in 0..len19 {
-                  let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e19 = {
-                    let l13 = *base.add(0).cast::<*mut u8>();
-                    let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len15 = l14;
-                    let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
-                    let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len18 = l17;
-                    let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes15),
-                      value: _rt::string_lift(bytes18),
-                    }
-                  };
-                  result19.push(e19);
-                }
-                _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes7),
-                  message: _rt::string_lift(bytes10),
-                  hints: result19,
-                }
-              };
-              Err(e)
-            }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result20
-        }
-      }
-      impl Phase {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Starts a load, and returns once it is connected and sending. `profile` is a load profile as JSON. Multiple specs run
-        /// sequentially and use the first spec's connections. Its plugins are built-in names or files in the `--files` directory.
-        ///
-        /// Each of the `runners` executes the whole profile; 0 is treated as 1. The user chooses where they run: in this process, as
-        /// a single load with rate, total, connections and clients multiplied by `runners`, or as a runner group in the cluster.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// let profile = json!({ "version": 1, "specs": [{
-        ///     "rate": 100, "duration": 5, "conns": 2, "client": 8,
-        ///     "requests": [{
-        ///         "shares": 1,
-        ///         "staleList": { "version": "v1", "resource": "pods", "namespace": namespace },
-        ///     }],
-        /// }] });
-        /// let phase = load::Phase::start("lists", &profile.to_string(), 1)?;
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn start(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<Phase,Failure>{
-          unsafe {
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let vec0 = name;
-            let ptr0 = vec0.as_ptr().cast::<u8>();
-            let len0 = vec0.len();
-            let vec1 = profile;
-            let ptr1 = vec1.as_ptr().cast::<u8>();
-            let len1 = vec1.len();
-            let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[static]phase.start"]
-              fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
-            wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
-            let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-            let result21 = match l4 {
-              0 => {
-                let e = {
-                  let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-
-                  Phase::from_handle(l5 as u32)
-                };
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len8 = l7;
-                  let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-                  let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len11 = l10;
-                  let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                  let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base20 = l12;
-                  let len20 = l13;
-                  let mut result20 = _rt::Vec::with_capacity(len20);
-                  for i in 0..len20 {
-                    let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e20 = {
-                      let l14 = *base.add(0).cast::<*mut u8>();
-                      let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len16 = l15;
-                      let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
-                      let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len19 = l18;
-                      let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes16),
-                        value: _rt::string_lift(bytes19),
-                      }
-                    };
-                    result20.push(e20);
-                  }
-                  _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes8),
-                    message: _rt::string_lift(bytes11),
-                    hints: result20,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result21
-          }
-        }
-      }
-      impl Phase {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Waits up to the timeout for the load to end, and returns whether it has. Use it instead of a sleep in loops that should
-        /// last as long as the load. Failure code: `interrupted`.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// while !phase.ended_within(1_000)? {
-        ///     run::progress("pods during the load", tracker.counts().present, 0);
-        /// }
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn ended_within(&self,timeout_ms: u64,) -> ::core::result::Result<bool,Failure>{
-          unsafe {
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]phase.ended-within"]
-              fn wit_import1(_: i32, _: i64, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, _rt::as_i64(&timeout_ms), ptr0);
-            let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-            let result19 = match l2 {
-              0 => {
-                let e = {
-                  let l3 = i32::from(*ptr0.add(::core::mem::size_of::<*const u8>()).cast::<u8>());
-
-                  _rt::bool_lift(l3 as u8)
-                };
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l4 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l5 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len6 = l5;
-                  let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                  let l7 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l8 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len9 = l8;
-                  let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                  let l10 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l11 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base18 = l10;
-                  let len18 = l11;
-                  let mut result18 = _rt::Vec::with_capacity(len18);
-                  for i in 0..len18 {
-                    let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e18 = {
-                      let l12 = *base.add(0).cast::<*mut u8>();
-                      let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len14 = l13;
-                      let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                      let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len17 = l16;
-                      let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes14),
-                        value: _rt::string_lift(bytes17),
-                      }
-                    };
-                    result18.push(e18);
-                  }
-                  _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes6),
-                    message: _rt::string_lift(bytes9),
-                    hints: result18,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result19
-          }
-        }
-      }
-      impl Phase {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Waits for the load to end. With multiple specs, the outcome covers all of them.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// let outcome = phase.wait()?;
-        /// if outcome.ended == "failed" {
-        ///     return Err(Failure::new("load", outcome.reason));
-        /// }
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn wait(&self,) -> ::core::result::Result<Outcome,Failure>{
-          unsafe {
-
-            #[repr(align(8))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]phase.wait"]
-              fn wit_import1(_: i32, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, ptr0);
-            let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-            let result31 = match l2 {
-              0 => {
-                let e = {
-                  let l3 = *ptr0.add(8).cast::<i64>();
-                  let l4 = *ptr0.add(16).cast::<i64>();
-                  let l5 = *ptr0.add(24).cast::<i64>();
-                  let l6 = *ptr0.add(32).cast::<i64>();
-                  let l7 = *ptr0.add(40).cast::<f64>();
-                  let l8 = *ptr0.add(48).cast::<i64>();
-                  let l9 = *ptr0.add(56).cast::<i64>();
-                  let l10 = *ptr0.add(64).cast::<*mut u8>();
-                  let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len12 = l11;
-                  let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                  let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len15 = l14;
-                  let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
-
-                  Outcome{
-                    sent: l3 as u64,
-                    succeeded: l4 as u64,
-                    failed: l5 as u64,
-                    length_ns: l6 as u64,
-                    achieved_rate: l7,
-                    response_p50_ns: l8 as u64,
-                    response_p99_ns: l9 as u64,
-                    ended: _rt::string_lift(bytes12),
-                    reason: _rt::string_lift(bytes15),
-                  }
-                };
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l16 = *ptr0.add(8).cast::<*mut u8>();
-                  let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len18 = l17;
-                  let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-                  let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len21 = l20;
-                  let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
-                  let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base30 = l22;
-                  let len30 = l23;
-                  let mut result30 = _rt::Vec::with_capacity(len30);
-                  for i in 0..len30 {
-                    let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e30 = {
-                      let l24 = *base.add(0).cast::<*mut u8>();
-                      let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len26 = l25;
-                      let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
-                      let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len29 = l28;
-                      let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes26),
-                        value: _rt::string_lift(bytes29),
-                      }
-                    };
-                    result30.push(e30);
-                  }
-                  _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes18),
-                    message: _rt::string_lift(bytes21),
-                    hints: result30,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result31
-          }
-        }
-      }
-      impl Phase {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Stops the load early and waits for its outcome.
-        ///
-        /// ```no_run
-        /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-        /// // The load lasts as long as the pods take to start.
-        /// tracker.wait("ready", 10, 60_000)?;
-        /// let outcome = phase.stop()?;
-        /// # Ok(()) }
-        /// ```
-        #[allow(async_fn_in_trait)]
-        pub fn stop(&self,) -> ::core::result::Result<Outcome,Failure>{
-          unsafe {
-
-            #[repr(align(8))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
-            unsafe extern "C" {
-              #[link_name = "[method]phase.stop"]
-              fn wit_import1(_: i32, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, ptr0);
-            let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-            let result31 = match l2 {
-              0 => {
-                let e = {
-                  let l3 = *ptr0.add(8).cast::<i64>();
-                  let l4 = *ptr0.add(16).cast::<i64>();
-                  let l5 = *ptr0.add(24).cast::<i64>();
-                  let l6 = *ptr0.add(32).cast::<i64>();
-                  let l7 = *ptr0.add(40).cast::<f64>();
-                  let l8 = *ptr0.add(48).cast::<i64>();
-                  let l9 = *ptr0.add(56).cast::<i64>();
-                  let l10 = *ptr0.add(64).cast::<*mut u8>();
-                  let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len12 = l11;
-                  let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                  let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len15 = l14;
-                  let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
-
-                  Outcome{
-                    sent: l3 as u64,
-                    succeeded: l4 as u64,
-                    failed: l5 as u64,
-                    length_ns: l6 as u64,
-                    achieved_rate: l7,
-                    response_p50_ns: l8 as u64,
-                    response_p99_ns: l9 as u64,
-                    ended: _rt::string_lift(bytes12),
-                    reason: _rt::string_lift(bytes15),
-                  }
-                };
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l16 = *ptr0.add(8).cast::<*mut u8>();
-                  let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len18 = l17;
-                  let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-                  let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len21 = l20;
-                  let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
-                  let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base30 = l22;
-                  let len30 = l23;
-                  let mut result30 = _rt::Vec::with_capacity(len30);
-                  for i in 0..len30 {
-                    let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e30 = {
-                      let l24 = *base.add(0).cast::<*mut u8>();
-                      let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len26 = l25;
-                      let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
-                      let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len29 = l28;
-                      let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes26),
-                        value: _rt::string_lift(bytes29),
-                      }
-                    };
-                    result30.push(e30);
-                  }
-                  _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes18),
-                    message: _rt::string_lift(bytes21),
-                    hints: result30,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result31
-          }
-        }
-      }
-
-    }
-
-    /// Virtual nodes, which accept pods and report them as running without running any containers. kwok simulates the nodes from its
-    /// own pods in the cluster; the user chooses where those pods run. This interface requires only the grant `create:nodes`: kwok's
-    /// objects are outside the run's namespaces, and only the host manages them.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod nodes {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// A pool of identical nodes. Nodes are named `<name>-<number>`, starting at 0, and have the labels `type=kperf-virtualnodes`
-      /// and `alpha.kperf.io/nodepool=<name>`. Pods must tolerate the taint `kperf.io/nodepool` (`NoSchedule`).
-      #[derive(Clone, PartialEq)]
-      pub struct Pool {
-        /// Name of the pool, and prefix of its node names.
-        pub name: _rt::String,
-        /// Number of nodes.
-        pub nodes: u32,
-        /// CPU cores per node.
-        pub cpu: u32,
-        /// Memory per node.
-        pub memory_gib: u32,
-        /// Maximum number of pods per node.
-        pub max_pods: u32,
-        /// Additional node labels.
-        pub labels: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for Pool {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Pool").field("name", &self.name).field("nodes", &self.nodes).field("cpu", &self.cpu).field("memory-gib", &self.memory_gib).field("max-pods", &self.max_pods).field("labels", &self.labels).finish()
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Adds a pool and waits until its nodes are ready. The host deletes the pool at the end of the run, after the run's objects.
-      /// Failure codes: those of `cluster`; `already-exists` means that a pool with this name exists.
-      ///
-      /// ```no_run
-      /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// nodes::add_pool(&nodes::Pool {
-      ///     name: context.name("small"),
-      ///     nodes: 10,
-      ///     cpu: 8,
-      ///     memory_gib: 32,
-      ///     max_pods: 110,
-      ///     labels: vec![("size", "small").into()],
-      /// })?;
-      /// # Ok(()) }
-      /// ```
-      #[allow(async_fn_in_trait)]
-      pub fn add_pool(pool: &Pool,) -> ::core::result::Result<(),Failure>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let Pool{ name:name0, nodes:nodes0, cpu:cpu0, memory_gib:memory_gib0, max_pods:max_pods0, labels:labels0, } = pool;
-          let vec1 = name0;
-          let ptr1 = vec1.as_ptr().cast::<u8>();
-          let len1 = vec1.len();
-          let vec5 = labels0;
-          let len5 = vec5.len();
-          let layout5 = _rt::alloc::Layout::from_size_align(vec5.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result5, _cleanup5) = wit_bindgen::rt::Cleanup::new(layout5);for (i, e) in vec5.into_iter().enumerate() {
-            let base = result5.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let super::super::super::kperf::core::vocabulary::Label{ key:key2, value:value2, } = e;
-              let vec3 = key2;
-              let ptr3 = vec3.as_ptr().cast::<u8>();
-              let len3 = vec3.len();
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-              *base.add(0).cast::<*mut u8>() = ptr3.cast_mut();
-              let vec4 = value2;
-              let ptr4 = vec4.as_ptr().cast::<u8>();
-              let len4 = vec4.len();
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
-            }
-          }
-          let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.7")]
-          unsafe extern "C" {
-            #[link_name = "add-pool"]
-            fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-          wit_import7(ptr1.cast_mut(), len1, _rt::as_i32(nodes0), _rt::as_i32(cpu0), _rt::as_i32(memory_gib0), _rt::as_i32(max_pods0), result5, len5, ptr6);
-          let l8 = i32::from(*ptr6.add(0).cast::<u8>());
-          let result24 = match l8 {
-            0 => {
-              let e = ();
-              Ok(e)
-            }
-            1 => {
-              let e = {
-                let l9 = *ptr6.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l10 = *ptr6.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len11 = l10;
-                let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                let l12 = *ptr6.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l13 = *ptr6.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len14 = l13;
-                let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                let l15 = *ptr6.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l16 = *ptr6.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base23 = l15;
-                let len23 = l16;
-                let mut result23 = _rt::Vec::with_capacity(len23);
-                for i in 0..len23 {
-                  let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e23 = {
-                    let l17 = *base.add(0).cast::<*mut u8>();
-                    let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len19 = l18;
-                    let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                    let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len22 = l21;
-                    let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes19),
-                      value: _rt::string_lift(bytes22),
-                    }
-                  };
-                  result23.push(e23);
-                }
-                _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes11),
-                  message: _rt::string_lift(bytes14),
-                  hints: result23,
-                }
-              };
-              Err(e)
-            }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result24
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Deletes a pool that the run added.
-      ///
-      /// ```no_run
-      /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// nodes::delete_pool(&context.name("small"))?;
-      /// # Ok(()) }
-      /// ```
-      #[allow(async_fn_in_trait)]
-      pub fn delete_pool(name: &str,) -> ::core::result::Result<(),Failure>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = name;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.7")]
-          unsafe extern "C" {
-            #[link_name = "delete-pool"]
-            fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-          wit_import2(ptr0.cast_mut(), len0, ptr1);
-          let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-          let result19 = match l3 {
-            0 => {
-              let e = ();
-              Ok(e)
-            }
-            1 => {
-              let e = {
-                let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len6 = l5;
-                let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len9 = l8;
-                let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base18 = l10;
-                let len18 = l11;
-                let mut result18 = _rt::Vec::with_capacity(len18);
-                for i in 0..len18 {
-                  let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e18 = {
-                    let l12 = *base.add(0).cast::<*mut u8>();
-                    let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len14 = l13;
-                    let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                    let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len17 = l16;
-                    let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes14),
-                      value: _rt::string_lift(bytes17),
-                    }
-                  };
-                  result18.push(e18);
-                }
-                _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes6),
-                  message: _rt::string_lift(bytes9),
-                  hints: result18,
-                }
-              };
-              Err(e)
-            }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result19
         }
       }
 
@@ -4472,7 +2706,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
             fn drop(_: i32, );
@@ -4532,7 +2766,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]observer"]
             fn drop(_: i32, );
@@ -4594,7 +2828,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -4627,7 +2861,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -4719,7 +2953,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4853,7 +3087,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4996,7 +3230,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
           unsafe extern "C" {
             #[link_name = "checkpoint"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5097,7 +3331,7 @@ pub mod kperf {
               },
             };let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]observer.create"]
               fn wit_import3(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -5201,7 +3435,7 @@ pub mod kperf {
               },
             };let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]observer.start"]
               fn wit_import3(_: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -5284,7 +3518,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]observer.stop"]
               fn wit_import0(_: i32, );
@@ -5329,7 +3563,7 @@ pub mod kperf {
               },
             };let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]observer.finish"]
               fn wit_import2(_: i32, _: i32, _: i64, _: *mut u8, );
@@ -5417,6 +3651,63 @@ pub mod kperf {
           }
         }
       }
+      impl Observer {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Returns the finding code of each warning of the last `finish`, in order, such as `observe/missing-metric`. Since 0.1.8.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let observer = servers::Observer::create(None)?;
+        /// observer.start(None)?;
+        /// let observed = observer.finish(None);
+        /// for (code, message) in observer.warning_codes().iter().zip(&observed.warnings) {
+        ///     findings::warning(code, message);
+        /// }
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn warning_codes(&self,) -> _rt::Vec::<_rt::String>{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            unsafe extern "C" {
+              #[link_name = "[method]observer.warning-codes"]
+              fn wit_import1(_: i32, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+            wit_import1((self).handle() as i32, ptr0);
+            let l2 = *ptr0.add(0).cast::<*mut u8>();
+            let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base7 = l2;
+            let len7 = l3;
+            let mut result7 = _rt::Vec::with_capacity(len7);
+            for i in 0..len7 {
+              let base = base7.add(i * (2*::core::mem::size_of::<*const u8>()));
+              let e7 = {
+                let l4 = *base.add(0).cast::<*mut u8>();
+                let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len6 = l5;
+                let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+
+                _rt::string_lift(bytes6)
+              };
+              result7.push(e7);
+            }
+            _rt::cabi_dealloc(base7, len7 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let result8 = result7;
+            result8
+          }
+        }
+      }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
         /// Starts polling at the given interval, at least 10 ms. Failure codes: `invalid`, `too-many` (at most 16 may be open).
@@ -5437,7 +3728,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -5524,7 +3815,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -5556,7 +3847,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -5575,168 +3866,6 @@ pub mod kperf {
             };
             result5
           }
-        }
-      }
-
-    }
-
-    /// Queries the Prometheus server given with `--prometheus`. Requires no grant.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod prometheus {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// The value of one series.
-      #[derive(Clone, PartialEq)]
-      pub struct Sample {
-        /// Labels of the series.
-        pub labels: _rt::Vec::<Label>,
-        /// Never NaN: such samples are omitted.
-        pub value: f64,
-      }
-      impl ::core::fmt::Debug for Sample {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Sample").field("labels", &self.labels).field("value", &self.value).finish()
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Runs an instant query. Failure codes: `not-found` (no Prometheus is configured), `invalid` (Prometheus rejected the
-      /// expression), `unreachable`, `too-large` (more than 100,000 samples), `interrupted`.
-      ///
-      /// ```no_run
-      /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// for sample in prometheus::query("sum by (job) (process_resident_memory_bytes)")? {
-      ///     run::report_metric("memory", sample.value, "bytes", &sample.labels);
-      /// }
-      /// # Ok(()) }
-      /// ```
-      #[allow(async_fn_in_trait)]
-      pub fn query(expression: &str,) -> ::core::result::Result<_rt::Vec::<Sample>,Failure>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = expression;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.7")]
-          unsafe extern "C" {
-            #[link_name = "query"]
-            fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-          wit_import2(ptr0.cast_mut(), len0, ptr1);
-          let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-          let result32 = match l3 {
-            0 => {
-              let e = {
-                let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base16 = l4;
-                let len16 = l5;
-                let mut result16 = _rt::Vec::with_capacity(len16);
-                for i in 0..len16 {
-                  let base = base16.add(i * (8+2*::core::mem::size_of::<*const u8>()));
-                  let e16 = {
-                    let l6 = *base.add(0).cast::<*mut u8>();
-                    let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let base14 = l6;
-                    let len14 = l7;
-                    let mut result14 = _rt::Vec::with_capacity(len14);
-                    for i in 0..len14 {
-                      let base = base14.add(i * (4*::core::mem::size_of::<*const u8>()));
-                      let e14 = {
-                        let l8 = *base.add(0).cast::<*mut u8>();
-                        let l9 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        let len10 = l9;
-                        let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                        let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                        let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        let len13 = l12;
-                        let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-
-                        super::super::super::kperf::core::vocabulary::Label{
-                          key: _rt::string_lift(bytes10),
-                          value: _rt::string_lift(bytes13),
-                        }
-                      };
-                      result14.push(e14);
-                    }
-                    _rt::cabi_dealloc(base14, len14 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                    let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<f64>();
-
-                    Sample{
-                      labels: result14,
-                      value: l15,
-                    }
-                  };
-                  result16.push(e16);
-                }
-                _rt::cabi_dealloc(base16, len16 * (8+2*::core::mem::size_of::<*const u8>()), 8);
-
-                result16
-              };
-              Ok(e)
-            }
-            1 => {
-              let e = {
-                let l17 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l18 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len19 = l18;
-                let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                let l20 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l21 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len22 = l21;
-                let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-                let l23 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l24 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base31 = l23;
-                let len31 = l24;
-                let mut result31 = _rt::Vec::with_capacity(len31);
-                for i in 0..len31 {
-                  let base = base31.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e31 = {
-                    let l25 = *base.add(0).cast::<*mut u8>();
-                    let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len27 = l26;
-                    let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
-                    let l28 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l29 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len30 = l29;
-                    let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes27),
-                      value: _rt::string_lift(bytes30),
-                    }
-                  };
-                  result31.push(e31);
-                }
-                _rt::cabi_dealloc(base31, len31 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes19),
-                  message: _rt::string_lift(bytes22),
-                  hints: result31,
-                }
-              };
-              Err(e)
-            }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result32
         }
       }
 
@@ -5813,7 +3942,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -5839,6 +3968,88 @@ pub mod kperf {
       impl ::core::fmt::Debug for Judged {
         fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
           f.debug_struct("Judged").field("measured", &self.measured).field("unit", &self.unit).field("passed", &self.passed).finish()
+        }
+      }
+      /// The result of a threshold. Since 0.1.8.
+      #[repr(u8)]
+      #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+      pub enum ThresholdStatus {
+        /// Every value within the bounds of the measurement passes.
+        Passed,
+        /// Every such value fails, or all of the work failed.
+        Failed,
+        /// The result depends on the bounds, for example on send lag.
+        Inconclusive,
+        /// Nothing was measured.
+        NoSamples,
+      }
+      impl ::core::fmt::Debug for ThresholdStatus {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          match self {
+            ThresholdStatus::Passed => {
+              f.debug_tuple("ThresholdStatus::Passed").finish()
+            }
+            ThresholdStatus::Failed => {
+              f.debug_tuple("ThresholdStatus::Failed").finish()
+            }
+            ThresholdStatus::Inconclusive => {
+              f.debug_tuple("ThresholdStatus::Inconclusive").finish()
+            }
+            ThresholdStatus::NoSamples => {
+              f.debug_tuple("ThresholdStatus::NoSamples").finish()
+            }
+          }
+        }
+      }
+
+      impl ThresholdStatus{
+        #[doc(hidden)]
+        pub unsafe fn _lift(val: u8) -> ThresholdStatus{
+          if !cfg!(debug_assertions) {
+            return unsafe { ::core::mem::transmute(val) };
+          }
+
+          match val {
+            0 => ThresholdStatus::Passed,
+            1 => ThresholdStatus::Failed,
+            2 => ThresholdStatus::Inconclusive,
+            3 => ThresholdStatus::NoSamples,
+
+            _ => panic!("invalid enum discriminant"),
+          }
+        }
+      }
+      
+      /// The evaluation of a threshold expression. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct Evaluation {
+        /// The result.
+        pub status: ThresholdStatus,
+        /// The measured value in `unit`; none if there is none, or if it is only a bound.
+        pub measured: ::core::option::Option<f64>,
+        /// Base unit.
+        pub unit: _rt::String,
+        /// Why the threshold neither passed nor failed, and the remedy.
+        pub explanation: ::core::option::Option<_rt::String>,
+      }
+      impl ::core::fmt::Debug for Evaluation {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Evaluation").field("status", &self.status).field("measured", &self.measured).field("unit", &self.unit).field("explanation", &self.explanation).finish()
+        }
+      }
+      /// A threshold that the user has set for the whole run, and that the host evaluates. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct RunThreshold {
+        /// As the user wrote it.
+        pub expression: _rt::String,
+        /// The name of its metric or distribution; none for thresholds on requests, such as `response p99 < 1s`.
+        pub metric: ::core::option::Option<_rt::String>,
+        /// True if a violation ends the run early.
+        pub can_abort: bool,
+      }
+      impl ::core::fmt::Debug for RunThreshold {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("RunThreshold").field("expression", &self.expression).field("metric", &self.metric).field("can-abort", &self.can_abort).finish()
         }
       }
       /// A one-second interval of a load. The last interval may be shorter.
@@ -5982,7 +4193,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -6073,7 +4284,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 8+2*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "describe-setup"]
             fn wit_import1(_: *mut u8, );
@@ -6129,7 +4340,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "apply-setup"]
             fn wit_import1(_: *mut u8, );
@@ -6194,6 +4405,88 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
+      /// Marks the benchmark's activity as set-up, until `start_measurement` or the next load or measured bulk. If nothing has been
+      /// measured yet, the measured period starts only then. Otherwise, the period continues, and the report notes that it covers
+      /// unmeasured work. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::start_setup();
+      /// cluster::create_namespace(&namespace, &[])?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn start_setup() -> (){
+        unsafe {
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "start-setup"]
+            fn wit_import0();
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import0() { unreachable!() }
+          wit_import0();
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Ends the set-up. The host takes the baselines of servers and components now, which would otherwise delay the next load or
+      /// bulk. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::start_setup();
+      /// cluster::create_namespace(&namespace, &[])?;
+      /// run::start_measurement();
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn start_measurement() -> (){
+        unsafe {
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "start-measurement"]
+            fn wit_import0();
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import0() { unreachable!() }
+          wit_import0();
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Ends the measured period, unless a load or a bulk is still running or follows. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::start_cleanup();
+      /// cluster::delete_namespace(&namespace)?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn start_cleanup() -> (){
+        unsafe {
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "start-cleanup"]
+            fn wit_import0();
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import0() { unreachable!() }
+          wit_import0();
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
       /// Checks that `program.start` may run the command and would find its program, without running it. Also works in a dry
       /// run. Failure codes: `denied`, `not-found`, `invalid`.
       ///
@@ -6226,7 +4519,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "validate-command"]
             fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -6326,7 +4619,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -6418,7 +4711,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -6510,7 +4803,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -6542,9 +4835,96 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "sleep"]
+            fn wit_import1(_: i64, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: i64, _: *mut u8, ) { unreachable!() }
+          wit_import1(_rt::as_i64(&ms), ptr0);
+          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+          let result18 = match l2 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len5 = l4;
+                let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+                let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len8 = l7;
+                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base17 = l9;
+                let len17 = l10;
+                let mut result17 = _rt::Vec::with_capacity(len17);
+                for i in 0..len17 {
+                  let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e17 = {
+                    let l11 = *base.add(0).cast::<*mut u8>();
+                    let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len13 = l12;
+                    let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                    let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len16 = l15;
+                    let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes13),
+                      value: _rt::string_lift(bytes16),
+                    }
+                  };
+                  result17.push(e17);
+                }
+                _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes5),
+                  message: _rt::string_lift(bytes8),
+                  hints: result17,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result18
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Like `sleep`, for a loop that polls pods or workloads and calls `progress` with `done` below `total`. Additional failure code:
+      /// `pods-cannot-start`, if the loop waits for pods that cannot start. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// while tracker.counts().present < 10 {
+      ///     run::progress("wait for pods", tracker.counts().present, 10);
+      ///     run::sleep_unless_stalled(200)?;
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn sleep_unless_stalled(ms: u64,) -> ::core::result::Result<(),Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "sleep-unless-stalled"]
             fn wit_import1(_: i64, _: *mut u8, );
           }
 
@@ -6627,7 +5007,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -6655,7 +5035,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -6686,7 +5066,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6737,7 +5117,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6749,7 +5129,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds a latency distribution to the report.
+      /// Adds a latency distribution to the report. If objects may lack a latency, use `tracking.report-latencies`.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -6788,7 +5168,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6844,7 +5224,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -6947,6 +5327,332 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
+      /// Like `judge`, but distinguishes failed from inconclusive thresholds. The part also includes the loads and bulks named
+      /// `PART: STAGE`. Server metrics get bounds if `since` covers only some of the part. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// for evaluation in run::evaluate("step 1", &["response p99 < 1s".to_owned()], None)? {
+      ///     let message = evaluation.explanation.unwrap_or_else(|| "p99 of step 1 against 1s".to_owned());
+      ///     run::report_threshold("step 1", evaluation.status, &message);
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn evaluate(part: &str,thresholds: &[_rt::String],since: ::core::option::Option<&Reading>,) -> ::core::result::Result<_rt::Vec::<Evaluation>,Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let vec0 = part;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec2 = thresholds;
+          let len2 = vec2.len();
+          let layout2 = _rt::alloc::Layout::from_size_align(vec2.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result2, _cleanup2) = wit_bindgen::rt::Cleanup::new(layout2);for (i, e) in vec2.into_iter().enumerate() {
+            let base = result2.add(i * (2*::core::mem::size_of::<*const u8>()));
+            {
+              let vec1 = e;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len1;
+              *base.add(0).cast::<*mut u8>() = ptr1.cast_mut();
+            }
+          }
+          let (result3_0,result3_1,) = match since {
+            Some(e) => (1i32, (e).handle() as i32),
+            None => {
+              (0i32, 0i32)
+            },
+          };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "evaluate"]
+            fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, ) { unreachable!() }
+          wit_import5(ptr0.cast_mut(), len0, result2, len2, result3_0, result3_1, ptr4);
+          let l6 = i32::from(*ptr4.add(0).cast::<u8>());
+          let result35 = match l6 {
+            0 => {
+              let e = {
+                let l7 = *ptr4.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l8 = *ptr4.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base19 = l7;
+                let len19 = l8;
+                let mut result19 = _rt::Vec::with_capacity(len19);
+                for i in 0..len19 {
+                  let base = base19.add(i * (32+4*::core::mem::size_of::<*const u8>()));
+                  let e19 = {
+                    let l9 = i32::from(*base.add(0).cast::<u8>());
+                    let l10 = i32::from(*base.add(8).cast::<u8>());
+                    let l12 = *base.add(24).cast::<*mut u8>();
+                    let l13 = *base.add(24+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len14 = l13;
+                    let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                    let l15 = i32::from(*base.add(24+2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                    Evaluation{
+                      status: ThresholdStatus::_lift(l9 as u8),
+                      measured: match l10 {
+                        0 => None,
+                        1 => {
+                          let e = {
+                            let l11 = *base.add(16).cast::<f64>();
+
+                            l11
+                          };
+                          Some(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      },
+                      unit: _rt::string_lift(bytes14),
+                      explanation: match l15 {
+                        0 => None,
+                        1 => {
+                          let e = {
+                            let l16 = *base.add(24+3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l17 = *base.add(24+4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len18 = l17;
+                            let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                            _rt::string_lift(bytes18)
+                          };
+                          Some(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      },
+                    }
+                  };
+                  result19.push(e19);
+                }
+                _rt::cabi_dealloc(base19, len19 * (32+4*::core::mem::size_of::<*const u8>()), 8);
+
+                result19
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l20 = *ptr4.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l21 = *ptr4.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len22 = l21;
+                let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+                let l23 = *ptr4.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l24 = *ptr4.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len25 = l24;
+                let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
+                let l26 = *ptr4.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l27 = *ptr4.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base34 = l26;
+                let len34 = l27;
+                let mut result34 = _rt::Vec::with_capacity(len34);
+                for i in 0..len34 {
+                  let base = base34.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e34 = {
+                    let l28 = *base.add(0).cast::<*mut u8>();
+                    let l29 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len30 = l29;
+                    let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+                    let l31 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l32 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len33 = l32;
+                    let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes30),
+                      value: _rt::string_lift(bytes33),
+                    }
+                  };
+                  result34.push(e34);
+                }
+                _rt::cabi_dealloc(base34, len34 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes22),
+                  message: _rt::string_lift(bytes25),
+                  hints: result34,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result35
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Returns the user's thresholds for the whole run. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// if run::thresholds().is_empty() {
+      ///     findings::info("no-thresholds", "the run has no thresholds, so it only measures");
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn thresholds() -> _rt::Vec::<RunThreshold>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "thresholds"]
+            fn wit_import1(_: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, ) { unreachable!() }
+          wit_import1(ptr0);
+          let l2 = *ptr0.add(0).cast::<*mut u8>();
+          let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base12 = l2;
+          let len12 = l3;
+          let mut result12 = _rt::Vec::with_capacity(len12);
+          for i in 0..len12 {
+            let base = base12.add(i * (6*::core::mem::size_of::<*const u8>()));
+            let e12 = {
+              let l4 = *base.add(0).cast::<*mut u8>();
+              let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let len6 = l5;
+              let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+              let l7 = i32::from(*base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+              let l11 = i32::from(*base.add(5*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+              RunThreshold{
+                expression: _rt::string_lift(bytes6),
+                metric: match l7 {
+                  0 => None,
+                  1 => {
+                    let e = {
+                      let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l9 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len10 = l9;
+                      let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+
+                      _rt::string_lift(bytes10)
+                    };
+                    Some(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                },
+                can_abort: _rt::bool_lift(l11 as u8),
+              }
+            };
+            result12.push(e12);
+          }
+          _rt::cabi_dealloc(base12, len12 * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          let result13 = result12;
+          result13
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Announces a threshold of the benchmark's own configuration. `subject` names it in all outputs. If the run ends before
+      /// `report_threshold` or `withdraw_threshold`, the threshold is listed as not evaluated, and the run cannot pass. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::announce_threshold("startup latency");
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn announce_threshold(subject: &str,) -> (){
+        unsafe {
+          let vec0 = subject;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "announce-threshold"]
+            fn wit_import1(_: *mut u8, _: usize, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, ) { unreachable!() }
+          wit_import1(ptr0.cast_mut(), len0);
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Withdraws an announcement, because the threshold does not apply or its results have other subjects. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// if tracker.counts().seen == 0 {
+      ///     run::withdraw_threshold("startup latency");
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn withdraw_threshold(subject: &str,) -> (){
+        unsafe {
+          let vec0 = subject;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "withdraw-threshold"]
+            fn wit_import1(_: *mut u8, _: usize, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, ) { unreachable!() }
+          wit_import1(ptr0.cast_mut(), len0);
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Reports the result of a threshold of the benchmark's own configuration, which all outputs list with the user's thresholds.
+      /// Whatever the verdict, the run fails if a threshold has failed, and cannot pass unless all have passed. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let status = if tracker.counts().relists == 0 { ThresholdStatus::Passed } else { ThresholdStatus::Failed };
+      /// run::report_threshold("relists", status, &format!("{} relists, and none is allowed", tracker.counts().relists));
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn report_threshold(subject: &str,status: ThresholdStatus,message: &str,) -> (){
+        unsafe {
+          let vec0 = subject;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec1 = message;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          unsafe extern "C" {
+            #[link_name = "report-threshold"]
+            fn wit_import2(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, ) { unreachable!() }
+          wit_import2(ptr0.cast_mut(), len0, status.clone() as i32, ptr1.cast_mut(), len1);
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
       /// Evaluates the thresholds with a window or an abort while a part of the run is in progress. Call it before the part starts. An
       /// abort ends only that part: its load ends as interrupted, and a wait of its monitored tracker fails with the code `aborted`.
       /// `judge` then returns the results. Failure code: `invalid`. Since 0.1.6.
@@ -6983,7 +5689,7 @@ pub mod kperf {
           }
           let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "monitor"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -7071,7 +5777,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -7116,7 +5822,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "impact"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -7340,7 +6046,7 @@ pub mod kperf {
             },
           };let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "diagnose"]
             fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -7639,7 +6345,7 @@ pub mod kperf {
           *ptr0.add(16+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result14;
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "report-diagnosis"]
             fn wit_import15(_: *mut u8, );
@@ -7668,7 +6374,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -7720,7 +6426,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -7754,7 +6460,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -7765,208 +6471,49 @@ pub mod kperf {
           wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2);
         }
       }
-
-    }
-
-  }
-  pub mod core {
-    /// Types shared by all plugin kinds. This is the most stable interface.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod vocabulary {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      /// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
-      #[derive(Clone, PartialEq)]
-      pub struct Label {
-        /// For example `phase`.
-        pub key: _rt::String,
-        /// May be empty.
-        pub value: _rt::String,
-      }
-      impl ::core::fmt::Debug for Label {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Label").field("key", &self.key).field("value", &self.value).finish()
-        }
-      }
-      /// An error returned by the host or by a plugin.
-      #[derive(Clone, PartialEq)]
-      pub struct Failure {
-        /// A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
-        /// fatal.
-        pub code: _rt::String,
-        /// A one-sentence message for the user.
-        pub message: _rt::String,
-        /// Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
-        /// an `invalid-config` failure. The host adds the key's source location.
-        pub hints: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for Failure {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Failure").field("code", &self.code).field("message", &self.message).field("hints", &self.hints).finish()
-        }
-      }
-      impl ::core::fmt::Display for Failure {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          write!(f, "{:?}", self)
-        }
-      }
-      impl ::core::error::Error for Failure {}
-      /// Plugin metadata.
-      #[derive(Clone, PartialEq)]
-      pub struct PluginInfo {
-        /// Lower-case words joined by `-` or `_`, for example `quorum_list`.
-        pub name: _rt::String,
-        /// Semantic version of the plugin, for example `1.2.0`.
-        pub version: _rt::String,
-        /// One sentence, shown by `plugin list`.
-        pub summary: _rt::String,
-        /// JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
-        /// the configuration against the schema before any other call. Patterns must not use look-around or back-references.
-        ///
-        /// The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
-        /// carry plugin metadata; the host ignores unknown ones.
-        pub config_schema: _rt::String,
-      }
-      impl ::core::fmt::Debug for PluginInfo {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("PluginInfo").field("name", &self.name).field("version", &self.version).field("summary", &self.summary).field("config-schema", &self.config_schema).finish()
-        }
-      }
-
-    }
-
-    /// Diagnostic logging. Messages go to the host's log, are limited in size and number, and never appear in results.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod logging {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// Log levels, in order of increasing severity.
-      #[repr(u8)]
-      #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-      pub enum Level {
-        Trace,
-        Debug,
-        Info,
-        Warn,
-        Error,
-      }
-      impl ::core::fmt::Debug for Level {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          match self {
-            Level::Trace => {
-              f.debug_tuple("Level::Trace").finish()
-            }
-            Level::Debug => {
-              f.debug_tuple("Level::Debug").finish()
-            }
-            Level::Info => {
-              f.debug_tuple("Level::Info").finish()
-            }
-            Level::Warn => {
-              f.debug_tuple("Level::Warn").finish()
-            }
-            Level::Error => {
-              f.debug_tuple("Level::Error").finish()
-            }
-          }
-        }
-      }
-
-      impl Level{
-        #[doc(hidden)]
-        pub unsafe fn _lift(val: u8) -> Level{
-          if !cfg!(debug_assertions) {
-            return unsafe { ::core::mem::transmute(val) };
-          }
-
-          match val {
-            0 => Level::Trace,
-            1 => Level::Debug,
-            2 => Level::Info,
-            3 => Level::Warn,
-            4 => Level::Error,
-
-            _ => panic!("invalid enum discriminant"),
-          }
-        }
-      }
-
       #[allow(unused_unsafe, clippy::all)]
-      /// Returns true if messages at this level are logged. Check it before building an expensive message.
+      /// Like `report_finding`, about a step or a measurement. The subject names the finding's JUnit test case. Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::report_finding_about("DNS latency", "warning", "not-measured", "the cluster has no DNS service");
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
-      pub fn enabled(level: Level,) -> bool{
+      pub fn report_finding_about(subject: &str,severity: &str,code: &str,message: &str,) -> (){
         unsafe {
-
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
-          unsafe extern "C" {
-            #[link_name = "enabled"]
-            fn wit_import0(_: i32, ) -> i32;
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import0(_: i32, ) -> i32 { unreachable!() }
-          let ret = wit_import0(level.clone() as i32);
-          _rt::bool_lift(ret as u8)
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
-      #[allow(async_fn_in_trait)]
-      pub fn emit(level: Level,message: &str,fields: &[Label],) -> (){
-        unsafe {
-          let vec0 = message;
+          let vec0 = subject;
           let ptr0 = vec0.as_ptr().cast::<u8>();
           let len0 = vec0.len();
-          let vec4 = fields;
-          let len4 = vec4.len();
-          let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
-            let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
-              let vec2 = key1;
-              let ptr2 = vec2.as_ptr().cast::<u8>();
-              let len2 = vec2.len();
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
-              *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
-              let vec3 = value1;
-              let ptr3 = vec3.as_ptr().cast::<u8>();
-              let len3 = vec3.len();
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
-            }
-          }
+          let vec1 = severity;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let vec2 = code;
+          let ptr2 = vec2.as_ptr().cast::<u8>();
+          let len2 = vec2.len();
+          let vec3 = message;
+          let ptr3 = vec3.as_ptr().cast::<u8>();
+          let len3 = vec3.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
           unsafe extern "C" {
-            #[link_name = "emit"]
-            fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, );
+            #[link_name = "report-finding-about"]
+            fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
           }
 
           #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) { unreachable!() }
-          wit_import5(level.clone() as i32, ptr0.cast_mut(), len0, result4, len4);
+          unsafe extern "C" fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, ) { unreachable!() }
+          wit_import4(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3.cast_mut(), len3);
         }
       }
 
     }
 
-  }
-  pub mod report {
-    /// Output destinations. The user declares them, and the plugin refers to them only by name.
+    /// Tracks many objects through milestones with a single watch. The host timestamps each transition when it receives the event.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod sink {
+    pub mod tracking {
       #[used]
       #[doc(hidden)]
       static __FORCE_SECTION_REF: fn() =
@@ -7975,15 +6522,354 @@ pub mod kperf {
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// A file or standard output. A file appears atomically under its name when `finish` is called.
+      #[doc(hidden)] pub use super::super::super::kperf::benchmark::cluster::Kind;
+      #[doc(hidden)] pub use super::super::super::kperf::benchmark::cluster::Scope;
+      #[doc(hidden)] pub use super::super::super::kperf::benchmark::run::ThresholdStatus;
+      /// A condition on a field of an object.
+      #[derive(Clone, PartialEq)]
+      pub struct Check {
+        /// A JSON pointer (RFC 6901), extended with `[key=value]` segments that select a list element:
+        /// `/status/conditions/[type=Ready]/status`.
+        pub path: _rt::String,
+        /// `exists`, `absent`, `equals`, `not-equals`, `one-of` (value is a list), `at-least`, `at-most` (numbers), `equals-field`,
+        /// `at-least-field` (value is a path; a missing number at `path` counts as 0).
+        pub op: _rt::String,
+        /// JSON; empty for `exists` and `absent`.
+        pub value: _rt::String,
+      }
+      impl ::core::fmt::Debug for Check {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Check").field("path", &self.path).field("op", &self.op).field("value", &self.value).finish()
+        }
+      }
+      /// A point in an object's lifecycle, reached at most once. The names `gone`, `present`, `sent` and `answered` are reserved: see
+      /// `tracker`.
+      #[derive(Clone, PartialEq)]
+      pub struct Milestone {
+        /// Identifies the milestone in `wait`, `report_latency` and the report.
+        pub name: _rt::String,
+        /// Conditions that must all hold; empty = reached as soon as the object is seen.
+        pub checks: _rt::Vec::<Check>,
+        /// True if deleting the object reaches the milestone, regardless of the checks.
+        pub on_deletion: bool,
+        /// Path of the object's own RFC 3339 timestamp for this milestone, such as `/metadata/creationTimestamp`; empty = none.
+        pub api_time: _rt::String,
+      }
+      impl ::core::fmt::Debug for Milestone {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Milestone").field("name", &self.name).field("checks", &self.checks).field("on-deletion", &self.on_deletion).field("api-time", &self.api_time).finish()
+        }
+      }
+      /// Options for a tracker.
+      #[derive(Clone, PartialEq)]
+      pub struct TrackerOptions {
+        /// Name of the tracker in the report and in progress output.
+        pub name: _rt::String,
+        /// The kind of objects to watch.
+        pub of: Kind,
+        /// Namespace and selectors of the watch.
+        pub within: Scope,
+        /// 1 to 32 milestones, in display order.
+        pub milestones: _rt::Vec::<Milestone>,
+        /// Paths whose latest value is kept for each object.
+        pub capture: _rt::Vec::<_rt::String>,
+      }
+      impl ::core::fmt::Debug for TrackerOptions {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("TrackerOptions").field("name", &self.name).field("of", &self.of).field("within", &self.within).field("milestones", &self.milestones).field("capture", &self.capture).finish()
+        }
+      }
+      /// The number of objects that reached a milestone.
+      #[derive(Clone, PartialEq)]
+      pub struct MilestoneCount {
+        /// Name of the milestone.
+        pub name: _rt::String,
+        /// Objects that reached it, deleted ones included.
+        pub reached: u64,
+      }
+      impl ::core::fmt::Debug for MilestoneCount {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("MilestoneCount").field("name", &self.name).field("reached", &self.reached).finish()
+        }
+      }
+      /// A tracker's current counters.
+      #[derive(Clone, PartialEq)]
+      pub struct TrackerCounts {
+        /// Total number of objects seen.
+        pub seen: u64,
+        /// Objects that exist now.
+        pub present: u64,
+        /// One count per milestone, in order.
+        pub milestones: _rt::Vec::<MilestoneCount>,
+        /// Watch events received.
+        pub events: u64,
+        /// Number of times the watch was re-established.
+        pub reconnects: u64,
+        /// Number of times all objects were listed again.
+        pub relists: u64,
+      }
+      impl ::core::fmt::Debug for TrackerCounts {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("TrackerCounts").field("seen", &self.seen).field("present", &self.present).field("milestones", &self.milestones).field("events", &self.events).field("reconnects", &self.reconnects).field("relists", &self.relists).finish()
+        }
+      }
+      /// The time at which an object reached a milestone. Both timestamps are 0 if it never did.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct Stamp {
+        /// Receive time, in nanoseconds from the start of the run.
+        pub received_ns: u64,
+        /// The object's own timestamp, in microseconds since the Unix epoch; 0 = none.
+        pub api_unix_us: u64,
+        /// False if `received_ns` is only an upper bound, because the transition happened before the tracker started or while the
+        /// watch was disconnected. Latencies on the `received` clock exclude inexact timestamps.
+        pub exact: bool,
+      }
+      impl ::core::fmt::Debug for Stamp {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Stamp").field("received-ns", &self.received_ns).field("api-unix-us", &self.api_unix_us).field("exact", &self.exact).finish()
+        }
+      }
+      /// An object that a tracker has seen.
+      #[derive(Clone, PartialEq)]
+      pub struct Tracked {
+        /// Empty for cluster-scoped kinds.
+        pub namespace: _rt::String,
+        /// Name of the object.
+        pub name: _rt::String,
+        /// Distinguishes the object from an earlier object with the same name.
+        pub uid: _rt::String,
+        /// When the request that created the object was sent, in nanoseconds from the start of the run; 0 = not created by a
+        /// bulk of this run.
+        pub sent_ns: u64,
+        /// When the response to that request arrived, on the same clock.
+        pub answered_ns: u64,
+        /// One timestamp per milestone, in order.
+        pub stamps: _rt::Vec::<Stamp>,
+        /// The latest value of each `capture` path, in order, as JSON; empty = none.
+        pub captures: _rt::Vec::<_rt::String>,
+      }
+      impl ::core::fmt::Debug for Tracked {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Tracked").field("namespace", &self.namespace).field("name", &self.name).field("uid", &self.uid).field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("stamps", &self.stamps).field("captures", &self.captures).finish()
+        }
+      }
+      /// The watch event with which an object reached a milestone. All times are 0 if it never did. Since 0.1.8.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct Timestamp {
+        /// Receive time of this event, in nanoseconds from the start of the run.
+        pub received_ns: u64,
+        /// Receive time of the first of the object's events that arrived together with this event, as they do after a stall. The
+        /// time between two events with the same `burst_ns` is unknown.
+        pub burst_ns: u64,
+        /// The object's own timestamp, in microseconds since the Unix epoch; 0 = none.
+        pub api_unix_us: u64,
+        /// As in `stamp`.
+        pub exact: bool,
+      }
+      impl ::core::fmt::Debug for Timestamp {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Timestamp").field("received-ns", &self.received_ns).field("burst-ns", &self.burst_ns).field("api-unix-us", &self.api_unix_us).field("exact", &self.exact).finish()
+        }
+      }
+      /// An object that a tracker has seen. Unlike `tracked`, it has the time of each event. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct ObjectRecord {
+        /// Empty for cluster-scoped kinds.
+        pub namespace: _rt::String,
+        /// Name of the object.
+        pub name: _rt::String,
+        /// Distinguishes the object from an earlier object with the same name.
+        pub uid: _rt::String,
+        /// No latency of the object starts earlier: when the run requested the object or its owner, in nanoseconds from the start of
+        /// the run; 0 = unknown.
+        pub earliest_start_ns: u64,
+        /// When the request that created the object was sent, on the same clock; 0 = not created by a bulk of this run.
+        pub sent_ns: u64,
+        /// When the response to that request arrived.
+        pub answered_ns: u64,
+        /// One timestamp per milestone, in order.
+        pub stamps: _rt::Vec::<Timestamp>,
+        /// The latest value of each `capture` path, in order, as JSON; empty = none.
+        pub captures: _rt::Vec::<_rt::String>,
+      }
+      impl ::core::fmt::Debug for ObjectRecord {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("ObjectRecord").field("namespace", &self.namespace).field("name", &self.name).field("uid", &self.uid).field("earliest-start-ns", &self.earliest_start_ns).field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("stamps", &self.stamps).field("captures", &self.captures).finish()
+        }
+      }
+      /// A latency that is known only within bounds, in nanoseconds. Since 0.1.8.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct BoundedLatency {
+        /// The value for the distribution.
+        pub value_ns: u64,
+        /// The lowest possible latency.
+        pub lower_ns: u64,
+        /// The highest possible latency.
+        pub upper_ns: u64,
+      }
+      impl ::core::fmt::Debug for BoundedLatency {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("BoundedLatency").field("value-ns", &self.value_ns).field("lower-ns", &self.lower_ns).field("upper-ns", &self.upper_ns).finish()
+        }
+      }
+      /// The latency of one object, or the reason why it has none. Times are in nanoseconds. Since 0.1.8.
+      #[derive(Clone, Copy, PartialEq)]
+      pub enum LatencySample {
+        /// The measured latency.
+        Exact(u64),
+        /// A latency with bounds, for example from timestamps in whole seconds.
+        Bounded(BoundedLatency),
+        /// The object finished, but was not timed. The value is the highest possible latency, if that is known.
+        Untimed(::core::option::Option<u64>),
+        /// The object was still in progress at the end. The value is its age.
+        Pending(u64),
+        /// The benchmark gave up on the object, or the object failed. It counts as slower than any limit.
+        Unfinished,
+      }
+      impl ::core::fmt::Debug for LatencySample {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          match self {
+            LatencySample::Exact(e) => {
+              f.debug_tuple("LatencySample::Exact").field(e).finish()
+            }
+            LatencySample::Bounded(e) => {
+              f.debug_tuple("LatencySample::Bounded").field(e).finish()
+            }
+            LatencySample::Untimed(e) => {
+              f.debug_tuple("LatencySample::Untimed").field(e).finish()
+            }
+            LatencySample::Pending(e) => {
+              f.debug_tuple("LatencySample::Pending").field(e).finish()
+            }
+            LatencySample::Unfinished => {
+              f.debug_tuple("LatencySample::Unfinished").finish()
+            }
+          }
+        }
+      }
+      /// Selects the creations of the run's bulks that lead to the measured objects: those of the objects and of their owners, such
+      /// as Deployments. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct Creations {
+        /// The resource of the measured objects, for example `pods`.
+        pub plural: _rt::String,
+        /// Only bulks that started at or after this time count, in nanoseconds from the start of the run.
+        pub since_ns: u64,
+        /// True if a selector may exclude some of the created objects from the measurement.
+        pub is_filtered: bool,
+      }
+      impl ::core::fmt::Debug for Creations {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Creations").field("plural", &self.plural).field("since-ns", &self.since_ns).field("is-filtered", &self.is_filtered).finish()
+        }
+      }
+      /// All objects that a latency should describe. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct LatencySamples {
+        /// One entry for each object that exists or existed, in any order; at most 1,000,000.
+        pub objects: _rt::Vec::<LatencySample>,
+        /// Objects that a controller had yet to create at the end.
+        pub uncreated: u64,
+        /// Objects that do not exist because their creation failed.
+        pub failed: u64,
+        /// If this is set, the host adds the objects that do not exist because one of these creations failed.
+        pub creations: ::core::option::Option<Creations>,
+      }
+      impl ::core::fmt::Debug for LatencySamples {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("LatencySamples").field("objects", &self.objects).field("uncreated", &self.uncreated).field("failed", &self.failed).field("creations", &self.creations).finish()
+        }
+      }
+      /// A statistic of latencies. Since 0.1.8.
+      #[derive(Clone, Copy, PartialEq)]
+      pub enum Statistic {
+        /// The nearest-rank percentile, from 0 for the minimum to 100 for the maximum.
+        Percentile(f64),
+        /// The arithmetic mean.
+        Mean,
+      }
+      impl ::core::fmt::Debug for Statistic {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          match self {
+            Statistic::Percentile(e) => {
+              f.debug_tuple("Statistic::Percentile").field(e).finish()
+            }
+            Statistic::Mean => {
+              f.debug_tuple("Statistic::Mean").finish()
+            }
+          }
+        }
+      }
+      /// An upper limit on a latency, from the benchmark's own configuration. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct LatencyThreshold {
+        /// Names the value in the message, for example `p99 of pod startup`.
+        pub name: _rt::String,
+        /// The statistic that is limited.
+        pub statistic: Statistic,
+        /// The highest value that passes, in nanoseconds.
+        pub limit_ns: u64,
+      }
+      impl ::core::fmt::Debug for LatencyThreshold {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("LatencyThreshold").field("name", &self.name).field("statistic", &self.statistic).field("limit-ns", &self.limit_ns).finish()
+        }
+      }
+      /// The result of a `latency-threshold`, for `run.report-threshold`. Since 0.1.8.
+      #[derive(Clone, PartialEq)]
+      pub struct ThresholdResult {
+        /// `no-samples` if there are no objects.
+        pub status: ThresholdStatus,
+        /// One sentence with the value and the limit, or with the reason why the value is unknown.
+        pub message: _rt::String,
+      }
+      impl ::core::fmt::Debug for ThresholdResult {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("ThresholdResult").field("status", &self.status).field("message", &self.message).finish()
+        }
+      }
+      /// A successful request that changed an object. Since 0.1.5.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct WriteTiming {
+        /// When the first attempt was sent, in nanoseconds from the start of the run.
+        pub sent_ns: u64,
+        /// When the response arrived, on the same clock.
+        pub answered_ns: u64,
+        /// `metadata.generation` in the response; 0 = none.
+        pub generation: u64,
+      }
+      impl ::core::fmt::Debug for WriteTiming {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("WriteTiming").field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("generation", &self.generation).finish()
+        }
+      }
+      /// The requests that changed an object after the run created it. Since 0.1.5.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct ObjectWrites {
+        /// The latest update, patch or apply.
+        pub updated: ::core::option::Option<WriteTiming>,
+        /// The first deletion by name.
+        pub deleted: ::core::option::Option<WriteTiming>,
+      }
+      impl ::core::fmt::Debug for ObjectWrites {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("ObjectWrites").field("updated", &self.updated).field("deleted", &self.deleted).finish()
+        }
+      }
+      /// A watch that recovers from expiry, broken connections and server restarts.
 
       #[derive(Debug)]
       #[repr(transparent)]
-      pub struct Output{
-        handle: _rt::Resource<Output>,
+      pub struct Tracker{
+        handle: _rt::Resource<Tracker>,
       }
 
-      impl Output{
+      impl Tracker{
         #[doc(hidden)]
         pub unsafe fn from_handle(handle: u32) -> Self {
           Self {
@@ -8003,14 +6889,14 @@ pub mod kperf {
       }
       
 
-      unsafe impl _rt::WasmResource for Output{
+      unsafe impl _rt::WasmResource for Tracker{
         #[inline]
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
           unsafe extern "C" {
-            #[link_name = "[resource-drop]output"]
+            #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
           }
 
@@ -8021,1161 +6907,4188 @@ pub mod kperf {
         }
       }
       
-      /// An HTTP request relative to a destination's URL.
-      #[derive(Clone, PartialEq)]
-      pub struct Delivery {
-        /// `GET`, `PUT`, `POST` or `DELETE`.
-        pub method: _rt::String,
-        /// Percent-encoded path to append to the destination's URL. It must not escape that URL.
-        pub path: _rt::String,
-        /// For example `content-type`.
-        pub headers: _rt::Vec::<Label>,
-        /// Empty = none.
-        pub body: _rt::Vec::<u8>,
-        /// True if the host may retry the request after a transient failure (connection error, 429, 502, 503, 504).
-        pub retry: bool,
+      /// Summary of a latency distribution, in nanoseconds.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct Latency {
+        /// Objects that reached both milestones.
+        pub count: u64,
+        /// Objects that lack either milestone.
+        pub missing: u64,
+        /// The minimum.
+        pub min_ns: u64,
+        /// The median.
+        pub p50_ns: u64,
+        /// The 90th percentile.
+        pub p90_ns: u64,
+        /// The 95th percentile.
+        pub p95_ns: u64,
+        /// The 99th percentile.
+        pub p99_ns: u64,
+        /// The maximum.
+        pub max_ns: u64,
+        /// The arithmetic mean.
+        pub mean_ns: f64,
       }
-      impl ::core::fmt::Debug for Delivery {
+      impl ::core::fmt::Debug for Latency {
         fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Delivery").field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("retry", &self.retry).finish()
+          f.debug_struct("Latency").field("count", &self.count).field("missing", &self.missing).field("min-ns", &self.min_ns).field("p50-ns", &self.p50_ns).field("p90-ns", &self.p90_ns).field("p95-ns", &self.p95_ns).field("p99-ns", &self.p99_ns).field("max-ns", &self.max_ns).field("mean-ns", &self.mean_ns).finish()
         }
       }
-      /// A destination's HTTP response.
-      #[derive(Clone, PartialEq)]
-      pub struct Receipt {
-        /// HTTP status.
-        pub status: u32,
-        /// Response headers, with lower-case names. Values that are not text are omitted.
-        pub headers: _rt::Vec::<Label>,
-        /// At most 64 KiB.
-        pub body: _rt::Vec::<u8>,
-      }
-      impl ::core::fmt::Debug for Receipt {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Receipt").field("status", &self.status).field("headers", &self.headers).field("body", &self.body).finish()
-        }
-      }
-      impl Output {
-        #[allow(unused_unsafe, clippy::all)]
-        /// Writes a chunk of at most 1 MiB.
-        #[allow(async_fn_in_trait)]
-        pub fn write(&self,chunk: &[u8],) -> ::core::result::Result<(),Failure>{
-          unsafe {
+      #[allow(unused_unsafe, clippy::all)]
+      /// Adds the distribution `name` to the report, and returns its summary. The report also has the reason for each missing sample,
+      /// and their number as the metric `objects_without_times`. The user's thresholds, tables and comparisons account for them.
+      /// Since 0.1.8.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let samples = LatencySamples::from_iter([LatencySample::Exact(1_500_000), LatencySample::Unfinished]);
+      /// tracking::report_latencies("admission", &[], &samples);
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn report_latencies(name: &str,labels: &[Label],samples: &LatencySamples,) -> Latency{
+        unsafe {
 
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let vec0 = chunk;
-            let ptr0 = vec0.as_ptr().cast::<u8>();
-            let len0 = vec0.len();
-            let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 72]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 72]);
+          let vec0 = name;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec4 = labels;
+          let len4 = vec4.len();
+          let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
+            let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
+            {
+              let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
+              let vec2 = key1;
+              let ptr2 = vec2.as_ptr().cast::<u8>();
+              let len2 = vec2.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+              *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+              let vec3 = value1;
+              let ptr3 = vec3.as_ptr().cast::<u8>();
+              let len3 = vec3.len();
+              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
+            }
+          }
+          let LatencySamples{ objects:objects5, uncreated:uncreated5, failed:failed5, creations:creations5, } = samples;
+          let vec7 = objects5;
+          let len7 = vec7.len();
+          let layout7 = _rt::alloc::Layout::from_size_align(vec7.len() * 32, 8).unwrap();
+          let (result7, _cleanup7) = wit_bindgen::rt::Cleanup::new(layout7);for (i, e) in vec7.into_iter().enumerate() {
+            let base = result7.add(i * 32);
+            {
+              match e {
+                LatencySample::Exact(e) => {
+                  *base.add(0).cast::<u8>() = (0i32) as u8;
+                  *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                },
+                LatencySample::Bounded(e) => {
+                  *base.add(0).cast::<u8>() = (1i32) as u8;
+                  let BoundedLatency{ value_ns:value_ns6, lower_ns:lower_ns6, upper_ns:upper_ns6, } = e;
+                  *base.add(8).cast::<i64>() = _rt::as_i64(value_ns6);
+                  *base.add(16).cast::<i64>() = _rt::as_i64(lower_ns6);
+                  *base.add(24).cast::<i64>() = _rt::as_i64(upper_ns6);
+                },
+                LatencySample::Untimed(e) => {
+                  *base.add(0).cast::<u8>() = (2i32) as u8;
+                  match e {
+                    Some(e) => {
+                      *base.add(8).cast::<u8>() = (1i32) as u8;
+                      *base.add(16).cast::<i64>() = _rt::as_i64(e);
+                    },
+                    None => {
+                      {
+                        *base.add(8).cast::<u8>() = (0i32) as u8;
+                      }
+                    },
+                  };},
+                  LatencySample::Pending(e) => {
+                    *base.add(0).cast::<u8>() = (3i32) as u8;
+                    *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                  },
+                  LatencySample::Unfinished=> {
+                    {
+                      *base.add(0).cast::<u8>() = (4i32) as u8;
+                    }
+                  }
+                }
+              }
+            }
+            let (result10_0,result10_1,result10_2,result10_3,result10_4,) = match creations5 {
+              Some(e) => {
+                let Creations{ plural:plural8, since_ns:since_ns8, is_filtered:is_filtered8, } = e;
+                let vec9 = plural8;
+                let ptr9 = vec9.as_ptr().cast::<u8>();
+                let len9 = vec9.len();
+
+                (1i32, ptr9.cast_mut(), len9, _rt::as_i64(since_ns8), match is_filtered8 { true => 1, false => 0 })
+              },
+              None => {
+                (0i32, ::core::ptr::null_mut(), 0usize, 0i64, 0i32)
+              },
+            };let ptr11 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
             unsafe extern "C" {
-              #[link_name = "[method]output.write"]
-              fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, );
+              #[link_name = "report-latencies"]
+              fn wit_import12(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, );
             }
 
             #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-            wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, ptr1);
-            let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-            let result19 = match l3 {
-              0 => {
-                let e = ();
-                Ok(e)
-              }
-              1 => {
-                let e = {
-                  let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len6 = l5;
-                  let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                  let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len9 = l8;
-                  let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                  let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base18 = l10;
-                  let len18 = l11;
-                  let mut result18 = _rt::Vec::with_capacity(len18);
-                  for i in 0..len18 {
-                    let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e18 = {
-                      let l12 = *base.add(0).cast::<*mut u8>();
-                      let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len14 = l13;
-                      let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                      let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len17 = l16;
-                      let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes14),
-                        value: _rt::string_lift(bytes17),
-                      }
-                    };
-                    result18.push(e18);
-                  }
-                  _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes6),
-                    message: _rt::string_lift(bytes9),
-                    hints: result18,
-                  }
-                };
-                Err(e)
-              }
-              _ => _rt::invalid_enum_discriminant(),
+            unsafe extern "C" fn wit_import12(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, ) { unreachable!() }
+            wit_import12(ptr0.cast_mut(), len0, result4, len4, result7, len7, _rt::as_i64(uncreated5), _rt::as_i64(failed5), result10_0, result10_1, result10_2, result10_3, result10_4, ptr11);
+            let l13 = *ptr11.add(0).cast::<i64>();
+            let l14 = *ptr11.add(8).cast::<i64>();
+            let l15 = *ptr11.add(16).cast::<i64>();
+            let l16 = *ptr11.add(24).cast::<i64>();
+            let l17 = *ptr11.add(32).cast::<i64>();
+            let l18 = *ptr11.add(40).cast::<i64>();
+            let l19 = *ptr11.add(48).cast::<i64>();
+            let l20 = *ptr11.add(56).cast::<i64>();
+            let l21 = *ptr11.add(64).cast::<f64>();
+            let result22 = Latency{
+              count: l13 as u64,
+              missing: l14 as u64,
+              min_ns: l15 as u64,
+              p50_ns: l16 as u64,
+              p90_ns: l17 as u64,
+              p95_ns: l18 as u64,
+              p99_ns: l19 as u64,
+              max_ns: l20 as u64,
+              mean_ns: l21,
             };
-            result19
+            result22
           }
         }
-      }
-      impl Output {
         #[allow(unused_unsafe, clippy::all)]
-        /// Commits the output. Output that is not committed is discarded.
+        /// Returns one result for each threshold, without adding anything to the report. Call it once the objects have had as much time
+        /// as the limits allow: objects that are pending, unfinished, uncreated or failed count as slower than any limit. A threshold is
+        /// inconclusive if its result depends on the bounds of samples, on untimed objects, or on a pause of the host. Since 0.1.8.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let samples = tracker.samples("sent", "running", clock::RECEIVED)?;
+        /// let p99 = LatencyThreshold::percentile("p99 of startup", 99.0, 5_000_000_000);
+        /// for result in tracking::evaluate_latencies(&samples, &[p99]) {
+        ///     run::report_threshold("startup latency", result.status, &result.message);
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
-        pub fn finish(&self,) -> ::core::result::Result<(),Failure>{
+        pub fn evaluate_latencies(samples: &LatencySamples,thresholds: &[LatencyThreshold],) -> _rt::Vec::<ThresholdResult>{
           unsafe {
 
             #[cfg_attr(target_pointer_width="64", repr(align(8)))]
             #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-            #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
-            unsafe extern "C" {
-              #[link_name = "[method]output.finish"]
-              fn wit_import1(_: i32, _: *mut u8, );
-            }
-
-            #[cfg(not(target_arch = "wasm32"))]
-            unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-            wit_import1((self).handle() as i32, ptr0);
-            let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-            let result18 = match l2 {
-              0 => {
-                let e = ();
-                Ok(e)
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+            let LatencySamples{ objects:objects0, uncreated:uncreated0, failed:failed0, creations:creations0, } = samples;
+            let vec2 = objects0;
+            let len2 = vec2.len();
+            let layout2 = _rt::alloc::Layout::from_size_align(vec2.len() * 32, 8).unwrap();
+            let (result2, _cleanup2) = wit_bindgen::rt::Cleanup::new(layout2);for (i, e) in vec2.into_iter().enumerate() {
+              let base = result2.add(i * 32);
+              {
+                match e {
+                  LatencySample::Exact(e) => {
+                    *base.add(0).cast::<u8>() = (0i32) as u8;
+                    *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                  },
+                  LatencySample::Bounded(e) => {
+                    *base.add(0).cast::<u8>() = (1i32) as u8;
+                    let BoundedLatency{ value_ns:value_ns1, lower_ns:lower_ns1, upper_ns:upper_ns1, } = e;
+                    *base.add(8).cast::<i64>() = _rt::as_i64(value_ns1);
+                    *base.add(16).cast::<i64>() = _rt::as_i64(lower_ns1);
+                    *base.add(24).cast::<i64>() = _rt::as_i64(upper_ns1);
+                  },
+                  LatencySample::Untimed(e) => {
+                    *base.add(0).cast::<u8>() = (2i32) as u8;
+                    match e {
+                      Some(e) => {
+                        *base.add(8).cast::<u8>() = (1i32) as u8;
+                        *base.add(16).cast::<i64>() = _rt::as_i64(e);
+                      },
+                      None => {
+                        {
+                          *base.add(8).cast::<u8>() = (0i32) as u8;
+                        }
+                      },
+                    };},
+                    LatencySample::Pending(e) => {
+                      *base.add(0).cast::<u8>() = (3i32) as u8;
+                      *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                    },
+                    LatencySample::Unfinished=> {
+                      {
+                        *base.add(0).cast::<u8>() = (4i32) as u8;
+                      }
+                    }
+                  }
+                }
               }
-              1 => {
-                let e = {
-                  let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len5 = l4;
-                  let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
-                  let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len8 = l7;
-                  let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-                  let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base17 = l9;
-                  let len17 = l10;
-                  let mut result17 = _rt::Vec::with_capacity(len17);
-                  for i in 0..len17 {
-                    let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e17 = {
-                      let l11 = *base.add(0).cast::<*mut u8>();
-                      let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let (result5_0,result5_1,result5_2,result5_3,result5_4,) = match creations0 {
+                Some(e) => {
+                  let Creations{ plural:plural3, since_ns:since_ns3, is_filtered:is_filtered3, } = e;
+                  let vec4 = plural3;
+                  let ptr4 = vec4.as_ptr().cast::<u8>();
+                  let len4 = vec4.len();
+
+                  (1i32, ptr4.cast_mut(), len4, _rt::as_i64(since_ns3), match is_filtered3 { true => 1, false => 0 })
+                },
+                None => {
+                  (0i32, ::core::ptr::null_mut(), 0usize, 0i64, 0i32)
+                },
+              };let vec8 = thresholds;
+              let len8 = vec8.len();
+              let layout8 = _rt::alloc::Layout::from_size_align(vec8.len() * (24+2*::core::mem::size_of::<*const u8>()), 8).unwrap();
+              let (result8, _cleanup8) = wit_bindgen::rt::Cleanup::new(layout8);for (i, e) in vec8.into_iter().enumerate() {
+                let base = result8.add(i * (24+2*::core::mem::size_of::<*const u8>()));
+                {
+                  let LatencyThreshold{ name:name6, statistic:statistic6, limit_ns:limit_ns6, } = e;
+                  let vec7 = name6;
+                  let ptr7 = vec7.as_ptr().cast::<u8>();
+                  let len7 = vec7.len();
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+                  *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
+                  match statistic6 {
+                    Statistic::Percentile(e) => {
+                      *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+                      *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(e);
+                    },
+                    Statistic::Mean=> {
+                      {
+                        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+                      }
+                    }
+                  }
+                  *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(limit_ns6);
+                }
+              }
+              let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+              unsafe extern "C" {
+                #[link_name = "evaluate-latencies"]
+                fn wit_import10(_: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+              wit_import10(result2, len2, _rt::as_i64(uncreated0), _rt::as_i64(failed0), result5_0, result5_1, result5_2, result5_3, result5_4, result8, len8, ptr9);
+              let l11 = *ptr9.add(0).cast::<*mut u8>();
+              let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let base17 = l11;
+              let len17 = l12;
+              let mut result17 = _rt::Vec::with_capacity(len17);
+              for i in 0..len17 {
+                let base = base17.add(i * (3*::core::mem::size_of::<*const u8>()));
+                let e17 = {
+                  let l13 = i32::from(*base.add(0).cast::<u8>());
+                  let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len16 = l15;
+                  let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                  ThresholdResult{
+                    status: super::super::super::kperf::benchmark::run::ThresholdStatus::_lift(l13 as u8),
+                    message: _rt::string_lift(bytes16),
+                  }
+                };
+                result17.push(e17);
+              }
+              _rt::cabi_dealloc(base17, len17 * (3*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+              let result18 = result17;
+              result18
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Starts the watch and returns after the initial list. Requires `list` and `watch`.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let tracker = Tracker::start(
+            ///     &TrackerOptions::new("pods", Kind::new("v1", "Pod"), Scope::namespace(&namespace))
+            ///         .milestone(Milestone::new("scheduled").when(Check::exists("/spec/nodeName")))
+            ///         .milestone(Milestone::new("ready").when(Check::condition("Ready")))
+            ///         .capture("/spec/nodeName"),
+            /// )?;
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn start(options: &TrackerOptions,) -> ::core::result::Result<Tracker,Failure>{
+              unsafe {
+                let mut cleanup_list = _rt::Vec::new();
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let TrackerOptions{ name:name0, of:of0, within:within0, milestones:milestones0, capture:capture0, } = options;
+                let vec1 = name0;
+                let ptr1 = vec1.as_ptr().cast::<u8>();
+                let len1 = vec1.len();
+                let super::super::super::kperf::benchmark::cluster::Kind{ api_version:api_version2, kind:kind2, } = of0;
+                let vec3 = api_version2;
+                let ptr3 = vec3.as_ptr().cast::<u8>();
+                let len3 = vec3.len();
+                let vec4 = kind2;
+                let ptr4 = vec4.as_ptr().cast::<u8>();
+                let len4 = vec4.len();
+                let super::super::super::kperf::benchmark::cluster::Scope{ namespace:namespace5, label_selector:label_selector5, field_selector:field_selector5, } = within0;
+                let vec6 = namespace5;
+                let ptr6 = vec6.as_ptr().cast::<u8>();
+                let len6 = vec6.len();
+                let vec7 = label_selector5;
+                let ptr7 = vec7.as_ptr().cast::<u8>();
+                let len7 = vec7.len();
+                let vec8 = field_selector5;
+                let ptr8 = vec8.as_ptr().cast::<u8>();
+                let len8 = vec8.len();
+                let vec17 = milestones0;
+                let len17 = vec17.len();
+                let layout17 = _rt::alloc::Layout::from_size_align(vec17.len() * (7*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                let (result17, _cleanup17) = wit_bindgen::rt::Cleanup::new(layout17);for (i, e) in vec17.into_iter().enumerate() {
+                  let base = result17.add(i * (7*::core::mem::size_of::<*const u8>()));
+                  {
+                    let Milestone{ name:name9, checks:checks9, on_deletion:on_deletion9, api_time:api_time9, } = e;
+                    let vec10 = name9;
+                    let ptr10 = vec10.as_ptr().cast::<u8>();
+                    let len10 = vec10.len();
+                    *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
+                    *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
+                    let vec15 = checks9;
+                    let len15 = vec15.len();
+                    let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                    let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);cleanup_list.extend(_cleanup15);
+                    for (i, e) in vec15.into_iter().enumerate() {
+                      let base = result15.add(i * (6*::core::mem::size_of::<*const u8>()));
+                      {
+                        let Check{ path:path11, op:op11, value:value11, } = e;
+                        let vec12 = path11;
+                        let ptr12 = vec12.as_ptr().cast::<u8>();
+                        let len12 = vec12.len();
+                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+                        *base.add(0).cast::<*mut u8>() = ptr12.cast_mut();
+                        let vec13 = op11;
+                        let ptr13 = vec13.as_ptr().cast::<u8>();
+                        let len13 = vec13.len();
+                        *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
+                        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr13.cast_mut();
+                        let vec14 = value11;
+                        let ptr14 = vec14.as_ptr().cast::<u8>();
+                        let len14 = vec14.len();
+                        *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+                        *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+                      }
+                    }
+                    *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+                    *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
+                    *base.add(4*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match on_deletion9 { true => 1, false => 0 }) as u8;
+                    let vec16 = api_time9;
+                    let ptr16 = vec16.as_ptr().cast::<u8>();
+                    let len16 = vec16.len();
+                    *base.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len16;
+                    *base.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr16.cast_mut();
+                  }
+                }
+                let vec19 = capture0;
+                let len19 = vec19.len();
+                let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);for (i, e) in vec19.into_iter().enumerate() {
+                  let base = result19.add(i * (2*::core::mem::size_of::<*const u8>()));
+                  {
+                    let vec18 = e;
+                    let ptr18 = vec18.as_ptr().cast::<u8>();
+                    let len18 = vec18.len();
+                    *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+                    *base.add(0).cast::<*mut u8>() = ptr18.cast_mut();
+                  }
+                }
+                let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[static]tracker.start"]
+                  fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                wit_import21(ptr1.cast_mut(), len1, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8.cast_mut(), len8, result17, len17, result19, len19, ptr20);
+                let l22 = i32::from(*ptr20.add(0).cast::<u8>());
+                let result39 = match l22 {
+                  0 => {
+                    let e = {
+                      let l23 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                      Tracker::from_handle(l23 as u32)
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l24 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l25 = *ptr20.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len26 = l25;
+                      let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                      let l27 = *ptr20.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l28 = *ptr20.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len29 = l28;
+                      let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
+                      let l30 = *ptr20.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l31 = *ptr20.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base38 = l30;
+                      let len38 = l31;
+                      let mut result38 = _rt::Vec::with_capacity(len38);
+                      for i in 0..len38 {
+                        let base = base38.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e38 = {
+                          let l32 = *base.add(0).cast::<*mut u8>();
+                          let l33 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len34 = l33;
+                          let bytes34 = _rt::Vec::from_raw_parts(l32.cast(), len34, len34);
+                          let l35 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l36 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len37 = l36;
+                          let bytes37 = _rt::Vec::from_raw_parts(l35.cast(), len37, len37);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes34),
+                            value: _rt::string_lift(bytes37),
+                          }
+                        };
+                        result38.push(e38);
+                      }
+                      _rt::cabi_dealloc(base38, len38 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes26),
+                        message: _rt::string_lift(bytes29),
+                        hints: result38,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result39
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns the number of objects seen so far and the number that reached each milestone.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let counts = tracker.counts();
+            /// for milestone in &counts.milestones {
+            ///     run::progress(&milestone.name, milestone.reached, counts.seen);
+            /// }
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn counts(&self,) -> TrackerCounts{
+              unsafe {
+
+                #[repr(align(8))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 40+2*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.counts"]
+                  fn wit_import1(_: i32, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, ptr0);
+                let l2 = *ptr0.add(0).cast::<i64>();
+                let l3 = *ptr0.add(8).cast::<i64>();
+                let l4 = *ptr0.add(16).cast::<*mut u8>();
+                let l5 = *ptr0.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base10 = l4;
+                let len10 = l5;
+                let mut result10 = _rt::Vec::with_capacity(len10);
+                for i in 0..len10 {
+                  let base = base10.add(i * (8+2*::core::mem::size_of::<*const u8>()));
+                  let e10 = {
+                    let l6 = *base.add(0).cast::<*mut u8>();
+                    let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len8 = l7;
+                    let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                    let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+
+                    MilestoneCount{
+                      name: _rt::string_lift(bytes8),
+                      reached: l9 as u64,
+                    }
+                  };
+                  result10.push(e10);
+                }
+                _rt::cabi_dealloc(base10, len10 * (8+2*::core::mem::size_of::<*const u8>()), 8);
+                let l11 = *ptr0.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                let l12 = *ptr0.add(24+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                let l13 = *ptr0.add(32+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                let result14 = TrackerCounts{
+                  seen: l2 as u64,
+                  present: l3 as u64,
+                  milestones: result10,
+                  events: l11 as u64,
+                  reconnects: l12 as u64,
+                  relists: l13 as u64,
+                };
+                result14
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Waits until at least `count` objects have reached the milestone. A `timeout` failure reports how many did. The milestone
+            /// `gone` counts deleted objects; `present` waits until at most `count` objects exist.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// // Ten pods, within a minute.
+            /// tracker.wait("ready", 10, 60_000)?;
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn wait(&self,milestone: &str,count: u64,timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let vec0 = milestone;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+                let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.wait"]
+                  fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, ) { unreachable!() }
+                wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, _rt::as_i64(&count), _rt::as_i64(&timeout_ms), ptr1);
+                let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                let result19 = match l3 {
+                  0 => {
+                    let e = ();
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len6 = l5;
+                      let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                      let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len9 = l8;
+                      let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                      let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base18 = l10;
+                      let len18 = l11;
+                      let mut result18 = _rt::Vec::with_capacity(len18);
+                      for i in 0..len18 {
+                        let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e18 = {
+                          let l12 = *base.add(0).cast::<*mut u8>();
+                          let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len14 = l13;
+                          let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                          let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len17 = l16;
+                          let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes14),
+                            value: _rt::string_lift(bytes17),
+                          }
+                        };
+                        result18.push(e18);
+                      }
+                      _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes6),
+                        message: _rt::string_lift(bytes9),
+                        hints: result18,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result19
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns up to 1,000 objects starting at `offset`, in the order first seen. An empty list marks the end.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let mut pods = Vec::new();
+            /// loop {
+            ///     let page = tracker.objects(pods.len() as u64);
+            ///     if page.is_empty() {
+            ///         break;
+            ///     }
+            ///     pods.extend(page);
+            /// }
+            /// for pod in pods {
+            ///     kperf_sdk::info!("{} is on the node {}", pod.name, pod.captures[0]);
+            /// }
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn objects(&self,offset: u64,) -> _rt::Vec::<Tracked>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.objects"]
+                  fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
+                let l2 = *ptr0.add(0).cast::<*mut u8>();
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base27 = l2;
+                let len27 = l3;
+                let mut result27 = _rt::Vec::with_capacity(len27);
+                for i in 0..len27 {
+                  let base = base27.add(i * (16+10*::core::mem::size_of::<*const u8>()));
+                  let e27 = {
+                    let l4 = *base.add(0).cast::<*mut u8>();
+                    let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len6 = l5;
+                    let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                    let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len9 = l8;
+                    let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                    let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len12 = l11;
+                    let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                    let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                    let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                    let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l16 = *base.add(16+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base20 = l15;
+                    let len20 = l16;
+                    let mut result20 = _rt::Vec::with_capacity(len20);
+                    for i in 0..len20 {
+                      let base = base20.add(i * 24);
+                      let e20 = {
+                        let l17 = *base.add(0).cast::<i64>();
+                        let l18 = *base.add(8).cast::<i64>();
+                        let l19 = i32::from(*base.add(16).cast::<u8>());
+
+                        Stamp{
+                          received_ns: l17 as u64,
+                          api_unix_us: l18 as u64,
+                          exact: _rt::bool_lift(l19 as u8),
+                        }
+                      };
+                      result20.push(e20);
+                    }
+                    _rt::cabi_dealloc(base20, len20 * 24, 8);
+                    let l21 = *base.add(16+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l22 = *base.add(16+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base26 = l21;
+                    let len26 = l22;
+                    let mut result26 = _rt::Vec::with_capacity(len26);
+                    for i in 0..len26 {
+                      let base = base26.add(i * (2*::core::mem::size_of::<*const u8>()));
+                      let e26 = {
+                        let l23 = *base.add(0).cast::<*mut u8>();
+                        let l24 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len25 = l24;
+                        let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
+
+                        _rt::string_lift(bytes25)
+                      };
+                      result26.push(e26);
+                    }
+                    _rt::cabi_dealloc(base26, len26 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    Tracked{
+                      namespace: _rt::string_lift(bytes6),
+                      name: _rt::string_lift(bytes9),
+                      uid: _rt::string_lift(bytes12),
+                      sent_ns: l13 as u64,
+                      answered_ns: l14 as u64,
+                      stamps: result20,
+                      captures: result26,
+                    }
+                  };
+                  result27.push(e27);
+                }
+                _rt::cabi_dealloc(base27, len27 * (16+10*::core::mem::size_of::<*const u8>()), 8);
+                let result28 = result27;
+                result28
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Like `objects`, with the time of each event. `objects` gives events that arrived together one time. Since 0.1.8.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let now_ns = run::now_ns();
+            /// let samples: LatencySamples = (tracker.records(0).iter())
+            ///     .map(|pod| LatencySample::between(&pod.stamps[0], &pod.stamps[1], now_ns))
+            ///     .collect();
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn records(&self,offset: u64,) -> _rt::Vec::<ObjectRecord>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.records"]
+                  fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
+                let l2 = *ptr0.add(0).cast::<*mut u8>();
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base29 = l2;
+                let len29 = l3;
+                let mut result29 = _rt::Vec::with_capacity(len29);
+                for i in 0..len29 {
+                  let base = base29.add(i * (24+10*::core::mem::size_of::<*const u8>()));
+                  let e29 = {
+                    let l4 = *base.add(0).cast::<*mut u8>();
+                    let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len6 = l5;
+                    let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                    let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len9 = l8;
+                    let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                    let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len12 = l11;
+                    let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                    let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                    let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                    let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                    let l16 = *base.add(24+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l17 = *base.add(24+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base22 = l16;
+                    let len22 = l17;
+                    let mut result22 = _rt::Vec::with_capacity(len22);
+                    for i in 0..len22 {
+                      let base = base22.add(i * 32);
+                      let e22 = {
+                        let l18 = *base.add(0).cast::<i64>();
+                        let l19 = *base.add(8).cast::<i64>();
+                        let l20 = *base.add(16).cast::<i64>();
+                        let l21 = i32::from(*base.add(24).cast::<u8>());
+
+                        Timestamp{
+                          received_ns: l18 as u64,
+                          burst_ns: l19 as u64,
+                          api_unix_us: l20 as u64,
+                          exact: _rt::bool_lift(l21 as u8),
+                        }
+                      };
+                      result22.push(e22);
+                    }
+                    _rt::cabi_dealloc(base22, len22 * 32, 8);
+                    let l23 = *base.add(24+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l24 = *base.add(24+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base28 = l23;
+                    let len28 = l24;
+                    let mut result28 = _rt::Vec::with_capacity(len28);
+                    for i in 0..len28 {
+                      let base = base28.add(i * (2*::core::mem::size_of::<*const u8>()));
+                      let e28 = {
+                        let l25 = *base.add(0).cast::<*mut u8>();
+                        let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len27 = l26;
+                        let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+
+                        _rt::string_lift(bytes27)
+                      };
+                      result28.push(e28);
+                    }
+                    _rt::cabi_dealloc(base28, len28 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    ObjectRecord{
+                      namespace: _rt::string_lift(bytes6),
+                      name: _rt::string_lift(bytes9),
+                      uid: _rt::string_lift(bytes12),
+                      earliest_start_ns: l13 as u64,
+                      sent_ns: l14 as u64,
+                      answered_ns: l15 as u64,
+                      stamps: result22,
+                      captures: result28,
+                    }
+                  };
+                  result29.push(e29);
+                }
+                _rt::cabi_dealloc(base29, len29 * (24+10*::core::mem::size_of::<*const u8>()), 8);
+                let result30 = result29;
+                result30
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns the run's writes to up to 1,000 objects starting at `offset`, in the order of `objects`. Use them to measure a
+            /// latency from each object's own update or deletion. Objects that the run did not create have no writes. Since 0.1.5.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// for (pod, writes) in tracker.objects(0).iter().zip(tracker.writes(0)) {
+            ///     if let Some(deletion) = writes.deleted {
+            ///         kperf_sdk::info!("the deletion of {} was sent at {} ns", pod.name, deletion.sent_ns);
+            ///     }
+            /// }
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn writes(&self,offset: u64,) -> _rt::Vec::<ObjectWrites>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.writes"]
+                  fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
+                let l2 = *ptr0.add(0).cast::<*mut u8>();
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base12 = l2;
+                let len12 = l3;
+                let mut result12 = _rt::Vec::with_capacity(len12);
+                for i in 0..len12 {
+                  let base = base12.add(i * 64);
+                  let e12 = {
+                    let l4 = i32::from(*base.add(0).cast::<u8>());
+                    let l8 = i32::from(*base.add(32).cast::<u8>());
+
+                    ObjectWrites{
+                      updated: match l4 {
+                        0 => None,
+                        1 => {
+                          let e = {
+                            let l5 = *base.add(8).cast::<i64>();
+                            let l6 = *base.add(16).cast::<i64>();
+                            let l7 = *base.add(24).cast::<i64>();
+
+                            WriteTiming{
+                              sent_ns: l5 as u64,
+                              answered_ns: l6 as u64,
+                              generation: l7 as u64,
+                            }
+                          };
+                          Some(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      },
+                      deleted: match l8 {
+                        0 => None,
+                        1 => {
+                          let e = {
+                            let l9 = *base.add(40).cast::<i64>();
+                            let l10 = *base.add(48).cast::<i64>();
+                            let l11 = *base.add(56).cast::<i64>();
+
+                            WriteTiming{
+                              sent_ns: l9 as u64,
+                              answered_ns: l10 as u64,
+                              generation: l11 as u64,
+                            }
+                          };
+                          Some(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      },
+                    }
+                  };
+                  result12.push(e12);
+                }
+                _rt::cabi_dealloc(base12, len12 * 64, 8);
+                let result13 = result12;
+                result13
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Lets thresholds with an abort evaluate the distribution `name` before it is reported. Its latencies run from each object's
+            /// `request` (`create`, `update` or `delete`) to the milestone. `planned` is the final number of objects. Failure code:
+            /// `invalid`. Since 0.1.6.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// tracker.monitor_latency("startup", None, "create", "running", 100)?;
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn monitor_latency(&self,name: &str,part: ::core::option::Option<&str>,request: &str,milestone: &str,planned: u64,) -> ::core::result::Result<(),Failure>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let vec0 = name;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+                let (result2_0,result2_1,result2_2,) = match part {
+                  Some(e) => {
+                    let vec1 = e;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+
+                    (1i32, ptr1.cast_mut(), len1)
+                  },
+                  None => {
+                    (0i32, ::core::ptr::null_mut(), 0usize)
+                  },
+                };let vec3 = request;
+                let ptr3 = vec3.as_ptr().cast::<u8>();
+                let len3 = vec3.len();
+                let vec4 = milestone;
+                let ptr4 = vec4.as_ptr().cast::<u8>();
+                let len4 = vec4.len();
+                let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.monitor-latency"]
+                  fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
+                wit_import6((self).handle() as i32, ptr0.cast_mut(), len0, result2_0, result2_1, result2_2, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, _rt::as_i64(&planned), ptr5);
+                let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+                let result23 = match l7 {
+                  0 => {
+                    let e = ();
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l8 = *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l9 = *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len10 = l9;
+                      let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                      let l11 = *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l12 = *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
                       let len13 = l12;
                       let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-                      let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len16 = l15;
-                      let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                      let l14 = *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l15 = *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base22 = l14;
+                      let len22 = l15;
+                      let mut result22 = _rt::Vec::with_capacity(len22);
+                      for i in 0..len22 {
+                        let base = base22.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e22 = {
+                          let l16 = *base.add(0).cast::<*mut u8>();
+                          let l17 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len18 = l17;
+                          let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                          let l19 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l20 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len21 = l20;
+                          let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
 
-                      super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes13),
-                        value: _rt::string_lift(bytes16),
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes18),
+                            value: _rt::string_lift(bytes21),
+                          }
+                        };
+                        result22.push(e22);
+                      }
+                      _rt::cabi_dealloc(base22, len22 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes10),
+                        message: _rt::string_lift(bytes13),
+                        hints: result22,
                       }
                     };
-                    result17.push(e17);
+                    Err(e)
                   }
-                  _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                  super::super::super::kperf::core::vocabulary::Failure{
-                    code: _rt::string_lift(bytes5),
-                    message: _rt::string_lift(bytes8),
-                    hints: result17,
-                  }
+                  _ => _rt::invalid_enum_discriminant(),
                 };
-                Err(e)
+                result23
               }
-              _ => _rt::invalid_enum_discriminant(),
-            };
-            result18
-          }
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Opens a file, standard output or directory destination. For a directory, `file` is the name of the file to write, without
-      /// path separators; otherwise it is empty. A third-party exporter must use a data file extension (`json`, `csv`, `txt`, …), and
-      /// the host inserts the run ID before the extension: `a.json` becomes `a-RUN.json`.
-      ///
-      /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `too-many-outputs`, `io`. Writes fail with `too-large`, `closed` or
-      /// `io`.
-      #[allow(async_fn_in_trait)]
-      pub fn open(name: &str,file: &str,) -> ::core::result::Result<Output,Failure>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = name;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let vec1 = file;
-          let ptr1 = vec1.as_ptr().cast::<u8>();
-          let len1 = vec1.len();
-          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
-          unsafe extern "C" {
-            #[link_name = "open"]
-            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
-          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-          let result21 = match l4 {
-            0 => {
-              let e = {
-                let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-
-                Output::from_handle(l5 as u32)
-              };
-              Ok(e)
             }
-            1 => {
-              let e = {
-                let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len8 = l7;
-                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-                let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len11 = l10;
-                let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base20 = l12;
-                let len20 = l13;
-                let mut result20 = _rt::Vec::with_capacity(len20);
-                for i in 0..len20 {
-                  let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e20 = {
-                    let l14 = *base.add(0).cast::<*mut u8>();
-                    let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len16 = l15;
-                    let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
-                    let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len19 = l18;
-                    let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Adds the latency between two milestones to the report as the distribution `name`, and returns its summary. Only objects
+            /// that reached both milestones count. `from` and `to` are milestones; `from` may also be `sent` or `answered`. `clock` is
+            /// `received` or `api`. A negative latency counts as 0, or as missing if `from` is `sent`.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let startup = tracker.report_latency("startup", &[], "sent", "ready", clock::RECEIVED)?;
+            /// let is_fast = startup.p99_ns < 5_000_000_000;
+            /// let verdict = Verdict::passed_if(is_fast, "99 % of the pods must be ready within 5 s");
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn report_latency(&self,name: &str,labels: &[Label],from: &str,to: &str,clock: &str,) -> ::core::result::Result<Latency,Failure>{
+              unsafe {
 
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes16),
-                      value: _rt::string_lift(bytes19),
+                #[repr(align(8))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 80]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 80]);
+                let vec0 = name;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+                let vec4 = labels;
+                let len4 = vec4.len();
+                let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
+                  let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  {
+                    let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
+                    let vec2 = key1;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                    *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                    let vec3 = value1;
+                    let ptr3 = vec3.as_ptr().cast::<u8>();
+                    let len3 = vec3.len();
+                    *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                    *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
+                  }
+                }
+                let vec5 = from;
+                let ptr5 = vec5.as_ptr().cast::<u8>();
+                let len5 = vec5.len();
+                let vec6 = to;
+                let ptr6 = vec6.as_ptr().cast::<u8>();
+                let len6 = vec6.len();
+                let vec7 = clock;
+                let ptr7 = vec7.as_ptr().cast::<u8>();
+                let len7 = vec7.len();
+                let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.report-latency"]
+                  fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                wit_import9((self).handle() as i32, ptr0.cast_mut(), len0, result4, len4, ptr5.cast_mut(), len5, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8);
+                let l10 = i32::from(*ptr8.add(0).cast::<u8>());
+                let result35 = match l10 {
+                  0 => {
+                    let e = {
+                      let l11 = *ptr8.add(8).cast::<i64>();
+                      let l12 = *ptr8.add(16).cast::<i64>();
+                      let l13 = *ptr8.add(24).cast::<i64>();
+                      let l14 = *ptr8.add(32).cast::<i64>();
+                      let l15 = *ptr8.add(40).cast::<i64>();
+                      let l16 = *ptr8.add(48).cast::<i64>();
+                      let l17 = *ptr8.add(56).cast::<i64>();
+                      let l18 = *ptr8.add(64).cast::<i64>();
+                      let l19 = *ptr8.add(72).cast::<f64>();
+
+                      Latency{
+                        count: l11 as u64,
+                        missing: l12 as u64,
+                        min_ns: l13 as u64,
+                        p50_ns: l14 as u64,
+                        p90_ns: l15 as u64,
+                        p95_ns: l16 as u64,
+                        p99_ns: l17 as u64,
+                        max_ns: l18 as u64,
+                        mean_ns: l19,
+                      }
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l20 = *ptr8.add(8).cast::<*mut u8>();
+                      let l21 = *ptr8.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len22 = l21;
+                      let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+                      let l23 = *ptr8.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l24 = *ptr8.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len25 = l24;
+                      let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
+                      let l26 = *ptr8.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l27 = *ptr8.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base34 = l26;
+                      let len34 = l27;
+                      let mut result34 = _rt::Vec::with_capacity(len34);
+                      for i in 0..len34 {
+                        let base = base34.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e34 = {
+                          let l28 = *base.add(0).cast::<*mut u8>();
+                          let l29 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len30 = l29;
+                          let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+                          let l31 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l32 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len33 = l32;
+                          let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes30),
+                            value: _rt::string_lift(bytes33),
+                          }
+                        };
+                        result34.push(e34);
+                      }
+                      _rt::cabi_dealloc(base34, len34 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes22),
+                        message: _rt::string_lift(bytes25),
+                        hints: result34,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result35
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns the samples that `report_latency` would report, so that the benchmark can complete or evaluate them. Objects that
+            /// predate the tracker have none. Failure code: `invalid`. Since 0.1.8.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let mut samples = tracker.samples("sent", "running", clock::RECEIVED)?;
+            /// samples.uncreated = 100_u64.saturating_sub(tracker.counts().seen);
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn samples(&self,from: &str,to: &str,clock: &str,) -> ::core::result::Result<LatencySamples,Failure>{
+              unsafe {
+
+                #[repr(align(8))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 48+4*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 48+4*::core::mem::size_of::<*const u8>()]);
+                let vec0 = from;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+                let vec1 = to;
+                let ptr1 = vec1.as_ptr().cast::<u8>();
+                let len1 = vec1.len();
+                let vec2 = clock;
+                let ptr2 = vec2.as_ptr().cast::<u8>();
+                let len2 = vec2.len();
+                let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.samples"]
+                  fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                wit_import4((self).handle() as i32, ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3);
+                let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+                let result41 = match l5 {
+                  0 => {
+                    let e = {
+                      let l6 = *ptr3.add(8).cast::<*mut u8>();
+                      let l7 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base17 = l6;
+                      let len17 = l7;
+                      let mut result17 = _rt::Vec::with_capacity(len17);
+                      for i in 0..len17 {
+                        let base = base17.add(i * 32);
+                        let e17 = {
+                          let l8 = i32::from(*base.add(0).cast::<u8>());
+                          let v16 = match l8 {
+                            0 => {
+                              let e16 = {
+                                let l9 = *base.add(8).cast::<i64>();
+
+                                l9 as u64
+                              };
+                              LatencySample::Exact(e16)
+                            }
+                            1 => {
+                              let e16 = {
+                                let l10 = *base.add(8).cast::<i64>();
+                                let l11 = *base.add(16).cast::<i64>();
+                                let l12 = *base.add(24).cast::<i64>();
+
+                                BoundedLatency{
+                                  value_ns: l10 as u64,
+                                  lower_ns: l11 as u64,
+                                  upper_ns: l12 as u64,
+                                }
+                              };
+                              LatencySample::Bounded(e16)
+                            }
+                            2 => {
+                              let e16 = {
+                                let l13 = i32::from(*base.add(8).cast::<u8>());
+
+                                match l13 {
+                                  0 => None,
+                                  1 => {
+                                    let e = {
+                                      let l14 = *base.add(16).cast::<i64>();
+
+                                      l14 as u64
+                                    };
+                                    Some(e)
+                                  }
+                                  _ => _rt::invalid_enum_discriminant(),
+                                }
+                              };
+                              LatencySample::Untimed(e16)
+                            }
+                            3 => {
+                              let e16 = {
+                                let l15 = *base.add(8).cast::<i64>();
+
+                                l15 as u64
+                              };
+                              LatencySample::Pending(e16)
+                            }
+                            n => {
+                              debug_assert_eq!(n, 4, "invalid enum discriminant");
+                              LatencySample::Unfinished
+                            }
+                          };
+
+                          v16
+                        };
+                        result17.push(e17);
+                      }
+                      _rt::cabi_dealloc(base17, len17 * 32, 8);
+                      let l18 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                      let l19 = *ptr3.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                      let l20 = i32::from(*ptr3.add(24+2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                      LatencySamples{
+                        objects: result17,
+                        uncreated: l18 as u64,
+                        failed: l19 as u64,
+                        creations: match l20 {
+                          0 => None,
+                          1 => {
+                            let e = {
+                              let l21 = *ptr3.add(32+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l22 = *ptr3.add(32+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len23 = l22;
+                              let bytes23 = _rt::Vec::from_raw_parts(l21.cast(), len23, len23);
+                              let l24 = *ptr3.add(32+4*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                              let l25 = i32::from(*ptr3.add(40+4*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                              Creations{
+                                plural: _rt::string_lift(bytes23),
+                                since_ns: l24 as u64,
+                                is_filtered: _rt::bool_lift(l25 as u8),
+                              }
+                            };
+                            Some(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        },
+                      }
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l26 = *ptr3.add(8).cast::<*mut u8>();
+                      let l27 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len28 = l27;
+                      let bytes28 = _rt::Vec::from_raw_parts(l26.cast(), len28, len28);
+                      let l29 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l30 = *ptr3.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len31 = l30;
+                      let bytes31 = _rt::Vec::from_raw_parts(l29.cast(), len31, len31);
+                      let l32 = *ptr3.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l33 = *ptr3.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base40 = l32;
+                      let len40 = l33;
+                      let mut result40 = _rt::Vec::with_capacity(len40);
+                      for i in 0..len40 {
+                        let base = base40.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e40 = {
+                          let l34 = *base.add(0).cast::<*mut u8>();
+                          let l35 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len36 = l35;
+                          let bytes36 = _rt::Vec::from_raw_parts(l34.cast(), len36, len36);
+                          let l37 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l38 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len39 = l38;
+                          let bytes39 = _rt::Vec::from_raw_parts(l37.cast(), len39, len39);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes36),
+                            value: _rt::string_lift(bytes39),
+                          }
+                        };
+                        result40.push(e40);
+                      }
+                      _rt::cabi_dealloc(base40, len40 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes28),
+                        message: _rt::string_lift(bytes31),
+                        hints: result40,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result41
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Adds every object and its timestamps to the report.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// tracker.wait("ready", 10, 60_000)?;
+            /// tracker.report_objects();
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn report_objects(&self,) -> (){
+              unsafe {
+
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.report-objects"]
+                  fn wit_import0(_: i32, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
+                wit_import0((self).handle() as i32);
+              }
+            }
+          }
+          impl Tracker {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Stops the watch. The recorded data remains readable.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// tracker.stop();
+            /// run::report_metric("watch_events", tracker.counts().events as f64, "objects", &[]);
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn stop(&self,) -> (){
+              unsafe {
+
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]tracker.stop"]
+                  fn wit_import0(_: i32, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
+                wit_import0((self).handle() as i32);
+              }
+            }
+          }
+
+        }
+
+        /// Runs load phases on the load engine, in the foreground or background. Each request is checked against the grants, like a
+        /// `cluster` call. A denied request ends the phase as `failed` and names the missing grant. Objects written by a load do not get
+        /// the run label, so POST, PUT and PATCH are limited to the run's own namespaces regardless of grants.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod load {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+          /// Summary of a phase. The report has the full results.
+          #[derive(Clone, PartialEq)]
+          pub struct Outcome {
+            /// Requests that were sent.
+            pub sent: u64,
+            /// Requests that succeeded.
+            pub succeeded: u64,
+            /// Requests that failed.
+            pub failed: u64,
+            /// How long the load ran.
+            pub length_ns: u64,
+            /// Requests per second over that time.
+            pub achieved_rate: f64,
+            /// Median response time, measured from each request's scheduled send time.
+            pub response_p50_ns: u64,
+            /// 99th percentile of the response time.
+            pub response_p99_ns: u64,
+            /// `completed`, `interrupted` or `failed`.
+            pub ended: _rt::String,
+            /// The reason for a failure; otherwise empty.
+            pub reason: _rt::String,
+          }
+          impl ::core::fmt::Debug for Outcome {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Outcome").field("sent", &self.sent).field("succeeded", &self.succeeded).field("failed", &self.failed).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("response-p50-ns", &self.response_p50_ns).field("response-p99-ns", &self.response_p99_ns).field("ended", &self.ended).field("reason", &self.reason).finish()
+            }
+          }
+          /// A load that runs in the background.
+
+          #[derive(Debug)]
+          #[repr(transparent)]
+          pub struct Phase{
+            handle: _rt::Resource<Phase>,
+          }
+
+          impl Phase{
+            #[doc(hidden)]
+            pub unsafe fn from_handle(handle: u32) -> Self {
+              Self {
+                handle: unsafe { _rt::Resource::from_handle(handle) },
+              }
+            }
+
+            #[doc(hidden)]
+            pub fn take_handle(&self) -> u32 {
+              _rt::Resource::take_handle(&self.handle)
+            }
+
+            #[doc(hidden)]
+            pub fn handle(&self) -> u32 {
+              _rt::Resource::handle(&self.handle)
+            }
+          }
+          
+
+          unsafe impl _rt::WasmResource for Phase{
+            #[inline]
+            unsafe fn drop(_handle: u32) {
+              
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+              unsafe extern "C" {
+                #[link_name = "[resource-drop]phase"]
+                fn drop(_: i32, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
+              
+              unsafe { drop(_handle as i32); }
+            }
+          }
+          
+          #[allow(unused_unsafe, clippy::all)]
+          /// Validates a load as `phase.start` would, without sending a request. Call it before the benchmark changes the cluster,
+          /// and in a dry run, so that an invalid profile is rejected early. Failure codes: `invalid`, `denied`.
+          ///
+          /// ```no_run
+          /// # use kperf_sdk::benchmark::prelude::*;
+          /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+          /// let profile = json!({ "version": 1, "specs": [{
+          ///     "rate": 100, "duration": 5,
+          ///     "requests": [{ "shares": 1, "staleList": { "version": "v1", "resource": "pods" } }],
+          /// }] });
+          /// load::validate("lists", &profile.to_string(), 1)
+          ///     .map_err(|failure| Failure::invalid_config("lists", failure.message))?;
+          /// # Ok(()) }
+          /// ```
+          #[allow(async_fn_in_trait)]
+          pub fn validate(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<(),Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = name;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let vec1 = profile;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+              unsafe extern "C" {
+                #[link_name = "validate"]
+                fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+              wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
+              let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+              let result20 = match l4 {
+                0 => {
+                  let e = ();
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len7 = l6;
+                    let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                    let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len10 = l9;
+                    let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                    let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base19 = l11;
+                    let len19 = l12;
+                    let mut result19 = _rt::Vec::with_capacity(len19);
+                    for i in 0..len19 {
+                      let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e19 = {
+                        let l13 = *base.add(0).cast::<*mut u8>();
+                        let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len15 = l14;
+                        let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                        let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len18 = l17;
+                        let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes15),
+                          value: _rt::string_lift(bytes18),
+                        }
+                      };
+                      result19.push(e19);
+                    }
+                    _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes7),
+                      message: _rt::string_lift(bytes10),
+                      hints: result19,
                     }
                   };
-                  result20.push(e20);
+                  Err(e)
                 }
-                _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes8),
-                  message: _rt::string_lift(bytes11),
-                  hints: result20,
-                }
+                _ => _rt::invalid_enum_discriminant(),
               };
-              Err(e)
+              result20
             }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result21
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Sends a request to a URL destination. The host handles timeouts, TLS and retries. Any HTTP status is returned as a receipt.
-      /// Failure codes: `no-such-sink`, `wrong-kind`, `denied`, `too-large`, `unreachable`.
-      #[allow(async_fn_in_trait)]
-      pub fn send(name: &str,request: &Delivery,) -> ::core::result::Result<Receipt,Failure>{
-        unsafe {
+          }
+          impl Phase {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Starts a load, and returns once it is connected and sending. `profile` is a load profile as JSON. Multiple specs run
+            /// sequentially and use the first spec's connections. Its plugins are built-in names or files in the `--files` directory.
+            ///
+            /// Each of the `runners` executes the whole profile; 0 is treated as 1. The user chooses where they run: in this process, as
+            /// a single load with rate, total, connections and clients multiplied by `runners`, or as a runner group in the cluster.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let profile = json!({ "version": 1, "specs": [{
+            ///     "rate": 100, "duration": 5, "conns": 2, "client": 8,
+            ///     "requests": [{
+            ///         "shares": 1,
+            ///         "staleList": { "version": "v1", "resource": "pods", "namespace": namespace },
+            ///     }],
+            /// }] });
+            /// let phase = load::Phase::start("lists", &profile.to_string(), 1)?;
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn start(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<Phase,Failure>{
+              unsafe {
 
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = name;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let Delivery{ method:method1, path:path1, headers:headers1, body:body1, retry:retry1, } = request;
-          let vec2 = method1;
-          let ptr2 = vec2.as_ptr().cast::<u8>();
-          let len2 = vec2.len();
-          let vec3 = path1;
-          let ptr3 = vec3.as_ptr().cast::<u8>();
-          let len3 = vec3.len();
-          let vec7 = headers1;
-          let len7 = vec7.len();
-          let layout7 = _rt::alloc::Layout::from_size_align(vec7.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result7, _cleanup7) = wit_bindgen::rt::Cleanup::new(layout7);for (i, e) in vec7.into_iter().enumerate() {
-            let base = result7.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let super::super::super::kperf::core::vocabulary::Label{ key:key4, value:value4, } = e;
-              let vec5 = key4;
-              let ptr5 = vec5.as_ptr().cast::<u8>();
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let vec0 = name;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+                let vec1 = profile;
+                let ptr1 = vec1.as_ptr().cast::<u8>();
+                let len1 = vec1.len();
+                let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[static]phase.start"]
+                  fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+                wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
+                let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+                let result21 = match l4 {
+                  0 => {
+                    let e = {
+                      let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                      Phase::from_handle(l5 as u32)
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len8 = l7;
+                      let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                      let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len11 = l10;
+                      let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                      let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base20 = l12;
+                      let len20 = l13;
+                      let mut result20 = _rt::Vec::with_capacity(len20);
+                      for i in 0..len20 {
+                        let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e20 = {
+                          let l14 = *base.add(0).cast::<*mut u8>();
+                          let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len16 = l15;
+                          let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                          let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len19 = l18;
+                          let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes16),
+                            value: _rt::string_lift(bytes19),
+                          }
+                        };
+                        result20.push(e20);
+                      }
+                      _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes8),
+                        message: _rt::string_lift(bytes11),
+                        hints: result20,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result21
+              }
+            }
+          }
+          impl Phase {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Waits up to the timeout for the load to end, and returns whether it has. Use it instead of a sleep in loops that should
+            /// last as long as the load. Failure code: `interrupted`.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// while !phase.ended_within(1_000)? {
+            ///     run::progress("pods during the load", tracker.counts().present, 0);
+            /// }
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn ended_within(&self,timeout_ms: u64,) -> ::core::result::Result<bool,Failure>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]phase.ended-within"]
+                  fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, _rt::as_i64(&timeout_ms), ptr0);
+                let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                let result19 = match l2 {
+                  0 => {
+                    let e = {
+                      let l3 = i32::from(*ptr0.add(::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                      _rt::bool_lift(l3 as u8)
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l4 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l5 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len6 = l5;
+                      let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                      let l7 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l8 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len9 = l8;
+                      let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                      let l10 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l11 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base18 = l10;
+                      let len18 = l11;
+                      let mut result18 = _rt::Vec::with_capacity(len18);
+                      for i in 0..len18 {
+                        let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e18 = {
+                          let l12 = *base.add(0).cast::<*mut u8>();
+                          let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len14 = l13;
+                          let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                          let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len17 = l16;
+                          let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes14),
+                            value: _rt::string_lift(bytes17),
+                          }
+                        };
+                        result18.push(e18);
+                      }
+                      _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes6),
+                        message: _rt::string_lift(bytes9),
+                        hints: result18,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result19
+              }
+            }
+          }
+          impl Phase {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Waits for the load to end. With multiple specs, the outcome covers all of them.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// let outcome = phase.wait()?;
+            /// if outcome.ended == "failed" {
+            ///     return Err(Failure::new("load", outcome.reason));
+            /// }
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn wait(&self,) -> ::core::result::Result<Outcome,Failure>{
+              unsafe {
+
+                #[repr(align(8))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]phase.wait"]
+                  fn wit_import1(_: i32, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, ptr0);
+                let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                let result31 = match l2 {
+                  0 => {
+                    let e = {
+                      let l3 = *ptr0.add(8).cast::<i64>();
+                      let l4 = *ptr0.add(16).cast::<i64>();
+                      let l5 = *ptr0.add(24).cast::<i64>();
+                      let l6 = *ptr0.add(32).cast::<i64>();
+                      let l7 = *ptr0.add(40).cast::<f64>();
+                      let l8 = *ptr0.add(48).cast::<i64>();
+                      let l9 = *ptr0.add(56).cast::<i64>();
+                      let l10 = *ptr0.add(64).cast::<*mut u8>();
+                      let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len12 = l11;
+                      let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                      let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len15 = l14;
+                      let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+
+                      Outcome{
+                        sent: l3 as u64,
+                        succeeded: l4 as u64,
+                        failed: l5 as u64,
+                        length_ns: l6 as u64,
+                        achieved_rate: l7,
+                        response_p50_ns: l8 as u64,
+                        response_p99_ns: l9 as u64,
+                        ended: _rt::string_lift(bytes12),
+                        reason: _rt::string_lift(bytes15),
+                      }
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l16 = *ptr0.add(8).cast::<*mut u8>();
+                      let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len18 = l17;
+                      let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                      let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len21 = l20;
+                      let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+                      let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base30 = l22;
+                      let len30 = l23;
+                      let mut result30 = _rt::Vec::with_capacity(len30);
+                      for i in 0..len30 {
+                        let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e30 = {
+                          let l24 = *base.add(0).cast::<*mut u8>();
+                          let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len26 = l25;
+                          let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                          let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len29 = l28;
+                          let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes26),
+                            value: _rt::string_lift(bytes29),
+                          }
+                        };
+                        result30.push(e30);
+                      }
+                      _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes18),
+                        message: _rt::string_lift(bytes21),
+                        hints: result30,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result31
+              }
+            }
+          }
+          impl Phase {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Stops the load early and waits for its outcome.
+            ///
+            /// ```no_run
+            /// # use kperf_sdk::benchmark::prelude::*;
+            /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+            /// // The load lasts as long as the pods take to start.
+            /// tracker.wait("ready", 10, 60_000)?;
+            /// let outcome = phase.stop()?;
+            /// # Ok(()) }
+            /// ```
+            #[allow(async_fn_in_trait)]
+            pub fn stop(&self,) -> ::core::result::Result<Outcome,Failure>{
+              unsafe {
+
+                #[repr(align(8))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+                unsafe extern "C" {
+                  #[link_name = "[method]phase.stop"]
+                  fn wit_import1(_: i32, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, ptr0);
+                let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                let result31 = match l2 {
+                  0 => {
+                    let e = {
+                      let l3 = *ptr0.add(8).cast::<i64>();
+                      let l4 = *ptr0.add(16).cast::<i64>();
+                      let l5 = *ptr0.add(24).cast::<i64>();
+                      let l6 = *ptr0.add(32).cast::<i64>();
+                      let l7 = *ptr0.add(40).cast::<f64>();
+                      let l8 = *ptr0.add(48).cast::<i64>();
+                      let l9 = *ptr0.add(56).cast::<i64>();
+                      let l10 = *ptr0.add(64).cast::<*mut u8>();
+                      let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len12 = l11;
+                      let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                      let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len15 = l14;
+                      let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+
+                      Outcome{
+                        sent: l3 as u64,
+                        succeeded: l4 as u64,
+                        failed: l5 as u64,
+                        length_ns: l6 as u64,
+                        achieved_rate: l7,
+                        response_p50_ns: l8 as u64,
+                        response_p99_ns: l9 as u64,
+                        ended: _rt::string_lift(bytes12),
+                        reason: _rt::string_lift(bytes15),
+                      }
+                    };
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l16 = *ptr0.add(8).cast::<*mut u8>();
+                      let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len18 = l17;
+                      let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                      let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len21 = l20;
+                      let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+                      let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base30 = l22;
+                      let len30 = l23;
+                      let mut result30 = _rt::Vec::with_capacity(len30);
+                      for i in 0..len30 {
+                        let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e30 = {
+                          let l24 = *base.add(0).cast::<*mut u8>();
+                          let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len26 = l25;
+                          let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                          let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len29 = l28;
+                          let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes26),
+                            value: _rt::string_lift(bytes29),
+                          }
+                        };
+                        result30.push(e30);
+                      }
+                      _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes18),
+                        message: _rt::string_lift(bytes21),
+                        hints: result30,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result31
+              }
+            }
+          }
+
+        }
+
+        /// Virtual nodes, which accept pods and report them as running without running any containers. kwok simulates the nodes from its
+        /// own pods in the cluster; the user chooses where those pods run. This interface requires only the grant `create:nodes`: kwok's
+        /// objects are outside the run's namespaces, and only the host manages them.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod nodes {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+          /// A pool of identical nodes. Nodes are named `<name>-<number>`, starting at 0, and have the labels `type=kperf-virtualnodes`
+          /// and `alpha.kperf.io/nodepool=<name>`. Pods must tolerate the taint `kperf.io/nodepool` (`NoSchedule`).
+          #[derive(Clone, PartialEq)]
+          pub struct Pool {
+            /// Name of the pool, and prefix of its node names.
+            pub name: _rt::String,
+            /// Number of nodes.
+            pub nodes: u32,
+            /// CPU cores per node.
+            pub cpu: u32,
+            /// Memory per node.
+            pub memory_gib: u32,
+            /// Maximum number of pods per node.
+            pub max_pods: u32,
+            /// Additional node labels.
+            pub labels: _rt::Vec::<Label>,
+          }
+          impl ::core::fmt::Debug for Pool {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Pool").field("name", &self.name).field("nodes", &self.nodes).field("cpu", &self.cpu).field("memory-gib", &self.memory_gib).field("max-pods", &self.max_pods).field("labels", &self.labels).finish()
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Adds a pool and waits until its nodes are ready. The host deletes the pool at the end of the run, after the run's objects.
+          /// Failure codes: those of `cluster`; `already-exists` means that a pool with this name exists.
+          ///
+          /// ```no_run
+          /// # use kperf_sdk::benchmark::prelude::*;
+          /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+          /// nodes::add_pool(&nodes::Pool {
+          ///     name: context.name("small"),
+          ///     nodes: 10,
+          ///     cpu: 8,
+          ///     memory_gib: 32,
+          ///     max_pods: 110,
+          ///     labels: vec![("size", "small").into()],
+          /// })?;
+          /// # Ok(()) }
+          /// ```
+          #[allow(async_fn_in_trait)]
+          pub fn add_pool(pool: &Pool,) -> ::core::result::Result<(),Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let Pool{ name:name0, nodes:nodes0, cpu:cpu0, memory_gib:memory_gib0, max_pods:max_pods0, labels:labels0, } = pool;
+              let vec1 = name0;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              let vec5 = labels0;
               let len5 = vec5.len();
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
-              *base.add(0).cast::<*mut u8>() = ptr5.cast_mut();
-              let vec6 = value4;
-              let ptr6 = vec6.as_ptr().cast::<u8>();
-              let len6 = vec6.len();
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
-            }
-          }
-          let vec8 = body1;
-          let ptr8 = vec8.as_ptr().cast::<u8>();
-          let len8 = vec8.len();
-          let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
-          unsafe extern "C" {
-            #[link_name = "send"]
-            fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
-          wit_import10(ptr0.cast_mut(), len0, ptr2.cast_mut(), len2, ptr3.cast_mut(), len3, result7, len7, ptr8.cast_mut(), len8, match retry1 { true => 1, false => 0 }, ptr9);
-          let l11 = i32::from(*ptr9.add(0).cast::<u8>());
-          let result40 = match l11 {
-            0 => {
-              let e = {
-                let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-                let l13 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l14 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base21 = l13;
-                let len21 = l14;
-                let mut result21 = _rt::Vec::with_capacity(len21);
-                for i in 0..len21 {
-                  let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e21 = {
-                    let l15 = *base.add(0).cast::<*mut u8>();
-                    let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len17 = l16;
-                    let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-                    let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len20 = l19;
-                    let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes17),
-                      value: _rt::string_lift(bytes20),
-                    }
-                  };
-                  result21.push(e21);
+              let layout5 = _rt::alloc::Layout::from_size_align(vec5.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+              let (result5, _cleanup5) = wit_bindgen::rt::Cleanup::new(layout5);for (i, e) in vec5.into_iter().enumerate() {
+                let base = result5.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let super::super::super::kperf::core::vocabulary::Label{ key:key2, value:value2, } = e;
+                  let vec3 = key2;
+                  let ptr3 = vec3.as_ptr().cast::<u8>();
+                  let len3 = vec3.len();
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                  *base.add(0).cast::<*mut u8>() = ptr3.cast_mut();
+                  let vec4 = value2;
+                  let ptr4 = vec4.as_ptr().cast::<u8>();
+                  let len4 = vec4.len();
+                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
                 }
-                _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                let l22 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l23 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len24 = l23;
-
-                Receipt{
-                  status: l12 as u32,
-                  headers: result21,
-                  body: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l22.cast(), len24, len24)),
-                }
-              };
-              Ok(e)
-            }
-            1 => {
-              let e = {
-                let l25 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l26 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len27 = l26;
-                let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
-                let l28 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l29 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len30 = l29;
-                let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-                let l31 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l32 = *ptr9.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base39 = l31;
-                let len39 = l32;
-                let mut result39 = _rt::Vec::with_capacity(len39);
-                for i in 0..len39 {
-                  let base = base39.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e39 = {
-                    let l33 = *base.add(0).cast::<*mut u8>();
-                    let l34 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len35 = l34;
-                    let bytes35 = _rt::Vec::from_raw_parts(l33.cast(), len35, len35);
-                    let l36 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l37 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len38 = l37;
-                    let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes35),
-                      value: _rt::string_lift(bytes38),
-                    }
-                  };
-                  result39.push(e39);
-                }
-                _rt::cabi_dealloc(base39, len39 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes27),
-                  message: _rt::string_lift(bytes30),
-                  hints: result39,
-                }
-              };
-              Err(e)
-            }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result40
-        }
-      }
-
-    }
-
-    /// Paginated access to the raw per-request samples of a run. Reports omit samples because there may be millions.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod samples {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      /// Samples of one phase, as columns of equal length, in order of completion.
-      #[derive(Clone, PartialEq)]
-      pub struct Page {
-        /// Index into the phase's `series`.
-        pub series: _rt::Vec::<u32>,
-        /// Scheduled send time, in microseconds since the Unix epoch.
-        pub intended_unix_us: _rt::Vec::<u64>,
-        /// Response time: from the scheduled send time to completion, in nanoseconds.
-        pub response_ns: _rt::Vec::<u64>,
-        /// Service time: from the actual send time to completion, in nanoseconds.
-        pub service_ns: _rt::Vec::<u64>,
-        /// 0 = success, otherwise 1 + an index into `failures`.
-        pub failure: _rt::Vec::<u32>,
-      }
-      impl ::core::fmt::Debug for Page {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Page").field("series", &self.series).field("intended-unix-us", &self.intended_unix_us).field("response-ns", &self.response_ns).field("service-ns", &self.service_ns).field("failure", &self.failure).finish()
-        }
-      }
-      /// A distinct request failure.
-      #[derive(Clone, PartialEq)]
-      pub struct FailedExchange {
-        /// `http`, `http2-protocol`, `connection` (includes timeouts) or `unknown`.
-        pub class: _rt::String,
-        /// HTTP status code; 0 if there is none.
-        pub status: u32,
-        /// Empty for `http`.
-        pub message: _rt::String,
-      }
-      impl ::core::fmt::Debug for FailedExchange {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("FailedExchange").field("class", &self.class).field("status", &self.status).field("message", &self.message).finish()
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Returns up to 65,536 samples of a phase, starting at index `first`. A page past the last sample is empty. `report` is an
-      /// index into the reports passed to `finish`, and `phase` is an index into that report's `phases`. Returns none if the user did
-      /// not request raw data.
-      #[allow(async_fn_in_trait)]
-      pub fn read(report: u32,phase: u32,first: u64,) -> ::core::option::Option<Page>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 11*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 11*::core::mem::size_of::<*const u8>()]);
-          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
-          unsafe extern "C" {
-            #[link_name = "read"]
-            fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, ) { unreachable!() }
-          wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), _rt::as_i64(&first), ptr0);
-          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-          let result18 = match l2 {
-            0 => None,
-            1 => {
-              let e = {
-                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len5 = l4;
-                let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len8 = l7;
-                let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len11 = l10;
-                let l12 = *ptr0.add(7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l13 = *ptr0.add(8*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len14 = l13;
-                let l15 = *ptr0.add(9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l16 = *ptr0.add(10*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len17 = l16;
-
-                Page{
-                  series: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l3.cast(), len5, len5)),
-                  intended_unix_us: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8)),
-                  response_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l9.cast(), len11, len11)),
-                  service_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l12.cast(), len14, len14)),
-                  failure: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l15.cast(), len17, len17)),
-                }
-              };
-              Some(e)
-            }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result18
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Returns the distinct failures that the pages of a phase refer to.
-      #[allow(async_fn_in_trait)]
-      pub fn failures(report: u32,phase: u32,) -> _rt::Vec::<FailedExchange>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
-          unsafe extern "C" {
-            #[link_name = "failures"]
-            fn wit_import1(_: i32, _: i32, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import1(_: i32, _: i32, _: *mut u8, ) { unreachable!() }
-          wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), ptr0);
-          let l2 = *ptr0.add(0).cast::<*mut u8>();
-          let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base11 = l2;
-          let len11 = l3;
-          let mut result11 = _rt::Vec::with_capacity(len11);
-          for i in 0..len11 {
-            let base = base11.add(i * (5*::core::mem::size_of::<*const u8>()));
-            let e11 = {
-              let l4 = *base.add(0).cast::<*mut u8>();
-              let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              let len6 = l5;
-              let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-              let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i32>();
-              let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l9 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              let len10 = l9;
-              let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-
-              FailedExchange{
-                class: _rt::string_lift(bytes6),
-                status: l7 as u32,
-                message: _rt::string_lift(bytes10),
               }
-            };
-            result11.push(e11);
-          }
-          _rt::cabi_dealloc(base11, len11 * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          let result12 = result11;
-          result12
-        }
-      }
+              let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.8")]
+              unsafe extern "C" {
+                #[link_name = "add-pool"]
+                fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+              }
 
-    }
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+              wit_import7(ptr1.cast_mut(), len1, _rt::as_i32(nodes0), _rt::as_i32(cpu0), _rt::as_i32(memory_gib0), _rt::as_i32(max_pods0), result5, len5, ptr6);
+              let l8 = i32::from(*ptr6.add(0).cast::<u8>());
+              let result24 = match l8 {
+                0 => {
+                  let e = ();
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l9 = *ptr6.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l10 = *ptr6.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len11 = l10;
+                    let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                    let l12 = *ptr6.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l13 = *ptr6.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len14 = l13;
+                    let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                    let l15 = *ptr6.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l16 = *ptr6.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base23 = l15;
+                    let len23 = l16;
+                    let mut result23 = _rt::Vec::with_capacity(len23);
+                    for i in 0..len23 {
+                      let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e23 = {
+                        let l17 = *base.add(0).cast::<*mut u8>();
+                        let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len19 = l18;
+                        let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                        let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len22 = l21;
+                        let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
 
-  }
-  pub mod workload {
-    /// Paginated access to user-provided files of any size, such as a log to replay or a list of names.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod data {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      #[allow(unused_unsafe, clippy::all)]
-      /// Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
-      /// decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
-      ///
-      /// `file` is relative to the `--files` directory. Built-in plugins can also read relative to the directory of their profile or
-      /// configuration. Failure codes: `denied` (no such directory, a path outside it, or a credentials file), `not-found`, `invalid`
-      /// (not a file, or corrupt).
-      #[allow(async_fn_in_trait)]
-      pub fn read(file: &str,offset: u64,) -> ::core::result::Result<_rt::Vec::<u8>,Failure>{
-        unsafe {
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes19),
+                          value: _rt::string_lift(bytes22),
+                        }
+                      };
+                      result23.push(e23);
+                    }
+                    _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
 
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = file;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:workload/data@0.1.1")]
-          unsafe extern "C" {
-            #[link_name = "read"]
-            fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, );
-          }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
-          wit_import2(ptr0.cast_mut(), len0, _rt::as_i64(&offset), ptr1);
-          let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-          let result22 = match l3 {
-            0 => {
-              let e = {
-                let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len6 = l5;
-
-                <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l4.cast(), len6, len6))
-              };
-              Ok(e)
-            }
-            1 => {
-              let e = {
-                let l7 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l8 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len9 = l8;
-                let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                let l10 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l11 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len12 = l11;
-                let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                let l13 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l14 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base21 = l13;
-                let len21 = l14;
-                let mut result21 = _rt::Vec::with_capacity(len21);
-                for i in 0..len21 {
-                  let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e21 = {
-                    let l15 = *base.add(0).cast::<*mut u8>();
-                    let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len17 = l16;
-                    let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-                    let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let len20 = l19;
-                    let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
-
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes17),
-                      value: _rt::string_lift(bytes20),
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes11),
+                      message: _rt::string_lift(bytes14),
+                      hints: result23,
                     }
                   };
-                  result21.push(e21);
+                  Err(e)
                 }
-                _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes9),
-                  message: _rt::string_lift(bytes12),
-                  hints: result21,
-                }
+                _ => _rt::invalid_enum_discriminant(),
               };
-              Err(e)
+              result24
             }
-            _ => _rt::invalid_enum_discriminant(),
-          };
-          result22
-        }
-      }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Deletes a pool that the run added.
+          ///
+          /// ```no_run
+          /// # use kperf_sdk::benchmark::prelude::*;
+          /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+          /// nodes::delete_pool(&context.name("small"))?;
+          /// # Ok(()) }
+          /// ```
+          #[allow(async_fn_in_trait)]
+          pub fn delete_pool(name: &str,) -> ::core::result::Result<(),Failure>{
+            unsafe {
 
-    }
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = name;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.8")]
+              unsafe extern "C" {
+                #[link_name = "delete-pool"]
+                fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
+              }
 
-    /// Counters that a generator defines itself. The report has their sums over all shards as the metric `generator_counter`.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod counters {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[allow(unused_unsafe, clippy::all)]
-      /// Adds `value` to a counter. A name has 1 to 64 ASCII letters, digits, `_`, `-` or `.`, and a generator has at most 100
-      /// counters; the call traps otherwise. `next` runs ahead of the load, so it may count requests that are never sent.
-      #[allow(async_fn_in_trait)]
-      pub fn add(name: &str,value: u64,) -> (){
-        unsafe {
-          let vec0 = name;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+              wit_import2(ptr0.cast_mut(), len0, ptr1);
+              let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+              let result19 = match l3 {
+                0 => {
+                  let e = ();
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len6 = l5;
+                    let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                    let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len9 = l8;
+                    let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                    let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base18 = l10;
+                    let len18 = l11;
+                    let mut result18 = _rt::Vec::with_capacity(len18);
+                    for i in 0..len18 {
+                      let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e18 = {
+                        let l12 = *base.add(0).cast::<*mut u8>();
+                        let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len14 = l13;
+                        let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                        let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len17 = l16;
+                        let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
 
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:workload/counters@0.1.1")]
-          unsafe extern "C" {
-            #[link_name = "add"]
-            fn wit_import1(_: *mut u8, _: usize, _: i64, );
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes14),
+                          value: _rt::string_lift(bytes17),
+                        }
+                      };
+                      result18.push(e18);
+                    }
+                    _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes6),
+                      message: _rt::string_lift(bytes9),
+                      hints: result18,
+                    }
+                  };
+                  Err(e)
+                }
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result19
+            }
           }
 
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, _: i64, ) { unreachable!() }
-          wit_import1(ptr0.cast_mut(), len0, _rt::as_i64(&value));
         }
-      }
 
-    }
-
-    /// Maps kinds to the resources that the API server serves.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod discovery {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      #[derive(Clone, PartialEq)]
-      pub struct ApiResource {
-        /// The name of the resource in paths, such as `deployments`.
-        pub plural: _rt::String,
-        pub namespaced: bool,
-      }
-      impl ::core::fmt::Debug for ApiResource {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("ApiResource").field("plural", &self.plural).field("namespaced", &self.namespaced).finish()
-        }
-      }
-      #[allow(unused_unsafe, clippy::all)]
-      /// Resolves a kind, such as `Deployment` of `apps/v1`. Call it only in `open`, because it may wait for the server. If there is
-      /// no server yet, as when a profile is validated, the result is a guess: the conventional plural, and namespaced. Failure
-      /// code: `not-found`.
-      #[allow(async_fn_in_trait)]
-      pub fn resolve(api_version: &str,kind: &str,) -> ::core::result::Result<ApiResource,Failure>{
-        unsafe {
-
-          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-          let vec0 = api_version;
-          let ptr0 = vec0.as_ptr().cast::<u8>();
-          let len0 = vec0.len();
-          let vec1 = kind;
-          let ptr1 = vec1.as_ptr().cast::<u8>();
-          let len1 = vec1.len();
-          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-          #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:workload/discovery@0.1.1")]
-          unsafe extern "C" {
-            #[link_name = "resolve"]
-            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+        /// Queries the Prometheus server given with `--prometheus`. Requires no grant.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod prometheus {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+          /// The value of one series.
+          #[derive(Clone, PartialEq)]
+          pub struct Sample {
+            /// Labels of the series.
+            pub labels: _rt::Vec::<Label>,
+            /// Never NaN: such samples are omitted.
+            pub value: f64,
           }
-
-          #[cfg(not(target_arch = "wasm32"))]
-          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
-          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-          let result24 = match l4 {
-            0 => {
-              let e = {
-                let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len7 = l6;
-                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
-                let l8 = i32::from(*ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<u8>());
-
-                ApiResource{
-                  plural: _rt::string_lift(bytes7),
-                  namespaced: _rt::bool_lift(l8 as u8),
-                }
-              };
-              Ok(e)
+          impl ::core::fmt::Debug for Sample {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Sample").field("labels", &self.labels).field("value", &self.value).finish()
             }
-            1 => {
-              let e = {
-                let l9 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l10 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len11 = l10;
-                let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                let l12 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l13 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let len14 = l13;
-                let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                let l15 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l16 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                let base23 = l15;
-                let len23 = l16;
-                let mut result23 = _rt::Vec::with_capacity(len23);
-                for i in 0..len23 {
-                  let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
-                  let e23 = {
-                    let l17 = *base.add(0).cast::<*mut u8>();
-                    let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Runs an instant query. Failure codes: `not-found` (no Prometheus is configured), `invalid` (Prometheus rejected the
+          /// expression), `unreachable`, `too-large` (more than 100,000 samples), `interrupted`.
+          ///
+          /// ```no_run
+          /// # use kperf_sdk::benchmark::prelude::*;
+          /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+          /// for sample in prometheus::query("sum by (job) (process_resident_memory_bytes)")? {
+          ///     run::report_metric("memory", sample.value, "bytes", &sample.labels);
+          /// }
+          /// # Ok(()) }
+          /// ```
+          #[allow(async_fn_in_trait)]
+          pub fn query(expression: &str,) -> ::core::result::Result<_rt::Vec::<Sample>,Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = expression;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.8")]
+              unsafe extern "C" {
+                #[link_name = "query"]
+                fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+              wit_import2(ptr0.cast_mut(), len0, ptr1);
+              let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+              let result32 = match l3 {
+                0 => {
+                  let e = {
+                    let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base16 = l4;
+                    let len16 = l5;
+                    let mut result16 = _rt::Vec::with_capacity(len16);
+                    for i in 0..len16 {
+                      let base = base16.add(i * (8+2*::core::mem::size_of::<*const u8>()));
+                      let e16 = {
+                        let l6 = *base.add(0).cast::<*mut u8>();
+                        let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let base14 = l6;
+                        let len14 = l7;
+                        let mut result14 = _rt::Vec::with_capacity(len14);
+                        for i in 0..len14 {
+                          let base = base14.add(i * (4*::core::mem::size_of::<*const u8>()));
+                          let e14 = {
+                            let l8 = *base.add(0).cast::<*mut u8>();
+                            let l9 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len10 = l9;
+                            let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                            let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len13 = l12;
+                            let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+
+                            super::super::super::kperf::core::vocabulary::Label{
+                              key: _rt::string_lift(bytes10),
+                              value: _rt::string_lift(bytes13),
+                            }
+                          };
+                          result14.push(e14);
+                        }
+                        _rt::cabi_dealloc(base14, len14 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                        let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<f64>();
+
+                        Sample{
+                          labels: result14,
+                          value: l15,
+                        }
+                      };
+                      result16.push(e16);
+                    }
+                    _rt::cabi_dealloc(base16, len16 * (8+2*::core::mem::size_of::<*const u8>()), 8);
+
+                    result16
+                  };
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l17 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l18 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
                     let len19 = l18;
                     let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                    let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let l20 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l21 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
                     let len22 = l21;
                     let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+                    let l23 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l24 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base31 = l23;
+                    let len31 = l24;
+                    let mut result31 = _rt::Vec::with_capacity(len31);
+                    for i in 0..len31 {
+                      let base = base31.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e31 = {
+                        let l25 = *base.add(0).cast::<*mut u8>();
+                        let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len27 = l26;
+                        let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+                        let l28 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l29 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len30 = l29;
+                        let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
 
-                    super::super::super::kperf::core::vocabulary::Label{
-                      key: _rt::string_lift(bytes19),
-                      value: _rt::string_lift(bytes22),
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes27),
+                          value: _rt::string_lift(bytes30),
+                        }
+                      };
+                      result31.push(e31);
+                    }
+                    _rt::cabi_dealloc(base31, len31 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes19),
+                      message: _rt::string_lift(bytes22),
+                      hints: result31,
                     }
                   };
-                  result23.push(e23);
+                  Err(e)
                 }
-                _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result32
+            }
+          }
 
-                super::super::super::kperf::core::vocabulary::Failure{
-                  code: _rt::string_lift(bytes11),
-                  message: _rt::string_lift(bytes14),
-                  hints: result23,
+        }
+
+      }
+      pub mod core {
+        /// Types shared by all plugin kinds. This is the most stable interface.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod vocabulary {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          /// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
+          #[derive(Clone, PartialEq)]
+          pub struct Label {
+            /// For example `phase`.
+            pub key: _rt::String,
+            /// May be empty.
+            pub value: _rt::String,
+          }
+          impl ::core::fmt::Debug for Label {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Label").field("key", &self.key).field("value", &self.value).finish()
+            }
+          }
+          /// An error returned by the host or by a plugin.
+          #[derive(Clone, PartialEq)]
+          pub struct Failure {
+            /// A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
+            /// fatal.
+            pub code: _rt::String,
+            /// A one-sentence message for the user.
+            pub message: _rt::String,
+            /// Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
+            /// an `invalid-config` failure. The host adds the key's source location.
+            pub hints: _rt::Vec::<Label>,
+          }
+          impl ::core::fmt::Debug for Failure {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Failure").field("code", &self.code).field("message", &self.message).field("hints", &self.hints).finish()
+            }
+          }
+          impl ::core::fmt::Display for Failure {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              write!(f, "{:?}", self)
+            }
+          }
+          impl ::core::error::Error for Failure {}
+          /// Plugin metadata.
+          #[derive(Clone, PartialEq)]
+          pub struct PluginInfo {
+            /// Lower-case words joined by `-` or `_`, for example `quorum_list`.
+            pub name: _rt::String,
+            /// Semantic version of the plugin, for example `1.2.0`.
+            pub version: _rt::String,
+            /// One sentence, shown by `plugin list`.
+            pub summary: _rt::String,
+            /// JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
+            /// the configuration against the schema before any other call. Patterns must not use look-around or back-references.
+            ///
+            /// The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
+            /// carry plugin metadata; the host ignores unknown ones.
+            pub config_schema: _rt::String,
+          }
+          impl ::core::fmt::Debug for PluginInfo {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("PluginInfo").field("name", &self.name).field("version", &self.version).field("summary", &self.summary).field("config-schema", &self.config_schema).finish()
+            }
+          }
+
+        }
+
+        /// Diagnostic logging. Messages go to the host's log, are limited in size and number, and never appear in results.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod logging {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+          /// Log levels, in order of increasing severity.
+          #[repr(u8)]
+          #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+          pub enum Level {
+            Trace,
+            Debug,
+            Info,
+            Warn,
+            Error,
+          }
+          impl ::core::fmt::Debug for Level {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              match self {
+                Level::Trace => {
+                  f.debug_tuple("Level::Trace").finish()
+                }
+                Level::Debug => {
+                  f.debug_tuple("Level::Debug").finish()
+                }
+                Level::Info => {
+                  f.debug_tuple("Level::Info").finish()
+                }
+                Level::Warn => {
+                  f.debug_tuple("Level::Warn").finish()
+                }
+                Level::Error => {
+                  f.debug_tuple("Level::Error").finish()
+                }
+              }
+            }
+          }
+
+          impl Level{
+            #[doc(hidden)]
+            pub unsafe fn _lift(val: u8) -> Level{
+              if !cfg!(debug_assertions) {
+                return unsafe { ::core::mem::transmute(val) };
+              }
+
+              match val {
+                0 => Level::Trace,
+                1 => Level::Debug,
+                2 => Level::Info,
+                3 => Level::Warn,
+                4 => Level::Error,
+
+                _ => panic!("invalid enum discriminant"),
+              }
+            }
+          }
+
+          #[allow(unused_unsafe, clippy::all)]
+          /// Returns true if messages at this level are logged. Check it before building an expensive message.
+          #[allow(async_fn_in_trait)]
+          pub fn enabled(level: Level,) -> bool{
+            unsafe {
+
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "enabled"]
+                fn wit_import0(_: i32, ) -> i32;
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import0(_: i32, ) -> i32 { unreachable!() }
+              let ret = wit_import0(level.clone() as i32);
+              _rt::bool_lift(ret as u8)
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
+          #[allow(async_fn_in_trait)]
+          pub fn emit(level: Level,message: &str,fields: &[Label],) -> (){
+            unsafe {
+              let vec0 = message;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let vec4 = fields;
+              let len4 = vec4.len();
+              let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+              let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
+                let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
+                  let vec2 = key1;
+                  let ptr2 = vec2.as_ptr().cast::<u8>();
+                  let len2 = vec2.len();
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                  *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                  let vec3 = value1;
+                  let ptr3 = vec3.as_ptr().cast::<u8>();
+                  let len3 = vec3.len();
+                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
+                }
+              }
+
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "emit"]
+                fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) { unreachable!() }
+              wit_import5(level.clone() as i32, ptr0.cast_mut(), len0, result4, len4);
+            }
+          }
+
+        }
+
+      }
+      pub mod report {
+        /// Output destinations. The user declares them, and the plugin refers to them only by name.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod sink {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+          /// A file or standard output. A file appears atomically under its name when `finish` is called.
+
+          #[derive(Debug)]
+          #[repr(transparent)]
+          pub struct Output{
+            handle: _rt::Resource<Output>,
+          }
+
+          impl Output{
+            #[doc(hidden)]
+            pub unsafe fn from_handle(handle: u32) -> Self {
+              Self {
+                handle: unsafe { _rt::Resource::from_handle(handle) },
+              }
+            }
+
+            #[doc(hidden)]
+            pub fn take_handle(&self) -> u32 {
+              _rt::Resource::take_handle(&self.handle)
+            }
+
+            #[doc(hidden)]
+            pub fn handle(&self) -> u32 {
+              _rt::Resource::handle(&self.handle)
+            }
+          }
+          
+
+          unsafe impl _rt::WasmResource for Output{
+            #[inline]
+            unsafe fn drop(_handle: u32) {
+              
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "[resource-drop]output"]
+                fn drop(_: i32, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
+              
+              unsafe { drop(_handle as i32); }
+            }
+          }
+          
+          /// An HTTP request relative to a destination's URL.
+          #[derive(Clone, PartialEq)]
+          pub struct Delivery {
+            /// `GET`, `PUT`, `POST` or `DELETE`.
+            pub method: _rt::String,
+            /// Percent-encoded path to append to the destination's URL. It must not escape that URL.
+            pub path: _rt::String,
+            /// For example `content-type`.
+            pub headers: _rt::Vec::<Label>,
+            /// Empty = none.
+            pub body: _rt::Vec::<u8>,
+            /// True if the host may retry the request after a transient failure (connection error, 429, 502, 503, 504).
+            pub retry: bool,
+          }
+          impl ::core::fmt::Debug for Delivery {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Delivery").field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("retry", &self.retry).finish()
+            }
+          }
+          /// A destination's HTTP response.
+          #[derive(Clone, PartialEq)]
+          pub struct Receipt {
+            /// HTTP status.
+            pub status: u32,
+            /// Response headers, with lower-case names. Values that are not text are omitted.
+            pub headers: _rt::Vec::<Label>,
+            /// At most 64 KiB.
+            pub body: _rt::Vec::<u8>,
+          }
+          impl ::core::fmt::Debug for Receipt {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Receipt").field("status", &self.status).field("headers", &self.headers).field("body", &self.body).finish()
+            }
+          }
+          impl Output {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Writes a chunk of at most 1 MiB.
+            #[allow(async_fn_in_trait)]
+            pub fn write(&self,chunk: &[u8],) -> ::core::result::Result<(),Failure>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let vec0 = chunk;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+                let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+                unsafe extern "C" {
+                  #[link_name = "[method]output.write"]
+                  fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, ptr1);
+                let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                let result19 = match l3 {
+                  0 => {
+                    let e = ();
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len6 = l5;
+                      let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                      let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len9 = l8;
+                      let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                      let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base18 = l10;
+                      let len18 = l11;
+                      let mut result18 = _rt::Vec::with_capacity(len18);
+                      for i in 0..len18 {
+                        let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e18 = {
+                          let l12 = *base.add(0).cast::<*mut u8>();
+                          let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len14 = l13;
+                          let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                          let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len17 = l16;
+                          let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes14),
+                            value: _rt::string_lift(bytes17),
+                          }
+                        };
+                        result18.push(e18);
+                      }
+                      _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes6),
+                        message: _rt::string_lift(bytes9),
+                        hints: result18,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result19
+              }
+            }
+          }
+          impl Output {
+            #[allow(unused_unsafe, clippy::all)]
+            /// Commits the output. Output that is not committed is discarded.
+            #[allow(async_fn_in_trait)]
+            pub fn finish(&self,) -> ::core::result::Result<(),Failure>{
+              unsafe {
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                #[cfg(target_arch = "wasm32")]
+                #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+                unsafe extern "C" {
+                  #[link_name = "[method]output.finish"]
+                  fn wit_import1(_: i32, _: *mut u8, );
+                }
+
+                #[cfg(not(target_arch = "wasm32"))]
+                unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                wit_import1((self).handle() as i32, ptr0);
+                let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                let result18 = match l2 {
+                  0 => {
+                    let e = ();
+                    Ok(e)
+                  }
+                  1 => {
+                    let e = {
+                      let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len5 = l4;
+                      let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+                      let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len8 = l7;
+                      let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                      let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base17 = l9;
+                      let len17 = l10;
+                      let mut result17 = _rt::Vec::with_capacity(len17);
+                      for i in 0..len17 {
+                        let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        let e17 = {
+                          let l11 = *base.add(0).cast::<*mut u8>();
+                          let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len13 = l12;
+                          let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                          let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len16 = l15;
+                          let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                          super::super::super::kperf::core::vocabulary::Label{
+                            key: _rt::string_lift(bytes13),
+                            value: _rt::string_lift(bytes16),
+                          }
+                        };
+                        result17.push(e17);
+                      }
+                      _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                      super::super::super::kperf::core::vocabulary::Failure{
+                        code: _rt::string_lift(bytes5),
+                        message: _rt::string_lift(bytes8),
+                        hints: result17,
+                      }
+                    };
+                    Err(e)
+                  }
+                  _ => _rt::invalid_enum_discriminant(),
+                };
+                result18
+              }
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Opens a file, standard output or directory destination. For a directory, `file` is the name of the file to write, without
+          /// path separators; otherwise it is empty. A third-party exporter must use a data file extension (`json`, `csv`, `txt`, …), and
+          /// the host inserts the run ID before the extension: `a.json` becomes `a-RUN.json`.
+          ///
+          /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `too-many-outputs`, `io`. Writes fail with `too-large`, `closed` or
+          /// `io`.
+          #[allow(async_fn_in_trait)]
+          pub fn open(name: &str,file: &str,) -> ::core::result::Result<Output,Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = name;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let vec1 = file;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "open"]
+                fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+              wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+              let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+              let result21 = match l4 {
+                0 => {
+                  let e = {
+                    let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                    Output::from_handle(l5 as u32)
+                  };
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len8 = l7;
+                    let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                    let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len11 = l10;
+                    let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                    let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base20 = l12;
+                    let len20 = l13;
+                    let mut result20 = _rt::Vec::with_capacity(len20);
+                    for i in 0..len20 {
+                      let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e20 = {
+                        let l14 = *base.add(0).cast::<*mut u8>();
+                        let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len16 = l15;
+                        let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                        let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len19 = l18;
+                        let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes16),
+                          value: _rt::string_lift(bytes19),
+                        }
+                      };
+                      result20.push(e20);
+                    }
+                    _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes8),
+                      message: _rt::string_lift(bytes11),
+                      hints: result20,
+                    }
+                  };
+                  Err(e)
+                }
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result21
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Sends a request to a URL destination. The host handles timeouts, TLS and retries. Any HTTP status is returned as a receipt.
+          /// Failure codes: `no-such-sink`, `wrong-kind`, `denied`, `too-large`, `unreachable`.
+          #[allow(async_fn_in_trait)]
+          pub fn send(name: &str,request: &Delivery,) -> ::core::result::Result<Receipt,Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = name;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let Delivery{ method:method1, path:path1, headers:headers1, body:body1, retry:retry1, } = request;
+              let vec2 = method1;
+              let ptr2 = vec2.as_ptr().cast::<u8>();
+              let len2 = vec2.len();
+              let vec3 = path1;
+              let ptr3 = vec3.as_ptr().cast::<u8>();
+              let len3 = vec3.len();
+              let vec7 = headers1;
+              let len7 = vec7.len();
+              let layout7 = _rt::alloc::Layout::from_size_align(vec7.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+              let (result7, _cleanup7) = wit_bindgen::rt::Cleanup::new(layout7);for (i, e) in vec7.into_iter().enumerate() {
+                let base = result7.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let super::super::super::kperf::core::vocabulary::Label{ key:key4, value:value4, } = e;
+                  let vec5 = key4;
+                  let ptr5 = vec5.as_ptr().cast::<u8>();
+                  let len5 = vec5.len();
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+                  *base.add(0).cast::<*mut u8>() = ptr5.cast_mut();
+                  let vec6 = value4;
+                  let ptr6 = vec6.as_ptr().cast::<u8>();
+                  let len6 = vec6.len();
+                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
+                }
+              }
+              let vec8 = body1;
+              let ptr8 = vec8.as_ptr().cast::<u8>();
+              let len8 = vec8.len();
+              let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "send"]
+                fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+              wit_import10(ptr0.cast_mut(), len0, ptr2.cast_mut(), len2, ptr3.cast_mut(), len3, result7, len7, ptr8.cast_mut(), len8, match retry1 { true => 1, false => 0 }, ptr9);
+              let l11 = i32::from(*ptr9.add(0).cast::<u8>());
+              let result40 = match l11 {
+                0 => {
+                  let e = {
+                    let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+                    let l13 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l14 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base21 = l13;
+                    let len21 = l14;
+                    let mut result21 = _rt::Vec::with_capacity(len21);
+                    for i in 0..len21 {
+                      let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e21 = {
+                        let l15 = *base.add(0).cast::<*mut u8>();
+                        let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len17 = l16;
+                        let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+                        let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len20 = l19;
+                        let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes17),
+                          value: _rt::string_lift(bytes20),
+                        }
+                      };
+                      result21.push(e21);
+                    }
+                    _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                    let l22 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l23 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len24 = l23;
+
+                    Receipt{
+                      status: l12 as u32,
+                      headers: result21,
+                      body: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l22.cast(), len24, len24)),
+                    }
+                  };
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l25 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l26 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len27 = l26;
+                    let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+                    let l28 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l29 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len30 = l29;
+                    let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+                    let l31 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l32 = *ptr9.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base39 = l31;
+                    let len39 = l32;
+                    let mut result39 = _rt::Vec::with_capacity(len39);
+                    for i in 0..len39 {
+                      let base = base39.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e39 = {
+                        let l33 = *base.add(0).cast::<*mut u8>();
+                        let l34 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len35 = l34;
+                        let bytes35 = _rt::Vec::from_raw_parts(l33.cast(), len35, len35);
+                        let l36 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l37 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len38 = l37;
+                        let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
+
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes35),
+                          value: _rt::string_lift(bytes38),
+                        }
+                      };
+                      result39.push(e39);
+                    }
+                    _rt::cabi_dealloc(base39, len39 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes27),
+                      message: _rt::string_lift(bytes30),
+                      hints: result39,
+                    }
+                  };
+                  Err(e)
+                }
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result40
+            }
+          }
+
+        }
+
+        /// Paginated access to the raw per-request samples of a run. Reports omit samples because there may be millions.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod samples {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          /// Samples of one phase, as columns of equal length, in order of completion.
+          #[derive(Clone, PartialEq)]
+          pub struct Page {
+            /// Index into the phase's `series`.
+            pub series: _rt::Vec::<u32>,
+            /// Scheduled send time, in microseconds since the Unix epoch.
+            pub intended_unix_us: _rt::Vec::<u64>,
+            /// Response time: from the scheduled send time to completion, in nanoseconds.
+            pub response_ns: _rt::Vec::<u64>,
+            /// Service time: from the actual send time to completion, in nanoseconds.
+            pub service_ns: _rt::Vec::<u64>,
+            /// 0 = success, otherwise 1 + an index into `failures`.
+            pub failure: _rt::Vec::<u32>,
+          }
+          impl ::core::fmt::Debug for Page {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Page").field("series", &self.series).field("intended-unix-us", &self.intended_unix_us).field("response-ns", &self.response_ns).field("service-ns", &self.service_ns).field("failure", &self.failure).finish()
+            }
+          }
+          /// A distinct request failure.
+          #[derive(Clone, PartialEq)]
+          pub struct FailedExchange {
+            /// `http`, `http2-protocol`, `connection` (includes timeouts) or `unknown`.
+            pub class: _rt::String,
+            /// HTTP status code; 0 if there is none.
+            pub status: u32,
+            /// Empty for `http`.
+            pub message: _rt::String,
+          }
+          impl ::core::fmt::Debug for FailedExchange {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("FailedExchange").field("class", &self.class).field("status", &self.status).field("message", &self.message).finish()
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Returns up to 65,536 samples of a phase, starting at index `first`. A page past the last sample is empty. `report` is an
+          /// index into the reports passed to `finish`, and `phase` is an index into that report's `phases`. Returns none if the user did
+          /// not request raw data.
+          #[allow(async_fn_in_trait)]
+          pub fn read(report: u32,phase: u32,first: u64,) -> ::core::option::Option<Page>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 11*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 11*::core::mem::size_of::<*const u8>()]);
+              let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "read"]
+                fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, ) { unreachable!() }
+              wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), _rt::as_i64(&first), ptr0);
+              let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+              let result18 = match l2 {
+                0 => None,
+                1 => {
+                  let e = {
+                    let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len5 = l4;
+                    let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len8 = l7;
+                    let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len11 = l10;
+                    let l12 = *ptr0.add(7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l13 = *ptr0.add(8*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len14 = l13;
+                    let l15 = *ptr0.add(9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l16 = *ptr0.add(10*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len17 = l16;
+
+                    Page{
+                      series: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l3.cast(), len5, len5)),
+                      intended_unix_us: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8)),
+                      response_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l9.cast(), len11, len11)),
+                      service_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l12.cast(), len14, len14)),
+                      failure: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l15.cast(), len17, len17)),
+                    }
+                  };
+                  Some(e)
+                }
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result18
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Returns the distinct failures that the pages of a phase refer to.
+          #[allow(async_fn_in_trait)]
+          pub fn failures(report: u32,phase: u32,) -> _rt::Vec::<FailedExchange>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+              let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
+              unsafe extern "C" {
+                #[link_name = "failures"]
+                fn wit_import1(_: i32, _: i32, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import1(_: i32, _: i32, _: *mut u8, ) { unreachable!() }
+              wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), ptr0);
+              let l2 = *ptr0.add(0).cast::<*mut u8>();
+              let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let base11 = l2;
+              let len11 = l3;
+              let mut result11 = _rt::Vec::with_capacity(len11);
+              for i in 0..len11 {
+                let base = base11.add(i * (5*::core::mem::size_of::<*const u8>()));
+                let e11 = {
+                  let l4 = *base.add(0).cast::<*mut u8>();
+                  let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len6 = l5;
+                  let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                  let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i32>();
+                  let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l9 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len10 = l9;
+                  let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+
+                  FailedExchange{
+                    class: _rt::string_lift(bytes6),
+                    status: l7 as u32,
+                    message: _rt::string_lift(bytes10),
+                  }
+                };
+                result11.push(e11);
+              }
+              _rt::cabi_dealloc(base11, len11 * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+              let result12 = result11;
+              result12
+            }
+          }
+
+        }
+
+      }
+      pub mod workload {
+        /// Paginated access to user-provided files of any size, such as a log to replay or a list of names.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod data {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+          #[allow(unused_unsafe, clippy::all)]
+          /// Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
+          /// decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
+          ///
+          /// `file` is relative to the `--files` directory. Built-in plugins can also read relative to the directory of their profile or
+          /// configuration. Failure codes: `denied` (no such directory, a path outside it, or a credentials file), `not-found`, `invalid`
+          /// (not a file, or corrupt).
+          #[allow(async_fn_in_trait)]
+          pub fn read(file: &str,offset: u64,) -> ::core::result::Result<_rt::Vec::<u8>,Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = file;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:workload/data@0.1.1")]
+              unsafe extern "C" {
+                #[link_name = "read"]
+                fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
+              wit_import2(ptr0.cast_mut(), len0, _rt::as_i64(&offset), ptr1);
+              let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+              let result22 = match l3 {
+                0 => {
+                  let e = {
+                    let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len6 = l5;
+
+                    <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l4.cast(), len6, len6))
+                  };
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l7 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l8 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len9 = l8;
+                    let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                    let l10 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l11 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len12 = l11;
+                    let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                    let l13 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l14 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base21 = l13;
+                    let len21 = l14;
+                    let mut result21 = _rt::Vec::with_capacity(len21);
+                    for i in 0..len21 {
+                      let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e21 = {
+                        let l15 = *base.add(0).cast::<*mut u8>();
+                        let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len17 = l16;
+                        let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+                        let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len20 = l19;
+                        let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes17),
+                          value: _rt::string_lift(bytes20),
+                        }
+                      };
+                      result21.push(e21);
+                    }
+                    _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes9),
+                      message: _rt::string_lift(bytes12),
+                      hints: result21,
+                    }
+                  };
+                  Err(e)
+                }
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result22
+            }
+          }
+
+        }
+
+        /// Counters that a generator defines itself. The report has their sums over all shards as the metric `generator_counter`.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod counters {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[allow(unused_unsafe, clippy::all)]
+          /// Adds `value` to a counter. A name has 1 to 64 ASCII letters, digits, `_`, `-` or `.`, and a generator has at most 100
+          /// counters; the call traps otherwise. `next` runs ahead of the load, so it may count requests that are never sent.
+          #[allow(async_fn_in_trait)]
+          pub fn add(name: &str,value: u64,) -> (){
+            unsafe {
+              let vec0 = name;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:workload/counters@0.1.1")]
+              unsafe extern "C" {
+                #[link_name = "add"]
+                fn wit_import1(_: *mut u8, _: usize, _: i64, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, _: i64, ) { unreachable!() }
+              wit_import1(ptr0.cast_mut(), len0, _rt::as_i64(&value));
+            }
+          }
+
+        }
+
+        /// Maps kinds to the resources that the API server serves.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod discovery {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+          #[derive(Clone, PartialEq)]
+          pub struct ApiResource {
+            /// The name of the resource in paths, such as `deployments`.
+            pub plural: _rt::String,
+            pub namespaced: bool,
+          }
+          impl ::core::fmt::Debug for ApiResource {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("ApiResource").field("plural", &self.plural).field("namespaced", &self.namespaced).finish()
+            }
+          }
+          #[allow(unused_unsafe, clippy::all)]
+          /// Resolves a kind, such as `Deployment` of `apps/v1`. Call it only in `open`, because it may wait for the server. If there is
+          /// no server yet, as when a profile is validated, the result is a guess: the conventional plural, and namespaced. Failure
+          /// code: `not-found`.
+          #[allow(async_fn_in_trait)]
+          pub fn resolve(api_version: &str,kind: &str,) -> ::core::result::Result<ApiResource,Failure>{
+            unsafe {
+
+              #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+              #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+              struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+              let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              let vec0 = api_version;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              let vec1 = kind;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+              #[cfg(target_arch = "wasm32")]
+              #[link(wasm_import_module = "kperf:workload/discovery@0.1.1")]
+              unsafe extern "C" {
+                #[link_name = "resolve"]
+                fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+              }
+
+              #[cfg(not(target_arch = "wasm32"))]
+              unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+              wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+              let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+              let result24 = match l4 {
+                0 => {
+                  let e = {
+                    let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len7 = l6;
+                    let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                    let l8 = i32::from(*ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                    ApiResource{
+                      plural: _rt::string_lift(bytes7),
+                      namespaced: _rt::bool_lift(l8 as u8),
+                    }
+                  };
+                  Ok(e)
+                }
+                1 => {
+                  let e = {
+                    let l9 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l10 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len11 = l10;
+                    let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                    let l12 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l13 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len14 = l13;
+                    let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                    let l15 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l16 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base23 = l15;
+                    let len23 = l16;
+                    let mut result23 = _rt::Vec::with_capacity(len23);
+                    for i in 0..len23 {
+                      let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e23 = {
+                        let l17 = *base.add(0).cast::<*mut u8>();
+                        let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len19 = l18;
+                        let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                        let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len22 = l21;
+                        let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+
+                        super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes19),
+                          value: _rt::string_lift(bytes22),
+                        }
+                      };
+                      result23.push(e23);
+                    }
+                    _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                    super::super::super::kperf::core::vocabulary::Failure{
+                      code: _rt::string_lift(bytes11),
+                      message: _rt::string_lift(bytes14),
+                      hints: result23,
+                    }
+                  };
+                  Err(e)
+                }
+                _ => _rt::invalid_enum_discriminant(),
+              };
+              result24
+            }
+          }
+
+        }
+
+        /// Types for requests and their outcomes.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod requests {
+          #[used]
+          #[doc(hidden)]
+          static __FORCE_SECTION_REF: fn() =
+          super::super::super::__link_custom_section_describing_imports;
+          
+          use super::super::super::_rt;
+          #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+          /// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
+          #[derive(Clone, PartialEq)]
+          pub struct Template {
+            /// Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
+            /// 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
+            /// plugins use `METHOD path`, to which kperf-compatible exporters add the server.
+            pub series: _rt::String,
+            /// HTTP method, upper case.
+            pub method: _rt::String,
+            /// Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
+            /// must have its own path; a request without one is a plugin error.
+            pub path: _rt::String,
+            /// Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
+            /// `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
+            /// `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
+            pub headers: _rt::Vec::<Label>,
+            /// Default body, for requests without their own.
+            pub body: _rt::Vec::<u8>,
+            /// How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
+            ///
+            /// - `request`: a single response, read to the end.
+            /// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
+            /// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
+            pub kind: _rt::String,
+            /// Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+            /// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
+            /// is searched, and at most 64 KiB of values are captured per response.
+            pub capture: _rt::Vec::<_rt::String>,
+            /// Additional settings. The host ignores unknown keys. Known keys:
+            ///
+            /// - `hold-ms`: required for templates of kind `watch`.
+            /// - `user`: the name under which the report's results by user count the template's requests.
+            /// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
+            /// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
+            /// - `repeat-warning`: a warning to print before a run that sends the template in more than one phase.
+            pub hints: _rt::Vec::<Label>,
+          }
+          impl ::core::fmt::Debug for Template {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Template").field("series", &self.series).field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("kind", &self.kind).field("capture", &self.capture).field("hints", &self.hints).finish()
+            }
+          }
+          /// A named column, for rarely used data and future extensions.
+          #[derive(Clone, PartialEq)]
+          pub struct Column {
+            pub name: _rt::String,
+            /// One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
+            pub numbers: _rt::Vec::<u64>,
+            /// The concatenated texts, with no bytes left over; empty in a numeric column.
+            pub text: _rt::Vec::<u8>,
+          }
+          impl ::core::fmt::Debug for Column {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Column").field("name", &self.name).field("numbers", &self.numbers).field("text", &self.text).finish()
+            }
+          }
+          /// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
+          /// length is a plugin error.
+          #[derive(Clone, PartialEq)]
+          pub struct Batch {
+            pub count: u32,
+            /// Index of the template.
+            pub template: _rt::Vec::<u32>,
+            /// Length of the request's path in `arena`; 0 = use the template's path.
+            pub path_len: _rt::Vec::<u32>,
+            /// Length of the request's body in `arena`; 0 = use the template's body.
+            pub body_len: _rt::Vec::<u32>,
+            /// Opaque to the host and returned in `outcomes`. Keep it below 2^53.
+            pub tag: _rt::Vec::<u64>,
+            /// The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
+            pub arena: _rt::Vec::<u8>,
+            /// Optional columns. An unknown name is a plugin error.
+            ///
+            /// - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
+            /// - `deadline_ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
+            ///   the wait for a stream and to each attempt.
+            /// - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
+            ///   Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
+            pub extra: _rt::Vec::<Column>,
+            /// True if the generator has no requests after this batch. `count` may still be above zero.
+            pub done: bool,
+          }
+          impl ::core::fmt::Debug for Batch {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Batch").field("count", &self.count).field("template", &self.template).field("path-len", &self.path_len).field("body-len", &self.body_len).field("tag", &self.tag).field("arena", &self.arena).field("extra", &self.extra).field("done", &self.done).finish()
+            }
+          }
+          /// Information about a generator instance, passed to `open`.
+          #[derive(Clone, PartialEq)]
+          pub struct OpenContext {
+            /// Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
+            pub seed: u64,
+            /// Zero-based index of this instance.
+            pub shard: u32,
+            /// Number of instances that share the work.
+            pub shards: u32,
+            /// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
+            /// `timeout`.
+            pub deadline_ms: u64,
+            /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase` and `entry`; `namespace` if the run has one;
+            /// `runner` (zero-based) and `runners` in a runner group.
+            pub labels: _rt::Vec::<Label>,
+          }
+          impl ::core::fmt::Debug for OpenContext {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("OpenContext").field("seed", &self.seed).field("shard", &self.shard).field("shards", &self.shards).field("deadline-ms", &self.deadline_ms).field("labels", &self.labels).finish()
+            }
+          }
+          /// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
+          #[derive(Clone, PartialEq)]
+          pub struct Outcomes {
+            pub count: u32,
+            pub tag: _rt::Vec::<u64>,
+            pub template: _rt::Vec::<u32>,
+            /// HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
+            pub status: _rt::Vec::<u32>,
+            /// Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
+            pub service_ns: _rt::Vec::<u64>,
+            /// Size of the response body on the wire, before any decompression, in bytes.
+            pub size: _rt::Vec::<u64>,
+            /// Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
+            /// with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
+            pub capture_len: _rt::Vec::<u32>,
+            pub arena: _rt::Vec::<u8>,
+            /// Additional columns. A missing column means zero for every request. Ignore unknown columns.
+            ///
+            /// - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
+            ///   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
+            pub extra: _rt::Vec::<Column>,
+          }
+          impl ::core::fmt::Debug for Outcomes {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+              f.debug_struct("Outcomes").field("count", &self.count).field("tag", &self.tag).field("template", &self.template).field("status", &self.status).field("service-ns", &self.service_ns).field("size", &self.size).field("capture-len", &self.capture_len).field("arena", &self.arena).field("extra", &self.extra).finish()
+            }
+          }
+
+        }
+
+      }
+    }
+    #[allow(dead_code, clippy::all)]
+    pub mod exports {
+      pub mod kperf {
+        pub mod benchmark {
+          /// Exported by a benchmark.
+          #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+          pub mod benchmark {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() =
+            super::super::super::super::__link_custom_section_describing_imports;
+            
+            use super::super::super::super::_rt;
+            #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+            #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+            /// Information about the run, passed to `run`.
+            #[derive(Clone, PartialEq)]
+            pub struct RunContext {
+              /// The value of the label `kperf-host.io/run`, unique to this run.
+              pub run_id: _rt::String,
+              /// Seed for all randomness, below 2^53.
+              pub seed: u64,
+              /// When the run started, in microseconds since the Unix epoch.
+              pub start_unix_us: u64,
+              /// True for a dry run: create nothing, and describe the planned work with `progress` and `report_finding`. Changes, loads and
+              /// programs are `denied`.
+              pub dry_run: bool,
+              /// Labels that the user gave the run. The host adds `kperf-host.io/keep` with `--keep`, `kperf-host.io/namespace` with
+              /// `--namespace`, and `kperf-host.io/run-namespace` if it provides a namespace.
+              pub labels: _rt::Vec::<Label>,
+            }
+            impl ::core::fmt::Debug for RunContext {
+              fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                f.debug_struct("RunContext").field("run-id", &self.run_id).field("seed", &self.seed).field("start-unix-us", &self.start_unix_us).field("dry-run", &self.dry_run).field("labels", &self.labels).finish()
+              }
+            }
+            /// The benchmark's result, which determines the summary and the exit code.
+            #[derive(Clone, PartialEq)]
+            pub struct Verdict {
+              /// False ends the run with exit code 3.
+              pub passed: bool,
+              /// One sentence; may be empty.
+              pub message: _rt::String,
+            }
+            impl ::core::fmt::Debug for Verdict {
+              fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                f.debug_struct("Verdict").field("passed", &self.passed).field("message", &self.message).finish()
+              }
+            }
+            #[doc(hidden)]
+            #[allow(non_snake_case, unused_unsafe)]
+            pub unsafe fn _export_wanted_grants_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+            _rt::run_ctors_once();let result0 = {
+              T_::wanted_grants()
+            };
+            let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
+            let vec3 = result0;
+            let len3 = vec3.len();
+            let layout3 = _rt::alloc::Layout::from_size_align(vec3.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(layout3);if let Some(cleanup) = _cleanup3 { cleanup.forget(); }
+            for (i, e) in vec3.into_iter().enumerate() {
+              let base = result3.add(i * (2*::core::mem::size_of::<*const u8>()));
+              {
+                let vec2 = (e.into_bytes()).into_boxed_slice();
+                let ptr2 = vec2.as_ptr().cast::<u8>();
+                let len2 = vec2.len();
+                ::core::mem::forget(vec2);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+              }
+            }
+            *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+            *ptr1.add(0).cast::<*mut u8>() = result3;
+            ptr1
+          } }
+          #[doc(hidden)]
+          #[allow(non_snake_case)]
+          pub unsafe fn __post_return_wanted_grants<T_: Guest>(arg0: *mut u8,) { unsafe {
+            let l0 = *arg0.add(0).cast::<*mut u8>();
+            let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base4 = l0;
+            let len4 = l1;
+            for i in 0..len4 {
+              let base = base4.add(i * (2*::core::mem::size_of::<*const u8>()));
+              {
+                let l2 = *base.add(0).cast::<*mut u8>();
+                let l3 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l2, l3, 1);
+              }
+            }
+            _rt::cabi_dealloc(base4, len4 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          } }
+          #[doc(hidden)]
+          #[allow(non_snake_case, unused_unsafe)]
+          pub unsafe fn _export_run_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+          _rt::run_ctors_once();let result9 = {
+            let len0 = arg1;
+            let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
+            let base7 = arg5;
+            let len7 = arg6;
+            let mut result7 = _rt::Vec::with_capacity(len7);
+            for i in 0..len7 {
+              let base = base7.add(i * (4*::core::mem::size_of::<*const u8>()));
+              let e7 = {
+                let l1 = *base.add(0).cast::<*mut u8>();
+                let l2 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len3 = l2;
+                let bytes3 = _rt::Vec::from_raw_parts(l1.cast(), len3, len3);
+                let l4 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l5 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len6 = l5;
+                let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+
+                super::super::super::super::kperf::core::vocabulary::Label{
+                  key: _rt::string_lift(bytes3),
+                  value: _rt::string_lift(bytes6),
                 }
               };
-              Err(e)
+              result7.push(e7);
             }
-            _ => _rt::invalid_enum_discriminant(),
+            _rt::cabi_dealloc(base7, len7 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let len8 = arg8;
+            let bytes8 = _rt::Vec::from_raw_parts(arg7.cast(), len8, len8);
+            T_::run(RunContext{
+              run_id: _rt::string_lift(bytes0),
+              seed: arg2 as u64,
+              start_unix_us: arg3 as u64,
+              dry_run: _rt::bool_lift(arg4 as u8),
+              labels: result7,
+            }, _rt::string_lift(bytes8))
           };
-          result24
+          let ptr10 = (&raw mut _RET_AREA.0).cast::<u8>();
+          match result9 {
+            Ok(e) => { {
+              *ptr10.add(0).cast::<u8>() = (0i32) as u8;
+              let Verdict{ passed:passed11, message:message11, } = e;
+              *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<u8>() = (match passed11 { true => 1, false => 0 }) as u8;
+              let vec12 = (message11.into_bytes()).into_boxed_slice();
+              let ptr12 = vec12.as_ptr().cast::<u8>();
+              let len12 = vec12.len();
+              ::core::mem::forget(vec12);
+              *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+              *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr12.cast_mut();
+            } },
+            Err(e) => { {
+              *ptr10.add(0).cast::<u8>() = (1i32) as u8;
+              let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
+              let vec14 = (code13.into_bytes()).into_boxed_slice();
+              let ptr14 = vec14.as_ptr().cast::<u8>();
+              let len14 = vec14.len();
+              ::core::mem::forget(vec14);
+              *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+              *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+              let vec15 = (message13.into_bytes()).into_boxed_slice();
+              let ptr15 = vec15.as_ptr().cast::<u8>();
+              let len15 = vec15.len();
+              ::core::mem::forget(vec15);
+              *ptr10.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+              *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
+              let vec19 = hints13;
+              let len19 = vec19.len();
+              let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+              let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
+              for (i, e) in vec19.into_iter().enumerate() {
+                let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
+                  let vec17 = (key16.into_bytes()).into_boxed_slice();
+                  let ptr17 = vec17.as_ptr().cast::<u8>();
+                  let len17 = vec17.len();
+                  ::core::mem::forget(vec17);
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
+                  *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
+                  let vec18 = (value16.into_bytes()).into_boxed_slice();
+                  let ptr18 = vec18.as_ptr().cast::<u8>();
+                  let len18 = vec18.len();
+                  ::core::mem::forget(vec18);
+                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+                }
+              }
+              *ptr10.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
+              *ptr10.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+            } },
+          };ptr10
+        } }
+        #[doc(hidden)]
+        #[allow(non_snake_case)]
+        pub unsafe fn __post_return_run<T_: Guest>(arg0: *mut u8,) { unsafe {
+          let l0 = i32::from(*arg0.add(0).cast::<u8>());
+          match l0 {
+            0 => {
+              let l1 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l2 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l1, l2, 1);
+            },
+            _ => {
+              let l3 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l4 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l3, l4, 1);
+              let l5 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l6 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l5, l6, 1);
+              let l7 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l8 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let base13 = l7;
+              let len13 = l8;
+              for i in 0..len13 {
+                let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let l9 = *base.add(0).cast::<*mut u8>();
+                  let l10 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  _rt::cabi_dealloc(l9, l10, 1);
+                  let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  _rt::cabi_dealloc(l11, l12, 1);
+                }
+              }
+              _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            },
+          }
+        } }
+        pub trait Guest {
+          /// Returns the grants that the plugin needs outside its own namespaces, for example `list,watch:nodes`. They are shown by
+          /// `plugin inspect` and in the hint of a denied call. The result must be constant.
+          #[allow(async_fn_in_trait)]
+          fn wanted_grants() -> _rt::Vec::<_rt::String>;
+          /// Runs the whole benchmark synchronously. `config` is JSON, validated against the plugin's schema. Afterwards, the host
+          /// deletes everything that the benchmark created.
+          #[allow(async_fn_in_trait)]
+          fn run(context: RunContext,config: _rt::String,) -> ::core::result::Result<Verdict,Failure>;
         }
+        #[doc(hidden)]
+        #[macro_export]
+        macro_rules! __export_kperf_benchmark_benchmark_0_1_8_cabi{
+          ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
+
+            #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.8#wanted-grants")]
+            unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
+              unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
+            }
+            #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.8#wanted-grants")]
+            unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
+              unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
+            }
+            #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.8#run")]
+            unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
+              unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
+            }
+            #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.8#run")]
+            unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
+              unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
+            }
+          };);
+        }
+        #[doc(hidden)]
+        pub use __export_kperf_benchmark_benchmark_0_1_8_cabi;
+
+        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+        struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+        static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+
       }
 
     }
-
-    /// Types for requests and their outcomes.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod requests {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
-      #[derive(Clone, PartialEq)]
-      pub struct Template {
-        /// Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
-        /// 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
-        /// plugins use `METHOD path`, to which kperf-compatible exporters add the server.
-        pub series: _rt::String,
-        /// HTTP method, upper case.
-        pub method: _rt::String,
-        /// Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
-        /// must have its own path; a request without one is a plugin error.
-        pub path: _rt::String,
-        /// Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
-        /// `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
-        /// `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
-        pub headers: _rt::Vec::<Label>,
-        /// Default body, for requests without their own.
-        pub body: _rt::Vec::<u8>,
-        /// How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
-        ///
-        /// - `request`: a single response, read to the end.
-        /// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
-        /// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
-        pub kind: _rt::String,
-        /// Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
-        /// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
-        /// is searched, and at most 64 KiB of values are captured per response.
-        pub capture: _rt::Vec::<_rt::String>,
-        /// Additional settings. The host ignores unknown keys. Known keys:
-        ///
-        /// - `hold-ms`: required for templates of kind `watch`.
-        /// - `user`: the name under which the report's results by user count the template's requests.
-        /// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
-        /// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
-        /// - `repeat-warning`: a warning to print before a run that sends the template in more than one phase.
-        pub hints: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for Template {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Template").field("series", &self.series).field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("kind", &self.kind).field("capture", &self.capture).field("hints", &self.hints).finish()
-        }
-      }
-      /// A named column, for rarely used data and future extensions.
-      #[derive(Clone, PartialEq)]
-      pub struct Column {
-        pub name: _rt::String,
-        /// One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
-        pub numbers: _rt::Vec::<u64>,
-        /// The concatenated texts, with no bytes left over; empty in a numeric column.
-        pub text: _rt::Vec::<u8>,
-      }
-      impl ::core::fmt::Debug for Column {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Column").field("name", &self.name).field("numbers", &self.numbers).field("text", &self.text).finish()
-        }
-      }
-      /// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
-      /// length is a plugin error.
-      #[derive(Clone, PartialEq)]
-      pub struct Batch {
-        pub count: u32,
-        /// Index of the template.
-        pub template: _rt::Vec::<u32>,
-        /// Length of the request's path in `arena`; 0 = use the template's path.
-        pub path_len: _rt::Vec::<u32>,
-        /// Length of the request's body in `arena`; 0 = use the template's body.
-        pub body_len: _rt::Vec::<u32>,
-        /// Opaque to the host and returned in `outcomes`. Keep it below 2^53.
-        pub tag: _rt::Vec::<u64>,
-        /// The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
-        pub arena: _rt::Vec::<u8>,
-        /// Optional columns. An unknown name is a plugin error.
-        ///
-        /// - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
-        /// - `deadline_ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
-        ///   the wait for a stream and to each attempt.
-        /// - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
-        ///   Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
-        pub extra: _rt::Vec::<Column>,
-        /// True if the generator has no requests after this batch. `count` may still be above zero.
-        pub done: bool,
-      }
-      impl ::core::fmt::Debug for Batch {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Batch").field("count", &self.count).field("template", &self.template).field("path-len", &self.path_len).field("body-len", &self.body_len).field("tag", &self.tag).field("arena", &self.arena).field("extra", &self.extra).field("done", &self.done).finish()
-        }
-      }
-      /// Information about a generator instance, passed to `open`.
-      #[derive(Clone, PartialEq)]
-      pub struct OpenContext {
-        /// Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
-        pub seed: u64,
-        /// Zero-based index of this instance.
-        pub shard: u32,
-        /// Number of instances that share the work.
-        pub shards: u32,
-        /// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
-        /// `timeout`.
-        pub deadline_ms: u64,
-        /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase` and `entry`; `namespace` if the run has one;
-        /// `runner` (zero-based) and `runners` in a runner group.
-        pub labels: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for OpenContext {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("OpenContext").field("seed", &self.seed).field("shard", &self.shard).field("shards", &self.shards).field("deadline-ms", &self.deadline_ms).field("labels", &self.labels).finish()
-        }
-      }
-      /// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
-      #[derive(Clone, PartialEq)]
-      pub struct Outcomes {
-        pub count: u32,
-        pub tag: _rt::Vec::<u64>,
-        pub template: _rt::Vec::<u32>,
-        /// HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
-        pub status: _rt::Vec::<u32>,
-        /// Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
-        pub service_ns: _rt::Vec::<u64>,
-        /// Size of the response body on the wire, before any decompression, in bytes.
-        pub size: _rt::Vec::<u64>,
-        /// Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
-        /// with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
-        pub capture_len: _rt::Vec::<u32>,
-        pub arena: _rt::Vec::<u8>,
-        /// Additional columns. A missing column means zero for every request. Ignore unknown columns.
-        ///
-        /// - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
-        ///   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
-        pub extra: _rt::Vec::<Column>,
-      }
-      impl ::core::fmt::Debug for Outcomes {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Outcomes").field("count", &self.count).field("tag", &self.tag).field("template", &self.template).field("status", &self.status).field("service-ns", &self.service_ns).field("size", &self.size).field("capture-len", &self.capture_len).field("arena", &self.arena).field("extra", &self.extra).finish()
-        }
-      }
-
-    }
-
-  }
-}
-#[allow(dead_code, clippy::all)]
-pub mod exports {
-  pub mod kperf {
-    pub mod benchmark {
-      /// Exported by a benchmark.
+    pub mod core {
+      /// Exported by every plugin.
       #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-      pub mod benchmark {
+      pub mod identity {
         #[used]
         #[doc(hidden)]
         static __FORCE_SECTION_REF: fn() =
         super::super::super::super::__link_custom_section_describing_imports;
         
         use super::super::super::super::_rt;
-        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
-        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-        /// Information about the run, passed to `run`.
-        #[derive(Clone, PartialEq)]
-        pub struct RunContext {
-          /// The value of the label `kperf-host.io/run`, unique to this run.
-          pub run_id: _rt::String,
-          /// Seed for all randomness, below 2^53.
-          pub seed: u64,
-          /// When the run started, in microseconds since the Unix epoch.
-          pub start_unix_us: u64,
-          /// True for a dry run: create nothing, and describe the planned work with `progress` and `report_finding`. Changes, loads and
-          /// programs are `denied`.
-          pub dry_run: bool,
-          /// Labels that the user gave the run.
-          pub labels: _rt::Vec::<Label>,
-        }
-        impl ::core::fmt::Debug for RunContext {
-          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-            f.debug_struct("RunContext").field("run-id", &self.run_id).field("seed", &self.seed).field("start-unix-us", &self.start_unix_us).field("dry-run", &self.dry_run).field("labels", &self.labels).finish()
-          }
-        }
-        /// The benchmark's result, which determines the summary and the exit code.
-        #[derive(Clone, PartialEq)]
-        pub struct Verdict {
-          /// False ends the run with exit code 3.
-          pub passed: bool,
-          /// One sentence; may be empty.
-          pub message: _rt::String,
-        }
-        impl ::core::fmt::Debug for Verdict {
-          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-            f.debug_struct("Verdict").field("passed", &self.passed).field("message", &self.message).finish()
-          }
-        }
+        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::PluginInfo;
         #[doc(hidden)]
         #[allow(non_snake_case, unused_unsafe)]
-        pub unsafe fn _export_wanted_grants_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+        pub unsafe fn _export_describe_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
         _rt::run_ctors_once();let result0 = {
-          T_::wanted_grants()
+          T_::describe()
         };
         let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
-        let vec3 = result0;
+        let super::super::super::super::kperf::core::vocabulary::PluginInfo{ name:name2, version:version2, summary:summary2, config_schema:config_schema2, } = result0;
+        let vec3 = (name2.into_bytes()).into_boxed_slice();
+        let ptr3 = vec3.as_ptr().cast::<u8>();
         let len3 = vec3.len();
-        let layout3 = _rt::alloc::Layout::from_size_align(vec3.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-        let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(layout3);if let Some(cleanup) = _cleanup3 { cleanup.forget(); }
-        for (i, e) in vec3.into_iter().enumerate() {
-          let base = result3.add(i * (2*::core::mem::size_of::<*const u8>()));
-          {
-            let vec2 = (e.into_bytes()).into_boxed_slice();
-            let ptr2 = vec2.as_ptr().cast::<u8>();
-            let len2 = vec2.len();
-            ::core::mem::forget(vec2);
-            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
-            *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
-          }
-        }
+        ::core::mem::forget(vec3);
         *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-        *ptr1.add(0).cast::<*mut u8>() = result3;
+        *ptr1.add(0).cast::<*mut u8>() = ptr3.cast_mut();
+        let vec4 = (version2.into_bytes()).into_boxed_slice();
+        let ptr4 = vec4.as_ptr().cast::<u8>();
+        let len4 = vec4.len();
+        ::core::mem::forget(vec4);
+        *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+        *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
+        let vec5 = (summary2.into_bytes()).into_boxed_slice();
+        let ptr5 = vec5.as_ptr().cast::<u8>();
+        let len5 = vec5.len();
+        ::core::mem::forget(vec5);
+        *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+        *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
+        let vec6 = (config_schema2.into_bytes()).into_boxed_slice();
+        let ptr6 = vec6.as_ptr().cast::<u8>();
+        let len6 = vec6.len();
+        ::core::mem::forget(vec6);
+        *ptr1.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+        *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
         ptr1
       } }
       #[doc(hidden)]
       #[allow(non_snake_case)]
-      pub unsafe fn __post_return_wanted_grants<T_: Guest>(arg0: *mut u8,) { unsafe {
+      pub unsafe fn __post_return_describe<T_: Guest>(arg0: *mut u8,) { unsafe {
         let l0 = *arg0.add(0).cast::<*mut u8>();
         let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-        let base4 = l0;
-        let len4 = l1;
-        for i in 0..len4 {
-          let base = base4.add(i * (2*::core::mem::size_of::<*const u8>()));
-          {
-            let l2 = *base.add(0).cast::<*mut u8>();
-            let l3 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            _rt::cabi_dealloc(l2, l3, 1);
-          }
-        }
-        _rt::cabi_dealloc(base4, len4 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+        _rt::cabi_dealloc(l0, l1, 1);
+        let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+        let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+        _rt::cabi_dealloc(l2, l3, 1);
+        let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+        let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+        _rt::cabi_dealloc(l4, l5, 1);
+        let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+        let l7 = *arg0.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+        _rt::cabi_dealloc(l6, l7, 1);
       } }
+      pub trait Guest {
+        /// Returns the plugin's metadata. The host may call it at any time, so the result must not depend on configuration, time or
+        /// randomness. Traps after 5 s.
+        #[allow(async_fn_in_trait)]
+        fn describe() -> PluginInfo;
+      }
+      #[doc(hidden)]
+      #[macro_export]
+      macro_rules! __export_kperf_core_identity_0_1_0_cabi{
+        ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
+
+          #[unsafe(export_name = "kperf:core/identity@0.1.0#describe")]
+          unsafe extern "C" fn export_describe() -> *mut u8 {
+            unsafe { $($path_to_types)*::_export_describe_cabi::<$ty>() }
+          }
+          #[unsafe(export_name = "cabi_post_kperf:core/identity@0.1.0#describe")]
+          unsafe extern "C" fn _post_return_describe(arg0: *mut u8,) {
+            unsafe { $($path_to_types)*::__post_return_describe::<$ty>(arg0) }
+          }
+        };);
+      }
+      #[doc(hidden)]
+      pub use __export_kperf_core_identity_0_1_0_cabi;
+
+      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+      struct _RetArea([::core::mem::MaybeUninit::<u8>; 8*::core::mem::size_of::<*const u8>()]);
+      static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 8*::core::mem::size_of::<*const u8>()]);
+
+    }
+
+  }
+  pub mod report {
+    /// Converts reports to an output format.
+    ///
+    /// Reports and intervals are JSON, as described by `sdk/report/report-v1.schema.json`. That schema only gains fields, so a plugin
+    /// that ignores unknown fields works with newer hosts without a rebuild.
+    ///
+    /// Each call traps after 30 s, including time spent waiting for destinations.
+    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+    pub mod exporter {
+      #[used]
+      #[doc(hidden)]
+      static __FORCE_SECTION_REF: fn() =
+      super::super::super::super::__link_custom_section_describing_imports;
+      
+      use super::super::super::super::_rt;
+      #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+      /// Information about the run, passed to `begin`.
+      #[derive(Clone, PartialEq)]
+      pub struct BeginContext {
+        /// Unique to this run.
+        pub run_id: _rt::String,
+        /// Name of the default destination, which is always declared.
+        pub sink: _rt::String,
+        /// `file`, `directory`, `stdout` or `http`.
+        pub sink_kind: _rt::String,
+        /// Additional metadata. Ignore unknown keys.
+        pub labels: _rt::Vec::<Label>,
+      }
+      impl ::core::fmt::Debug for BeginContext {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("BeginContext").field("run-id", &self.run_id).field("sink", &self.sink).field("sink-kind", &self.sink_kind).field("labels", &self.labels).finish()
+        }
+      }
       #[doc(hidden)]
       #[allow(non_snake_case, unused_unsafe)]
-      pub unsafe fn _export_run_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-      _rt::run_ctors_once();let result9 = {
+      pub unsafe fn _export_begin_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,arg8: *mut u8,arg9: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+      _rt::run_ctors_once();let result11 = {
         let len0 = arg1;
         let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-        let base7 = arg5;
-        let len7 = arg6;
-        let mut result7 = _rt::Vec::with_capacity(len7);
-        for i in 0..len7 {
-          let base = base7.add(i * (4*::core::mem::size_of::<*const u8>()));
-          let e7 = {
-            let l1 = *base.add(0).cast::<*mut u8>();
-            let l2 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let len3 = l2;
-            let bytes3 = _rt::Vec::from_raw_parts(l1.cast(), len3, len3);
-            let l4 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l5 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let len6 = l5;
-            let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+        let len1 = arg3;
+        let bytes1 = _rt::Vec::from_raw_parts(arg2.cast(), len1, len1);
+        let len2 = arg5;
+        let bytes2 = _rt::Vec::from_raw_parts(arg4.cast(), len2, len2);
+        let base9 = arg6;
+        let len9 = arg7;
+        let mut result9 = _rt::Vec::with_capacity(len9);
+        for i in 0..len9 {
+          let base = base9.add(i * (4*::core::mem::size_of::<*const u8>()));
+          let e9 = {
+            let l3 = *base.add(0).cast::<*mut u8>();
+            let l4 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let len5 = l4;
+            let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+            let l6 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l7 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let len8 = l7;
+            let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
 
             super::super::super::super::kperf::core::vocabulary::Label{
-              key: _rt::string_lift(bytes3),
-              value: _rt::string_lift(bytes6),
+              key: _rt::string_lift(bytes5),
+              value: _rt::string_lift(bytes8),
             }
           };
-          result7.push(e7);
+          result9.push(e9);
         }
-        _rt::cabi_dealloc(base7, len7 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-        let len8 = arg8;
-        let bytes8 = _rt::Vec::from_raw_parts(arg7.cast(), len8, len8);
-        T_::run(RunContext{
+        _rt::cabi_dealloc(base9, len9 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+        let len10 = arg9;
+        let bytes10 = _rt::Vec::from_raw_parts(arg8.cast(), len10, len10);
+        T_::begin(BeginContext{
           run_id: _rt::string_lift(bytes0),
-          seed: arg2 as u64,
-          start_unix_us: arg3 as u64,
-          dry_run: _rt::bool_lift(arg4 as u8),
-          labels: result7,
-        }, _rt::string_lift(bytes8))
+          sink: _rt::string_lift(bytes1),
+          sink_kind: _rt::string_lift(bytes2),
+          labels: result9,
+        }, _rt::string_lift(bytes10))
       };
-      let ptr10 = (&raw mut _RET_AREA.0).cast::<u8>();
-      match result9 {
-        Ok(e) => { {
-          *ptr10.add(0).cast::<u8>() = (0i32) as u8;
-          let Verdict{ passed:passed11, message:message11, } = e;
-          *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<u8>() = (match passed11 { true => 1, false => 0 }) as u8;
-          let vec12 = (message11.into_bytes()).into_boxed_slice();
-          let ptr12 = vec12.as_ptr().cast::<u8>();
-          let len12 = vec12.len();
-          ::core::mem::forget(vec12);
-          *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
-          *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr12.cast_mut();
+      let ptr12 = (&raw mut _RET_AREA.0).cast::<u8>();
+      match result11 {
+        Ok(_) => { {
+          *ptr12.add(0).cast::<u8>() = (0i32) as u8;
         } },
         Err(e) => { {
-          *ptr10.add(0).cast::<u8>() = (1i32) as u8;
+          *ptr12.add(0).cast::<u8>() = (1i32) as u8;
           let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
           let vec14 = (code13.into_bytes()).into_boxed_slice();
           let ptr14 = vec14.as_ptr().cast::<u8>();
           let len14 = vec14.len();
           ::core::mem::forget(vec14);
-          *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-          *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+          *ptr12.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+          *ptr12.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
           let vec15 = (message13.into_bytes()).into_boxed_slice();
           let ptr15 = vec15.as_ptr().cast::<u8>();
           let len15 = vec15.len();
           ::core::mem::forget(vec15);
-          *ptr10.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-          *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
+          *ptr12.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+          *ptr12.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
           let vec19 = hints13;
           let len19 = vec19.len();
           let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
@@ -9198,310 +11111,101 @@ pub mod exports {
               *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
             }
           }
-          *ptr10.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
-          *ptr10.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+          *ptr12.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
+          *ptr12.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
         } },
-      };ptr10
+      };ptr12
     } }
     #[doc(hidden)]
     #[allow(non_snake_case)]
-    pub unsafe fn __post_return_run<T_: Guest>(arg0: *mut u8,) { unsafe {
+    pub unsafe fn __post_return_begin<T_: Guest>(arg0: *mut u8,) { unsafe {
       let l0 = i32::from(*arg0.add(0).cast::<u8>());
       match l0 {
-        0 => {
-          let l1 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l2 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l1, l2, 1);
-        },
+        0 => (),
         _ => {
-          let l3 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l4 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          _rt::cabi_dealloc(l1, l2, 1);
+          let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
           _rt::cabi_dealloc(l3, l4, 1);
-          let l5 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l6 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l5, l6, 1);
-          let l7 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l8 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base13 = l7;
-          let len13 = l8;
-          for i in 0..len13 {
-            let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
+          let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base11 = l5;
+          let len11 = l6;
+          for i in 0..len11 {
+            let base = base11.add(i * (4*::core::mem::size_of::<*const u8>()));
             {
-              let l9 = *base.add(0).cast::<*mut u8>();
-              let l10 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let l7 = *base.add(0).cast::<*mut u8>();
+              let l8 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l7, l8, 1);
+              let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l10 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
               _rt::cabi_dealloc(l9, l10, 1);
-              let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l11, l12, 1);
             }
           }
-          _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          _rt::cabi_dealloc(base11, len11 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
         },
       }
     } }
-    pub trait Guest {
-      /// Returns the grants that the plugin needs outside its own namespaces, for example `list,watch:nodes`. They are shown by
-      /// `plugin inspect` and in the hint of a denied call. The result must be constant.
-      #[allow(async_fn_in_trait)]
-      fn wanted_grants() -> _rt::Vec::<_rt::String>;
-      /// Runs the whole benchmark synchronously. `config` is JSON, validated against the plugin's schema. Afterwards, the host
-      /// deletes everything that the benchmark created.
-      #[allow(async_fn_in_trait)]
-      fn run(context: RunContext,config: _rt::String,) -> ::core::result::Result<Verdict,Failure>;
-    }
-    #[doc(hidden)]
-    #[macro_export]
-    macro_rules! __export_kperf_benchmark_benchmark_0_1_7_cabi{
-      ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
-
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.7#wanted-grants")]
-        unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
-          unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
-        }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.7#wanted-grants")]
-        unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
-          unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
-        }
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.7#run")]
-        unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
-          unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
-        }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.7#run")]
-        unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
-          unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
-        }
-      };);
-    }
-    #[doc(hidden)]
-    pub use __export_kperf_benchmark_benchmark_0_1_7_cabi;
-
-    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-    struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-    static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-
-  }
-
-}
-pub mod core {
-  /// Exported by every plugin.
-  #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-  pub mod identity {
-    #[used]
-    #[doc(hidden)]
-    static __FORCE_SECTION_REF: fn() =
-    super::super::super::super::__link_custom_section_describing_imports;
-    
-    use super::super::super::super::_rt;
-    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::PluginInfo;
     #[doc(hidden)]
     #[allow(non_snake_case, unused_unsafe)]
-    pub unsafe fn _export_describe_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-    _rt::run_ctors_once();let result0 = {
-      T_::describe()
-    };
-    let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
-    let super::super::super::super::kperf::core::vocabulary::PluginInfo{ name:name2, version:version2, summary:summary2, config_schema:config_schema2, } = result0;
-    let vec3 = (name2.into_bytes()).into_boxed_slice();
-    let ptr3 = vec3.as_ptr().cast::<u8>();
-    let len3 = vec3.len();
-    ::core::mem::forget(vec3);
-    *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-    *ptr1.add(0).cast::<*mut u8>() = ptr3.cast_mut();
-    let vec4 = (version2.into_bytes()).into_boxed_slice();
-    let ptr4 = vec4.as_ptr().cast::<u8>();
-    let len4 = vec4.len();
-    ::core::mem::forget(vec4);
-    *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
-    *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
-    let vec5 = (summary2.into_bytes()).into_boxed_slice();
-    let ptr5 = vec5.as_ptr().cast::<u8>();
-    let len5 = vec5.len();
-    ::core::mem::forget(vec5);
-    *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
-    *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
-    let vec6 = (config_schema2.into_bytes()).into_boxed_slice();
-    let ptr6 = vec6.as_ptr().cast::<u8>();
-    let len6 = vec6.len();
-    ::core::mem::forget(vec6);
-    *ptr1.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
-    *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
-    ptr1
-  } }
-  #[doc(hidden)]
-  #[allow(non_snake_case)]
-  pub unsafe fn __post_return_describe<T_: Guest>(arg0: *mut u8,) { unsafe {
-    let l0 = *arg0.add(0).cast::<*mut u8>();
-    let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-    _rt::cabi_dealloc(l0, l1, 1);
-    let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-    let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-    _rt::cabi_dealloc(l2, l3, 1);
-    let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-    let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-    _rt::cabi_dealloc(l4, l5, 1);
-    let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-    let l7 = *arg0.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>();
-    _rt::cabi_dealloc(l6, l7, 1);
-  } }
-  pub trait Guest {
-    /// Returns the plugin's metadata. The host may call it at any time, so the result must not depend on configuration, time or
-    /// randomness. Traps after 5 s.
-    #[allow(async_fn_in_trait)]
-    fn describe() -> PluginInfo;
-  }
-  #[doc(hidden)]
-  #[macro_export]
-  macro_rules! __export_kperf_core_identity_0_1_0_cabi{
-    ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
-
-      #[unsafe(export_name = "kperf:core/identity@0.1.0#describe")]
-      unsafe extern "C" fn export_describe() -> *mut u8 {
-        unsafe { $($path_to_types)*::_export_describe_cabi::<$ty>() }
-      }
-      #[unsafe(export_name = "cabi_post_kperf:core/identity@0.1.0#describe")]
-      unsafe extern "C" fn _post_return_describe(arg0: *mut u8,) {
-        unsafe { $($path_to_types)*::__post_return_describe::<$ty>(arg0) }
-      }
-    };);
-  }
-  #[doc(hidden)]
-  pub use __export_kperf_core_identity_0_1_0_cabi;
-
-  #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-  #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-  struct _RetArea([::core::mem::MaybeUninit::<u8>; 8*::core::mem::size_of::<*const u8>()]);
-  static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 8*::core::mem::size_of::<*const u8>()]);
-
-}
-
-}
-pub mod report {
-  /// Converts reports to an output format.
-  ///
-  /// Reports and intervals are JSON, as described by `sdk/report/report-v1.schema.json`. That schema only gains fields, so a plugin
-  /// that ignores unknown fields works with newer hosts without a rebuild.
-  ///
-  /// Each call traps after 30 s, including time spent waiting for destinations.
-  #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-  pub mod exporter {
-    #[used]
-    #[doc(hidden)]
-    static __FORCE_SECTION_REF: fn() =
-    super::super::super::super::__link_custom_section_describing_imports;
-    
-    use super::super::super::super::_rt;
-    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
-    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-    /// Information about the run, passed to `begin`.
-    #[derive(Clone, PartialEq)]
-    pub struct BeginContext {
-      /// Unique to this run.
-      pub run_id: _rt::String,
-      /// Name of the default destination, which is always declared.
-      pub sink: _rt::String,
-      /// `file`, `directory`, `stdout` or `http`.
-      pub sink_kind: _rt::String,
-      /// Additional metadata. Ignore unknown keys.
-      pub labels: _rt::Vec::<Label>,
-    }
-    impl ::core::fmt::Debug for BeginContext {
-      fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-        f.debug_struct("BeginContext").field("run-id", &self.run_id).field("sink", &self.sink).field("sink-kind", &self.sink_kind).field("labels", &self.labels).finish()
-      }
-    }
-    #[doc(hidden)]
-    #[allow(non_snake_case, unused_unsafe)]
-    pub unsafe fn _export_begin_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,arg8: *mut u8,arg9: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-    _rt::run_ctors_once();let result11 = {
+    pub unsafe fn _export_intervals_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+    _rt::run_ctors_once();let result1 = {
       let len0 = arg1;
       let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-      let len1 = arg3;
-      let bytes1 = _rt::Vec::from_raw_parts(arg2.cast(), len1, len1);
-      let len2 = arg5;
-      let bytes2 = _rt::Vec::from_raw_parts(arg4.cast(), len2, len2);
-      let base9 = arg6;
-      let len9 = arg7;
-      let mut result9 = _rt::Vec::with_capacity(len9);
-      for i in 0..len9 {
-        let base = base9.add(i * (4*::core::mem::size_of::<*const u8>()));
-        let e9 = {
-          let l3 = *base.add(0).cast::<*mut u8>();
-          let l4 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let len5 = l4;
-          let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
-          let l6 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l7 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let len8 = l7;
-          let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-
-          super::super::super::super::kperf::core::vocabulary::Label{
-            key: _rt::string_lift(bytes5),
-            value: _rt::string_lift(bytes8),
-          }
-        };
-        result9.push(e9);
-      }
-      _rt::cabi_dealloc(base9, len9 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-      let len10 = arg9;
-      let bytes10 = _rt::Vec::from_raw_parts(arg8.cast(), len10, len10);
-      T_::begin(BeginContext{
-        run_id: _rt::string_lift(bytes0),
-        sink: _rt::string_lift(bytes1),
-        sink_kind: _rt::string_lift(bytes2),
-        labels: result9,
-      }, _rt::string_lift(bytes10))
+      T_::intervals(_rt::string_lift(bytes0))
     };
-    let ptr12 = (&raw mut _RET_AREA.0).cast::<u8>();
-    match result11 {
+    let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
+    match result1 {
       Ok(_) => { {
-        *ptr12.add(0).cast::<u8>() = (0i32) as u8;
+        *ptr2.add(0).cast::<u8>() = (0i32) as u8;
       } },
       Err(e) => { {
-        *ptr12.add(0).cast::<u8>() = (1i32) as u8;
-        let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
-        let vec14 = (code13.into_bytes()).into_boxed_slice();
-        let ptr14 = vec14.as_ptr().cast::<u8>();
-        let len14 = vec14.len();
-        ::core::mem::forget(vec14);
-        *ptr12.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-        *ptr12.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
-        let vec15 = (message13.into_bytes()).into_boxed_slice();
-        let ptr15 = vec15.as_ptr().cast::<u8>();
-        let len15 = vec15.len();
-        ::core::mem::forget(vec15);
-        *ptr12.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-        *ptr12.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
-        let vec19 = hints13;
-        let len19 = vec19.len();
-        let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-        let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
-        for (i, e) in vec19.into_iter().enumerate() {
-          let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+        *ptr2.add(0).cast::<u8>() = (1i32) as u8;
+        let super::super::super::super::kperf::core::vocabulary::Failure{ code:code3, message:message3, hints:hints3, } = e;
+        let vec4 = (code3.into_bytes()).into_boxed_slice();
+        let ptr4 = vec4.as_ptr().cast::<u8>();
+        let len4 = vec4.len();
+        ::core::mem::forget(vec4);
+        *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+        *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
+        let vec5 = (message3.into_bytes()).into_boxed_slice();
+        let ptr5 = vec5.as_ptr().cast::<u8>();
+        let len5 = vec5.len();
+        ::core::mem::forget(vec5);
+        *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+        *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
+        let vec9 = hints3;
+        let len9 = vec9.len();
+        let layout9 = _rt::alloc::Layout::from_size_align(vec9.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+        let (result9, _cleanup9) = wit_bindgen::rt::Cleanup::new(layout9);if let Some(cleanup) = _cleanup9 { cleanup.forget(); }
+        for (i, e) in vec9.into_iter().enumerate() {
+          let base = result9.add(i * (4*::core::mem::size_of::<*const u8>()));
           {
-            let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
-            let vec17 = (key16.into_bytes()).into_boxed_slice();
-            let ptr17 = vec17.as_ptr().cast::<u8>();
-            let len17 = vec17.len();
-            ::core::mem::forget(vec17);
-            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
-            *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
-            let vec18 = (value16.into_bytes()).into_boxed_slice();
-            let ptr18 = vec18.as_ptr().cast::<u8>();
-            let len18 = vec18.len();
-            ::core::mem::forget(vec18);
-            *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+            let super::super::super::super::kperf::core::vocabulary::Label{ key:key6, value:value6, } = e;
+            let vec7 = (key6.into_bytes()).into_boxed_slice();
+            let ptr7 = vec7.as_ptr().cast::<u8>();
+            let len7 = vec7.len();
+            ::core::mem::forget(vec7);
+            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+            *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
+            let vec8 = (value6.into_bytes()).into_boxed_slice();
+            let ptr8 = vec8.as_ptr().cast::<u8>();
+            let len8 = vec8.len();
+            ::core::mem::forget(vec8);
+            *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
           }
         }
-        *ptr12.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
-        *ptr12.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+        *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
+        *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result9;
       } },
-    };ptr12
+    };ptr2
   } }
   #[doc(hidden)]
   #[allow(non_snake_case)]
-  pub unsafe fn __post_return_begin<T_: Guest>(arg0: *mut u8,) { unsafe {
+  pub unsafe fn __post_return_intervals<T_: Guest>(arg0: *mut u8,) { unsafe {
     let l0 = i32::from(*arg0.add(0).cast::<u8>());
     match l0 {
       0 => (),
@@ -9533,159 +11237,72 @@ pub mod report {
   } }
   #[doc(hidden)]
   #[allow(non_snake_case, unused_unsafe)]
-  pub unsafe fn _export_intervals_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-  _rt::run_ctors_once();let result1 = {
-    let len0 = arg1;
-    let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-    T_::intervals(_rt::string_lift(bytes0))
+  pub unsafe fn _export_finish_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+  _rt::run_ctors_once();let result4 = {
+    let base3 = arg0;
+    let len3 = arg1;
+    let mut result3 = _rt::Vec::with_capacity(len3);
+    for i in 0..len3 {
+      let base = base3.add(i * (2*::core::mem::size_of::<*const u8>()));
+      let e3 = {
+        let l0 = *base.add(0).cast::<*mut u8>();
+        let l1 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+        let len2 = l1;
+        let bytes2 = _rt::Vec::from_raw_parts(l0.cast(), len2, len2);
+
+        _rt::string_lift(bytes2)
+      };
+      result3.push(e3);
+    }
+    _rt::cabi_dealloc(base3, len3 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+    T_::finish(result3)
   };
-  let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
-  match result1 {
+  let ptr5 = (&raw mut _RET_AREA.0).cast::<u8>();
+  match result4 {
     Ok(_) => { {
-      *ptr2.add(0).cast::<u8>() = (0i32) as u8;
+      *ptr5.add(0).cast::<u8>() = (0i32) as u8;
     } },
     Err(e) => { {
-      *ptr2.add(0).cast::<u8>() = (1i32) as u8;
-      let super::super::super::super::kperf::core::vocabulary::Failure{ code:code3, message:message3, hints:hints3, } = e;
-      let vec4 = (code3.into_bytes()).into_boxed_slice();
-      let ptr4 = vec4.as_ptr().cast::<u8>();
-      let len4 = vec4.len();
-      ::core::mem::forget(vec4);
-      *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
-      *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
-      let vec5 = (message3.into_bytes()).into_boxed_slice();
-      let ptr5 = vec5.as_ptr().cast::<u8>();
-      let len5 = vec5.len();
-      ::core::mem::forget(vec5);
-      *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
-      *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
-      let vec9 = hints3;
-      let len9 = vec9.len();
-      let layout9 = _rt::alloc::Layout::from_size_align(vec9.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-      let (result9, _cleanup9) = wit_bindgen::rt::Cleanup::new(layout9);if let Some(cleanup) = _cleanup9 { cleanup.forget(); }
-      for (i, e) in vec9.into_iter().enumerate() {
-        let base = result9.add(i * (4*::core::mem::size_of::<*const u8>()));
+      *ptr5.add(0).cast::<u8>() = (1i32) as u8;
+      let super::super::super::super::kperf::core::vocabulary::Failure{ code:code6, message:message6, hints:hints6, } = e;
+      let vec7 = (code6.into_bytes()).into_boxed_slice();
+      let ptr7 = vec7.as_ptr().cast::<u8>();
+      let len7 = vec7.len();
+      ::core::mem::forget(vec7);
+      *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+      *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
+      let vec8 = (message6.into_bytes()).into_boxed_slice();
+      let ptr8 = vec8.as_ptr().cast::<u8>();
+      let len8 = vec8.len();
+      ::core::mem::forget(vec8);
+      *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+      *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+      let vec12 = hints6;
+      let len12 = vec12.len();
+      let layout12 = _rt::alloc::Layout::from_size_align(vec12.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+      let (result12, _cleanup12) = wit_bindgen::rt::Cleanup::new(layout12);if let Some(cleanup) = _cleanup12 { cleanup.forget(); }
+      for (i, e) in vec12.into_iter().enumerate() {
+        let base = result12.add(i * (4*::core::mem::size_of::<*const u8>()));
         {
-          let super::super::super::super::kperf::core::vocabulary::Label{ key:key6, value:value6, } = e;
-          let vec7 = (key6.into_bytes()).into_boxed_slice();
-          let ptr7 = vec7.as_ptr().cast::<u8>();
-          let len7 = vec7.len();
-          ::core::mem::forget(vec7);
-          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
-          *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
-          let vec8 = (value6.into_bytes()).into_boxed_slice();
-          let ptr8 = vec8.as_ptr().cast::<u8>();
-          let len8 = vec8.len();
-          ::core::mem::forget(vec8);
-          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
-          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+          let super::super::super::super::kperf::core::vocabulary::Label{ key:key9, value:value9, } = e;
+          let vec10 = (key9.into_bytes()).into_boxed_slice();
+          let ptr10 = vec10.as_ptr().cast::<u8>();
+          let len10 = vec10.len();
+          ::core::mem::forget(vec10);
+          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
+          *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
+          let vec11 = (value9.into_bytes()).into_boxed_slice();
+          let ptr11 = vec11.as_ptr().cast::<u8>();
+          let len11 = vec11.len();
+          ::core::mem::forget(vec11);
+          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len11;
+          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr11.cast_mut();
         }
       }
-      *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
-      *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result9;
+      *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+      *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result12;
     } },
-  };ptr2
-} }
-#[doc(hidden)]
-#[allow(non_snake_case)]
-pub unsafe fn __post_return_intervals<T_: Guest>(arg0: *mut u8,) { unsafe {
-  let l0 = i32::from(*arg0.add(0).cast::<u8>());
-  match l0 {
-    0 => (),
-    _ => {
-      let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-      let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-      _rt::cabi_dealloc(l1, l2, 1);
-      let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-      let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-      _rt::cabi_dealloc(l3, l4, 1);
-      let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-      let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-      let base11 = l5;
-      let len11 = l6;
-      for i in 0..len11 {
-        let base = base11.add(i * (4*::core::mem::size_of::<*const u8>()));
-        {
-          let l7 = *base.add(0).cast::<*mut u8>();
-          let l8 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l7, l8, 1);
-          let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l10 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l9, l10, 1);
-        }
-      }
-      _rt::cabi_dealloc(base11, len11 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-    },
-  }
-} }
-#[doc(hidden)]
-#[allow(non_snake_case, unused_unsafe)]
-pub unsafe fn _export_finish_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-_rt::run_ctors_once();let result4 = {
-  let base3 = arg0;
-  let len3 = arg1;
-  let mut result3 = _rt::Vec::with_capacity(len3);
-  for i in 0..len3 {
-    let base = base3.add(i * (2*::core::mem::size_of::<*const u8>()));
-    let e3 = {
-      let l0 = *base.add(0).cast::<*mut u8>();
-      let l1 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-      let len2 = l1;
-      let bytes2 = _rt::Vec::from_raw_parts(l0.cast(), len2, len2);
-
-      _rt::string_lift(bytes2)
-    };
-    result3.push(e3);
-  }
-  _rt::cabi_dealloc(base3, len3 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-  T_::finish(result3)
-};
-let ptr5 = (&raw mut _RET_AREA.0).cast::<u8>();
-match result4 {
-  Ok(_) => { {
-    *ptr5.add(0).cast::<u8>() = (0i32) as u8;
-  } },
-  Err(e) => { {
-    *ptr5.add(0).cast::<u8>() = (1i32) as u8;
-    let super::super::super::super::kperf::core::vocabulary::Failure{ code:code6, message:message6, hints:hints6, } = e;
-    let vec7 = (code6.into_bytes()).into_boxed_slice();
-    let ptr7 = vec7.as_ptr().cast::<u8>();
-    let len7 = vec7.len();
-    ::core::mem::forget(vec7);
-    *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
-    *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
-    let vec8 = (message6.into_bytes()).into_boxed_slice();
-    let ptr8 = vec8.as_ptr().cast::<u8>();
-    let len8 = vec8.len();
-    ::core::mem::forget(vec8);
-    *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
-    *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
-    let vec12 = hints6;
-    let len12 = vec12.len();
-    let layout12 = _rt::alloc::Layout::from_size_align(vec12.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-    let (result12, _cleanup12) = wit_bindgen::rt::Cleanup::new(layout12);if let Some(cleanup) = _cleanup12 { cleanup.forget(); }
-    for (i, e) in vec12.into_iter().enumerate() {
-      let base = result12.add(i * (4*::core::mem::size_of::<*const u8>()));
-      {
-        let super::super::super::super::kperf::core::vocabulary::Label{ key:key9, value:value9, } = e;
-        let vec10 = (key9.into_bytes()).into_boxed_slice();
-        let ptr10 = vec10.as_ptr().cast::<u8>();
-        let len10 = vec10.len();
-        ::core::mem::forget(vec10);
-        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
-        *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
-        let vec11 = (value9.into_bytes()).into_boxed_slice();
-        let ptr11 = vec11.as_ptr().cast::<u8>();
-        let len11 = vec11.len();
-        ::core::mem::forget(vec11);
-        *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len11;
-        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr11.cast_mut();
-      }
-    }
-    *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
-    *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result12;
-  } },
-};ptr5
+  };ptr5
 } }
 #[doc(hidden)]
 #[allow(non_snake_case)]
@@ -12332,7 +13949,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::workload::workflows::__export_kperf_workload_workflows_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::workflows);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_7_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_8_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -12340,8 +13957,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9664] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xbfJ\x01A\x02\x01A9\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 11192] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xb7V\x01A\x02\x01A:\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -12370,195 +13987,225 @@ B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x0
 atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
 y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
 phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
-\x01BX\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+\x01B_\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
 label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
 \x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
 r\x02\x06plurals\x0anamespaced\x7f\x04\0\x13discovered-resource\x03\0\x08\x01r\x07\
 \x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04bod\
-ys\x04\0\x09operation\x03\0\x0a\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0c\x04\
-\0\x06action\x03\0\x0d\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09schedu\
-led\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0f\x01\
-p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x11\x08messa\
-ges\x12\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x13\
-\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-m\
-sw\x04\0\x0acall-times\x03\0\x17\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body\x19\
-\x04\0\x05reply\x03\0\x1a\x04\0\x04call\x03\x01\x01i\x15\x01@\x01\x07options\x10\
-\0\x1d\x04\0\x11[constructor]bulk\x01\x1e\x01h\x15\x01p\x0e\x01j\0\x01\x01\x01@\x02\
-\x04self\x1f\x07actions\x20\0!\x04\0\x11[method]bulk.push\x01\"\x01j\x01\x14\x01\
-\x01\x01@\x01\x04self\x1f\0#\x04\0\x13[method]bulk.finish\x01$\x01i\x16\x01j\x01\
-%\x01\x01\x01@\x01\x07addresss\0&\x04\0\x15[static]webhook.start\x01'\x01h\x16\x01\
-@\x01\x04self(\0s\x04\0\x1d[method]webhook.client-config\x01)\x01@\x02\x04self(\x02\
-msw\x01\0\x04\0\x15[method]webhook.delay\x01*\x01@\x01\x04self(\0w\x04\0\x15[met\
-hod]webhook.calls\x01+\x01i\x1c\x01j\x01,\x01\x01\x01@\x02\x04paths\x05times\x18\
-\0-\x04\0\x12[static]call.fetch\x01.\x01@\x02\x03urls\x05times\x18\0-\x04\0\x16[\
-static]call.fetch-url\x01/\x01@\x05\x09namespaces\x03pods\x09containers\x07comma\
-nd\x12\x05times\x18\0-\x04\0\x11[static]call.exec\x010\x01h\x1c\x01k\x1b\x01j\x01\
-2\x01\x01\x01@\x02\x04self1\x0atimeout-msw\03\x04\0\x11[method]call.next\x014\x01\
-j\x01\x09\x01\x01\x01@\x01\x02of\x05\05\x04\0\x08discover\x016\x01@\x02\x04names\
-\x06labels\x11\0!\x04\0\x10create-namespace\x017\x01@\x01\x04names\0!\x04\0\x10d\
-elete-namespace\x018\x01@\x02\x05names\x12\x0atimeout-msw\0!\x04\0\x14wait-names\
-paces-gone\x019\x01j\x01s\x01\x01\x01@\x01\x08manifests\0:\x04\0\x06create\x01;\x04\
-\0\x05apply\x01;\x01@\x03\x02of\x05\x09namespaces\x04names\0:\x04\0\x03get\x01<\x01\
-j\x01\x12\x01\x01\x01@\x02\x02of\x05\x06within\x07\0=\x04\0\x04list\x01>\x01@\x06\
-\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0:\x04\
-\0\x05patch\x01?\x01@\x03\x02of\x05\x09namespaces\x04names\0!\x04\0\x06delete\x01\
-@\x01@\x02\x02of\x05\x06within\x07\0!\x04\0\x0adelete-all\x01A\x03\0\x1dkperf:be\
-nchmark/cluster@0.1.7\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
-\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
-\x03\0\x02\x02\x03\x02\x01\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\
-\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01\
-p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09m\
-ilestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0am\
-ilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04name\
-s\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07p\
-resentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracker\
--counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
-stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
-answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x01r\x03\x07\
-sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\0\x1b\x01k\x1c\
-\x01r\x02\x07updated\x1d\x07deleted\x1d\x04\0\x0dobject-writes\x03\0\x1e\x04\0\x07\
-tracker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
-p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0!\x01i\x20\x01j\x01\
-#\x01\x01\x01@\x01\x07options\x10\0$\x04\0\x15[static]tracker.start\x01%\x01h\x20\
-\x01@\x01\x04self&\0\x15\x04\0\x16[method]tracker.counts\x01'\x01j\0\x01\x01\x01\
-@\x04\x04self&\x09milestones\x05countw\x0atimeout-msw\0(\x04\0\x14[method]tracke\
-r.wait\x01)\x01p\x1a\x01@\x02\x04self&\x06offsetw\0*\x04\0\x17[method]tracker.ob\
-jects\x01+\x01p\x1f\x01@\x02\x04self&\x06offsetw\0,\x04\0\x16[method]tracker.wri\
-tes\x01-\x01ks\x01@\x06\x04self&\x04names\x04part.\x07requests\x09milestones\x07\
-plannedw\0(\x04\0\x1f[method]tracker.monitor-latency\x01/\x01p\x03\x01j\x01\"\x01\
-\x01\x01@\x06\x04self&\x04names\x06labels0\x04froms\x02tos\x05clocks\01\x04\0\x1e\
-[method]tracker.report-latency\x012\x01@\x01\x04self&\x01\0\x04\0\x1e[method]tra\
-cker.report-objects\x013\x04\0\x14[method]tracker.stop\x013\x03\0\x1ekperf:bench\
-mark/tracking@0.1.7\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
-\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fr\
-esponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\
-\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profi\
-les\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\
-\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-\
-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]\
-phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04\
-names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:ben\
-chmark/load@0.1.7\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03\
-cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\
-\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\
-\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.7\x05\x0e\x01B:\
-\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
-\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\
-\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05times\
-\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05val\
-ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01p\x0b\x01ps\x01\
-r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservation\x03\0\x0f\x04\0\x08ob\
-server\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09\
-readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x15\x01\x01\x01@\0\0\
-\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01p\x08\x01j\x01\x19\x01\x01\
-\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.answered\x01\x1b\x01j\x01\x0d\
-\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method]reading.measures\x01\x1d\x01\
-ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09component\x1e\0\x20\x04\0\x17[stati\
-c]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\x02\x04self\"\x04part\x1e\0#\
-\x04\0\x16[method]observer.start\x01$\x01@\x01\x04self\"\x01\0\x04\0\x15[method]\
-observer.stop\x01%\x01kw\x01@\x02\x04self\"\x07objects&\0\x10\x04\0\x17[method]o\
-bserver.finish\x01'\x01i\x14\x01j\x01(\x01\x01\x01@\x01\x08every-msw\0)\x04\0\x13\
-[static]probe.start\x01*\x01h\x14\x01@\x02\x04self+\x06paused\x7f\x01\0\x04\0\x13\
-[method]probe.pause\x01,\x01@\x01\x04self+\0\x13\x04\0\x13[method]probe.found\x01\
--\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01.\x03\0\x1dkperf:benchmark/s\
-ervers@0.1.7\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\
-\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
-\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.7\x05\x10\x02\x03\
-\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\0\x04\
-\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01\
-r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x09\x04\0\x07program\x03\
-\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passed\x7f\x04\0\x06judged\x03\0\
-\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\
-\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\x09scheduledw\x06failedw\
-\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
-\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\x08measured\x12\x08wo\
-rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01r\x03\x09components\
-\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x15\x01\
-r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x17\x01\
-p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0bcause-shareu\x14\
-is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x1a\x08\
-findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\x01\x01\x01@\x02\
-\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.start\x01\x20\x01h\x0b\
-\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\0\x14[method]prog\
-ram.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09read-file\x01%\x01\
-@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0'\x04\0\x0bapply-s\
-etup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10validate-command\x01\
-)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05sleep\x01+\x01@\x03\
-\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\x01\x04texts\x01\0\
-\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\
-.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\0\x04\0\x0dreport\
--metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\0\x04\0\x13rep\
-ort-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01@\x03\x04part\
-s\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0athresholds\
-\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07seconds\x01\
-:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impact\x01<\x01\
-j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagnose\x01>\x01\
-@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels/\x04texts\x01\
-\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
-\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.7\x05\x12\x01B\x12\
-\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
-iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
-ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
-ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
-\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
-\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
-\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
-template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
-rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
-ts@0.1.1\x05\x13\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x14\x04\0\x0b\
-plugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/i\
-dentity@0.1.0\x05\x15\x02\x03\0\x0e\x08template\x02\x03\0\x0e\x05batch\x02\x03\0\
-\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x16\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x17\x04\0\x05batch\x03\0\
-\x04\x02\x03\x02\x01\x18\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\
-\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\
-\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13\
-[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06conf\
-igs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.1\x05\x19\x02\
-\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\
-\x07failure\x03\0\0\x02\x03\x02\x01\x1a\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\
-\x1b\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07\
-results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.\
-1\x05\x1c\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1b\
-\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
-sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
-ls@0.1.1\x05\x1d\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x17\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x04\x01\
-p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berror-classs\x0aservice-nsw\x04si\
-zew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\x01r\x02\x07request\x03\x08d\
-elay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\x0a\0\x07succeed\0\0\x04fa\
-il\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\x0c\x01\x01\x01@\x02\x08re\
-quests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\x04\0\x1ekperf:workload\
-/workflows@0.1.1\x05\x1e\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09\
-sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\
-\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\
-\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\
-\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1f\x01B\x0f\x02\x03\x02\x01\x03\x04\
+ys\x04\0\x09operation\x03\0\x0a\x01m\x02\x08required\x08optional\x04\0\x04need\x03\
+\0\x0c\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0e\x04\0\x06action\x03\0\x0f\x01\
+r\x06\x04names\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fs\
+top-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x11\x01p\x03\x01ps\x01r\x08\x07ac\
+tionsw\x09succeededw\x06failedw\x06errors\x13\x08messages\x14\x09length-nsw\x0da\
+chieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x15\x04\0\x04bulk\x03\x01\x04\
+\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-times\x03\
+\0\x19\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body\x1b\x04\0\x05reply\x03\0\x1c\
+\x04\0\x04call\x03\x01\x01i\x17\x01@\x01\x07options\x12\0\x1f\x04\0\x11[construc\
+tor]bulk\x01\x20\x04\0\x17[static]bulk.unmeasured\x01\x20\x01h\x17\x01p\x10\x01j\
+\0\x01\x01\x01@\x02\x04self!\x07actions\"\0#\x04\0\x11[method]bulk.push\x01$\x01\
+j\x01\x16\x01\x01\x01@\x01\x04self!\0%\x04\0\x13[method]bulk.finish\x01&\x01i\x18\
+\x01j\x01'\x01\x01\x01@\x01\x07addresss\0(\x04\0\x15[static]webhook.start\x01)\x01\
+h\x18\x01@\x01\x04self*\0s\x04\0\x1d[method]webhook.client-config\x01+\x01@\x02\x04\
+self*\x02msw\x01\0\x04\0\x15[method]webhook.delay\x01,\x01@\x01\x04self*\0w\x04\0\
+\x15[method]webhook.calls\x01-\x01i\x1e\x01j\x01.\x01\x01\x01@\x02\x04paths\x05t\
+imes\x1a\0/\x04\0\x12[static]call.fetch\x010\x01@\x02\x03urls\x05times\x1a\0/\x04\
+\0\x16[static]call.fetch-url\x011\x01@\x05\x09namespaces\x03pods\x09containers\x07\
+command\x14\x05times\x1a\0/\x04\0\x11[static]call.exec\x012\x01h\x1e\x01k\x1d\x01\
+j\x014\x01\x01\x01@\x02\x04self3\x0atimeout-msw\05\x04\0\x11[method]call.next\x01\
+6\x01j\x01\x09\x01\x01\x01@\x01\x02of\x05\07\x04\0\x08discover\x018\x01@\x02\x04\
+names\x06labels\x13\0#\x04\0\x10create-namespace\x019\x01@\x01\x04names\0#\x04\0\
+\x10delete-namespace\x01:\x01@\x02\x05names\x14\x0atimeout-msw\0#\x04\0\x14wait-\
+namespaces-gone\x01;\x01j\x01s\x01\x01\x01@\x01\x08manifests\0<\x04\0\x06create\x01\
+=\x04\0\x05apply\x01=\x01@\x03\x02of\x05\x09namespaces\x04names\0<\x04\0\x03get\x01\
+>\x01j\x01\x14\x01\x01\x01@\x02\x02of\x05\x06within\x07\0?\x04\0\x04list\x01@\x01\
+@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
+<\x04\0\x05patch\x01A\x01@\x03\x02of\x05\x09namespaces\x04names\0#\x04\0\x06dele\
+te\x01B\x01@\x02\x02of\x05\x06within\x07\0#\x04\0\x0adelete-all\x01C\x01@\x02\x0a\
+operations\x0e\x04need\x0d\x01\0\x04\0\x07declare\x01D\x01@\x02\x08manifests\x05\
+countw\x01\0\x04\0\x11declare-creations\x01E\x03\0\x1dkperf:benchmark/cluster@0.\
+1.8\x05\x09\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\
+\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\
+\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05\
+scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06la\
+bels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01\
+p\x0b\x01ps\x01r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservation\x03\0\x0f\
+\x04\0\x08observer\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready\
+-nsw\x04\0\x09readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x15\x01\
+\x01\x01@\0\0\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01p\x08\x01j\x01\
+\x19\x01\x01\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.answered\x01\x1b\
+\x01j\x01\x0d\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method]reading.measur\
+es\x01\x1d\x01ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09component\x1e\0\x20\x04\
+\0\x17[static]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\x02\x04self\"\x04\
+part\x1e\0#\x04\0\x16[method]observer.start\x01$\x01@\x01\x04self\"\x01\0\x04\0\x15\
+[method]observer.stop\x01%\x01kw\x01@\x02\x04self\"\x07objects&\0\x10\x04\0\x17[\
+method]observer.finish\x01'\x01@\x01\x04self\"\0\x0e\x04\0\x1e[method]observer.w\
+arning-codes\x01(\x01i\x14\x01j\x01)\x01\x01\x01@\x01\x08every-msw\0*\x04\0\x13[\
+static]probe.start\x01+\x01h\x14\x01@\x02\x04self,\x06paused\x7f\x01\0\x04\0\x13\
+[method]probe.pause\x01-\x01@\x01\x04self,\0\x13\x04\0\x13[method]probe.found\x01\
+.\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01/\x03\0\x1dkperf:benchmark/s\
+ervers@0.1.8\x05\x0a\x02\x03\0\x08\x07reading\x01Br\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0b\
+\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0d\
+setup-summary\x03\0\x07\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\
+\0\x09\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passe\
+d\x7f\x04\0\x06judged\x03\0\x0d\x01m\x04\x06passed\x06failed\x0cinconclusive\x0a\
+no-samples\x04\0\x10threshold-status\x03\0\x0f\x01ks\x01r\x04\x06status\x10\x08m\
+easured\x0c\x04units\x0bexplanation\x11\x04\0\x0aevaluation\x03\0\x12\x01r\x03\x0a\
+expressions\x06metric\x11\x09can-abort\x7f\x04\0\x0drun-threshold\x03\0\x14\x01r\
+\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0frespo\
+nse-p99-nsw\x04\0\x06second\x03\0\x16\x01r\x06\x09scheduledw\x06failedw\x0anever\
+-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\x04\0\x0d\
+request-stats\x03\0\x18\x01r\x04\x08baseline\x19\x08measured\x19\x08worsened\x06\
+\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x1a\x01r\x03\x09components\x10baseli\
+ne-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x1c\x01r\x03\x08s\
+everitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x1e\x01p\x1d\x01p\
+\x1f\x01r\x08\x0acomponents\x20\x05cause\x11\x0bcause-shareu\x14is-generator-lim\
+ited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x11\x08findings!\x04\0\
+\x09diagnosis\x03\0\"\x01i\x0b\x01j\x01$\x01\x01\x01@\x02\x07command\x06\x06expa\
+nd\x7f\0%\x04\0\x15[static]program.start\x01&\x01h\x0b\x01j\x01\x0a\x01\x01\x01@\
+\x02\x04self'\x0atimeout-msw\0(\x04\0\x14[method]program.wait\x01)\x01j\x01s\x01\
+\x01\x01@\x01\x04paths\0*\x04\0\x09read-file\x01+\x01@\0\0\x08\x04\0\x0edescribe\
+-setup\x01,\x01j\0\x01\x01\x01@\0\0-\x04\0\x0bapply-setup\x01.\x01@\0\x01\0\x04\0\
+\x0bstart-setup\x01/\x04\0\x11start-measurement\x01/\x04\0\x0dstart-cleanup\x01/\
+\x01@\x02\x07command\x06\x06expand\x7f\0-\x04\0\x10validate-command\x010\x01@\0\0\
+w\x04\0\x06now-ns\x011\x01@\x01\x02msw\0-\x04\0\x05sleep\x012\x04\0\x14sleep-unl\
+ess-stalled\x012\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01\
+3\x01@\x01\x04texts\x01\0\x04\0\x08describe\x014\x01@\x02\x04names\x05values\x01\
+\0\x04\0\x0breport-fact\x015\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06la\
+bels6\x01\0\x04\0\x0dreport-metric\x017\x01pw\x01@\x03\x04names\x06labels6\x09va\
+lues-ns8\x01\0\x04\0\x13report-distribution\x019\x01h\x05\x01k:\x01p\x0e\x01j\x01\
+<\x01\x01\x01@\x03\x04parts\x06limits\x06\x05since;\0=\x04\0\x05judge\x01>\x01p\x13\
+\x01j\x01?\x01\x01\x01@\x03\x04parts\x0athresholds\x06\x05since;\0\xc0\0\x04\0\x08\
+evaluate\x01A\x01p\x15\x01@\0\0\xc2\0\x04\0\x0athresholds\x01C\x01@\x01\x07subje\
+cts\x01\0\x04\0\x12announce-threshold\x01D\x04\0\x12withdraw-threshold\x01D\x01@\
+\x03\x07subjects\x06status\x10\x07messages\x01\0\x04\0\x10report-threshold\x01E\x01\
+@\x02\x04parts\x0athresholds\x06\0-\x04\0\x07monitor\x01F\x01p\x17\x01@\x01\x04p\
+arts\0\xc7\0\x04\0\x07seconds\x01H\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08bas\
+elines\0\xc9\0\x04\0\x06impact\x01J\x01j\x01#\x01\x01\x01@\x02\x04parts\x08basel\
+ine\x11\0\xcb\0\x04\0\x08diagnose\x01L\x01@\x02\x04loads\x09diagnosis#\x01\0\x04\
+\0\x10report-diagnosis\x01M\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01N\x01\
+@\x03\x04names\x06labels6\x04texts\x01\0\x04\0\x0freport-document\x01O\x01@\x03\x08\
+severitys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01P\x01@\x04\x07su\
+bjects\x08severitys\x04codes\x07messages\x01\0\x04\0\x14report-finding-about\x01\
+Q\x03\0\x19kperf:benchmark/run@0.1.8\x05\x0c\x02\x03\0\x07\x04kind\x02\x03\0\x07\
+\x05scope\x02\x03\0\x09\x10threshold-status\x01Ba\x02\x03\x02\x01\x03\x04\0\x07f\
+ailure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0d\x04\
+\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0e\x04\0\x05scope\x03\0\x06\x02\x03\x02\x01\
+\x0f\x04\0\x10threshold-status\x03\0\x08\x01r\x03\x04paths\x02ops\x05values\x04\0\
+\x05check\x03\0\x0a\x01p\x0b\x01r\x04\x04names\x06checks\x0c\x0bon-deletion\x7f\x08\
+api-times\x04\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x05\
+\x06within\x07\x0amilestones\x0f\x07capture\x10\x04\0\x0ftracker-options\x03\0\x11\
+\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x13\x01p\x14\x01r\x06\
+\x04seenw\x07presentw\x0amilestones\x15\x06eventsw\x0areconnectsw\x07relistsw\x04\
+\0\x0etracker-counts\x03\0\x16\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\
+\x7f\x04\0\x05stamp\x03\0\x18\x01p\x19\x01r\x07\x09namespaces\x04names\x03uids\x07\
+sent-nsw\x0banswered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\
+\x01r\x04\x0breceived-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09tim\
+estamp\x03\0\x1d\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-st\
+art-nsw\x07sent-nsw\x0banswered-nsw\x06stamps\x1f\x08captures\x10\x04\0\x0dobjec\
+t-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0fboun\
+ded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07untimed\x01\
+$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01r\x03\x06\
+plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\x01k(\x01\
+r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flatency-sample\
+s\x03\0+\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\0-\x01\
+r\x03\x04names\x09statistic.\x08limit-nsw\x04\0\x11latency-threshold\x03\0/\x01r\
+\x02\x06status\x09\x07messages\x04\0\x10threshold-result\x03\01\x01r\x03\x07sent\
+-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\03\x01k4\x01r\x02\x07\
+updated5\x07deleted5\x04\0\x0dobject-writes\x03\06\x04\0\x07tracker\x03\x01\x01r\
+\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-ns\
+w\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\09\x01i8\x01j\x01;\x01\x01\x01@\x01\
+\x07options\x12\0<\x04\0\x15[static]tracker.start\x01=\x01h8\x01@\x01\x04self>\0\
+\x17\x04\0\x16[method]tracker.counts\x01?\x01j\0\x01\x01\x01@\x04\x04self>\x09mi\
+lestones\x05countw\x0atimeout-msw\0\xc0\0\x04\0\x14[method]tracker.wait\x01A\x01\
+p\x1c\x01@\x02\x04self>\x06offsetw\0\xc2\0\x04\0\x17[method]tracker.objects\x01C\
+\x01p!\x01@\x02\x04self>\x06offsetw\0\xc4\0\x04\0\x17[method]tracker.records\x01\
+E\x01p7\x01@\x02\x04self>\x06offsetw\0\xc6\0\x04\0\x16[method]tracker.writes\x01\
+G\x01ks\x01@\x06\x04self>\x04names\x04part\xc8\0\x07requests\x09milestones\x07pl\
+annedw\0\xc0\0\x04\0\x1f[method]tracker.monitor-latency\x01I\x01p\x03\x01j\x01:\x01\
+\x01\x01@\x06\x04self>\x04names\x06labels\xca\0\x04froms\x02tos\x05clocks\0\xcb\0\
+\x04\0\x1e[method]tracker.report-latency\x01L\x01j\x01,\x01\x01\x01@\x04\x04self\
+>\x04froms\x02tos\x05clocks\0\xcd\0\x04\0\x17[method]tracker.samples\x01N\x01@\x01\
+\x04self>\x01\0\x04\0\x1e[method]tracker.report-objects\x01O\x04\0\x14[method]tr\
+acker.stop\x01O\x01@\x03\x04names\x06labels\xca\0\x07samples,\0:\x04\0\x10report\
+-latencies\x01P\x01p0\x01p2\x01@\x02\x07samples,\x0athresholds\xd1\0\0\xd2\0\x04\
+\0\x12evaluate-latencies\x01S\x03\0\x1ekperf:benchmark/tracking@0.1.8\x05\x10\x01\
+B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
+dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
+9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
+i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
+\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
+\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
+\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
+thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
+\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.8\x05\x11\x01\
+B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
+ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
+\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
+\x09\x03\0\x1bkperf:benchmark/nodes@0.1.8\x05\x12\x01B\x0b\x02\x03\x02\x01\x03\x04\
 \0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
-\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0b\
-run-context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
-\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
-\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
-enchmark@0.1.7\x05\x20\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
-arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
-protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
-\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06server\x07\x06client\x07\
-\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client-at-a-time\x7f\x0cmes\
-h-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\
-\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06signals\x09timed-out\
-\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05\
-valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01\
-@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\
-\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:to\
-ol/tool@0.1.0\x05!\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\0\x0aeverythi\
-ng\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10\
-wit-bindgen-rust\x060.61.1";
+\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\
+\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchma\
+rk/prometheus@0.1.8\x05\x13\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01\
+p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\
+\x03\x04kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\
+\x03\x04names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\
+\x01r\x08\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05\
+arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05\
+shardy\x06shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01\
+r\x09\x05county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04si\
+ze\x07\x0bcapture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\
+\0\x1dkperf:workload/requests@0.1.1\x05\x14\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\
+\x03\x02\x01\x15\x04\0\x0bplugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\
+\x02\x04\0\x19kperf:core/identity@0.1.0\x05\x16\x02\x03\0\x0e\x08template\x02\x03\
+\0\x0e\x05batch\x02\x03\0\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x17\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\
+\x18\x04\0\x05batch\x03\0\x04\x02\x03\x02\x01\x19\x04\0\x0copen-context\x03\0\x06\
+\x04\0\x06source\x03\x01\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\
+\x0a\x04\0\x06opened\x03\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\
+\x05limity\0\x0e\x04\0\x13[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\
+\x07context\x07\x06configs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/g\
+enerator@0.1.1\x05\x1a\x02\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1b\x04\0\x08outco\
+mes\x03\0\x02\x02\x03\x02\x01\x1c\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\
+\x01@\x02\x08requests\x06\x07results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1d\
+kperf:workload/feedback@0.1.1\x05\x1d\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07fail\
+ure\x03\0\0\x02\x03\x02\x01\x1c\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\
+\x05\x01\x01\x01@\x02\x08requests\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\
+\0\x1dkperf:workload/arrivals@0.1.1\x05\x1e\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x18\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1c\
+\x04\0\x06source\x03\0\x04\x01p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berr\
+or-classs\x0aservice-nsw\x04sizew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\
+\x01r\x02\x07request\x03\x08delay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\
+\x0a\0\x07succeed\0\0\x04fail\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\
+\x0c\x01\x01\x01@\x02\x08requests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\
+\x04\0\x1ekperf:workload/workflows@0.1.1\x05\x1f\x01B\x0f\x02\x03\x02\x01\x03\x04\
+\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
+\x04\x06run-ids\x04sinks\x09sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\
+\x05\x01j\0\x01\x01\x01@\x02\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\
+\x01@\x01\x05batchs\0\x07\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\
+\0\x07\x04\0\x06finish\x01\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x20\x01B\
+\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05l\
+abel\x03\0\x02\x01p\x03\x01r\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-ru\
+n\x7f\x06labels\x04\x04\0\x0brun-context\x03\0\x05\x01r\x02\x06passed\x7f\x07mes\
+sages\x04\0\x07verdict\x03\0\x07\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\
+\x01j\x01\x08\x01\x01\x01@\x02\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\
+\x04\0\x1fkperf:benchmark/benchmark@0.1.8\x05!\x01B\x1b\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01\
+r\x03\x07programs\x09arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\
+\x01r\x03\x06number{\x08protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0b\
+server-hosts\x06labels\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06\
+server\x07\x06client\x07\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-cli\
+ent-at-a-time\x7f\x0cmesh-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-pla\
+n\x03\0\x0d\x01kz\x01r\x08\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\
+\x06signals\x09timed-out\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\
+\x01r\x04\x04names\x05valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01\
+j\x01\x0e\x01\x01\x01@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\
+\x01p\x13\x01j\x01\x16\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\
+\x18\x04\0\x15kperf:tool/tool@0.1.0\x05\"\x04\0\x14kperf:sdk/everything\x04\0\x0b\
+\x10\x01\0\x0aeverything\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-\
+component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
   };
   )
 }
@@ -12569,8 +14216,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7785] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc8;\x01A\x02\x01A#\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9313] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc0G\x01A\x02\x01A$\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -12599,148 +14246,179 @@ B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x0
 atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
 y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
 phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
-\x01BX\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+\x01B_\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
 label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
 \x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
 r\x02\x06plurals\x0anamespaced\x7f\x04\0\x13discovered-resource\x03\0\x08\x01r\x07\
 \x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04bod\
-ys\x04\0\x09operation\x03\0\x0a\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0c\x04\
-\0\x06action\x03\0\x0d\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09schedu\
-led\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0f\x01\
-p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x11\x08messa\
-ges\x12\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x13\
-\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-m\
-sw\x04\0\x0acall-times\x03\0\x17\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body\x19\
-\x04\0\x05reply\x03\0\x1a\x04\0\x04call\x03\x01\x01i\x15\x01@\x01\x07options\x10\
-\0\x1d\x04\0\x11[constructor]bulk\x01\x1e\x01h\x15\x01p\x0e\x01j\0\x01\x01\x01@\x02\
-\x04self\x1f\x07actions\x20\0!\x04\0\x11[method]bulk.push\x01\"\x01j\x01\x14\x01\
-\x01\x01@\x01\x04self\x1f\0#\x04\0\x13[method]bulk.finish\x01$\x01i\x16\x01j\x01\
-%\x01\x01\x01@\x01\x07addresss\0&\x04\0\x15[static]webhook.start\x01'\x01h\x16\x01\
-@\x01\x04self(\0s\x04\0\x1d[method]webhook.client-config\x01)\x01@\x02\x04self(\x02\
-msw\x01\0\x04\0\x15[method]webhook.delay\x01*\x01@\x01\x04self(\0w\x04\0\x15[met\
-hod]webhook.calls\x01+\x01i\x1c\x01j\x01,\x01\x01\x01@\x02\x04paths\x05times\x18\
-\0-\x04\0\x12[static]call.fetch\x01.\x01@\x02\x03urls\x05times\x18\0-\x04\0\x16[\
-static]call.fetch-url\x01/\x01@\x05\x09namespaces\x03pods\x09containers\x07comma\
-nd\x12\x05times\x18\0-\x04\0\x11[static]call.exec\x010\x01h\x1c\x01k\x1b\x01j\x01\
-2\x01\x01\x01@\x02\x04self1\x0atimeout-msw\03\x04\0\x11[method]call.next\x014\x01\
-j\x01\x09\x01\x01\x01@\x01\x02of\x05\05\x04\0\x08discover\x016\x01@\x02\x04names\
-\x06labels\x11\0!\x04\0\x10create-namespace\x017\x01@\x01\x04names\0!\x04\0\x10d\
-elete-namespace\x018\x01@\x02\x05names\x12\x0atimeout-msw\0!\x04\0\x14wait-names\
-paces-gone\x019\x01j\x01s\x01\x01\x01@\x01\x08manifests\0:\x04\0\x06create\x01;\x04\
-\0\x05apply\x01;\x01@\x03\x02of\x05\x09namespaces\x04names\0:\x04\0\x03get\x01<\x01\
-j\x01\x12\x01\x01\x01@\x02\x02of\x05\x06within\x07\0=\x04\0\x04list\x01>\x01@\x06\
-\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0:\x04\
-\0\x05patch\x01?\x01@\x03\x02of\x05\x09namespaces\x04names\0!\x04\0\x06delete\x01\
-@\x01@\x02\x02of\x05\x06within\x07\0!\x04\0\x0adelete-all\x01A\x03\0\x1dkperf:be\
-nchmark/cluster@0.1.7\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
-\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
-\x03\0\x02\x02\x03\x02\x01\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\
-\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01\
-p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09m\
-ilestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0am\
-ilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04name\
-s\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07p\
-resentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracker\
--counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
-stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
-answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x01r\x03\x07\
-sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\0\x1b\x01k\x1c\
-\x01r\x02\x07updated\x1d\x07deleted\x1d\x04\0\x0dobject-writes\x03\0\x1e\x04\0\x07\
-tracker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
-p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0!\x01i\x20\x01j\x01\
-#\x01\x01\x01@\x01\x07options\x10\0$\x04\0\x15[static]tracker.start\x01%\x01h\x20\
-\x01@\x01\x04self&\0\x15\x04\0\x16[method]tracker.counts\x01'\x01j\0\x01\x01\x01\
-@\x04\x04self&\x09milestones\x05countw\x0atimeout-msw\0(\x04\0\x14[method]tracke\
-r.wait\x01)\x01p\x1a\x01@\x02\x04self&\x06offsetw\0*\x04\0\x17[method]tracker.ob\
-jects\x01+\x01p\x1f\x01@\x02\x04self&\x06offsetw\0,\x04\0\x16[method]tracker.wri\
-tes\x01-\x01ks\x01@\x06\x04self&\x04names\x04part.\x07requests\x09milestones\x07\
-plannedw\0(\x04\0\x1f[method]tracker.monitor-latency\x01/\x01p\x03\x01j\x01\"\x01\
-\x01\x01@\x06\x04self&\x04names\x06labels0\x04froms\x02tos\x05clocks\01\x04\0\x1e\
-[method]tracker.report-latency\x012\x01@\x01\x04self&\x01\0\x04\0\x1e[method]tra\
-cker.report-objects\x013\x04\0\x14[method]tracker.stop\x013\x03\0\x1ekperf:bench\
-mark/tracking@0.1.7\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
-\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fr\
-esponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\
-\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profi\
-les\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\
-\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-\
-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]\
-phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04\
-names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:ben\
-chmark/load@0.1.7\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03\
-cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\
-\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\
-\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.7\x05\x0e\x01B:\
-\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
-\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\
-\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05times\
-\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05val\
-ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01p\x0b\x01ps\x01\
-r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservation\x03\0\x0f\x04\0\x08ob\
-server\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09\
-readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x15\x01\x01\x01@\0\0\
-\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01p\x08\x01j\x01\x19\x01\x01\
-\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.answered\x01\x1b\x01j\x01\x0d\
-\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method]reading.measures\x01\x1d\x01\
-ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09component\x1e\0\x20\x04\0\x17[stati\
-c]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\x02\x04self\"\x04part\x1e\0#\
-\x04\0\x16[method]observer.start\x01$\x01@\x01\x04self\"\x01\0\x04\0\x15[method]\
-observer.stop\x01%\x01kw\x01@\x02\x04self\"\x07objects&\0\x10\x04\0\x17[method]o\
-bserver.finish\x01'\x01i\x14\x01j\x01(\x01\x01\x01@\x01\x08every-msw\0)\x04\0\x13\
-[static]probe.start\x01*\x01h\x14\x01@\x02\x04self+\x06paused\x7f\x01\0\x04\0\x13\
-[method]probe.pause\x01,\x01@\x01\x04self+\0\x13\x04\0\x13[method]probe.found\x01\
--\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01.\x03\0\x1dkperf:benchmark/s\
-ervers@0.1.7\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\
-\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
-\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.7\x05\x10\x02\x03\
-\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\0\x04\
-\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01\
-r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x09\x04\0\x07program\x03\
-\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passed\x7f\x04\0\x06judged\x03\0\
-\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\
-\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\x09scheduledw\x06failedw\
-\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
-\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\x08measured\x12\x08wo\
-rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01r\x03\x09components\
-\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x15\x01\
-r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x17\x01\
-p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0bcause-shareu\x14\
-is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x1a\x08\
-findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\x01\x01\x01@\x02\
-\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.start\x01\x20\x01h\x0b\
-\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\0\x14[method]prog\
-ram.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09read-file\x01%\x01\
-@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0'\x04\0\x0bapply-s\
-etup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10validate-command\x01\
-)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05sleep\x01+\x01@\x03\
-\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\x01\x04texts\x01\0\
-\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\
-.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\0\x04\0\x0dreport\
--metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\0\x04\0\x13rep\
-ort-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01@\x03\x04part\
-s\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0athresholds\
-\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07seconds\x01\
-:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impact\x01<\x01\
-j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagnose\x01>\x01\
-@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels/\x04texts\x01\
-\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
-\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.7\x05\x12\x01B\x12\
-\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
-iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
-ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
-ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
-\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
-\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
-\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
-template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
-rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
-ts@0.1.1\x05\x13\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\
-\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\
-\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+ys\x04\0\x09operation\x03\0\x0a\x01m\x02\x08required\x08optional\x04\0\x04need\x03\
+\0\x0c\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0e\x04\0\x06action\x03\0\x0f\x01\
+r\x06\x04names\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fs\
+top-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x11\x01p\x03\x01ps\x01r\x08\x07ac\
+tionsw\x09succeededw\x06failedw\x06errors\x13\x08messages\x14\x09length-nsw\x0da\
+chieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x15\x04\0\x04bulk\x03\x01\x04\
+\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-times\x03\
+\0\x19\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body\x1b\x04\0\x05reply\x03\0\x1c\
+\x04\0\x04call\x03\x01\x01i\x17\x01@\x01\x07options\x12\0\x1f\x04\0\x11[construc\
+tor]bulk\x01\x20\x04\0\x17[static]bulk.unmeasured\x01\x20\x01h\x17\x01p\x10\x01j\
+\0\x01\x01\x01@\x02\x04self!\x07actions\"\0#\x04\0\x11[method]bulk.push\x01$\x01\
+j\x01\x16\x01\x01\x01@\x01\x04self!\0%\x04\0\x13[method]bulk.finish\x01&\x01i\x18\
+\x01j\x01'\x01\x01\x01@\x01\x07addresss\0(\x04\0\x15[static]webhook.start\x01)\x01\
+h\x18\x01@\x01\x04self*\0s\x04\0\x1d[method]webhook.client-config\x01+\x01@\x02\x04\
+self*\x02msw\x01\0\x04\0\x15[method]webhook.delay\x01,\x01@\x01\x04self*\0w\x04\0\
+\x15[method]webhook.calls\x01-\x01i\x1e\x01j\x01.\x01\x01\x01@\x02\x04paths\x05t\
+imes\x1a\0/\x04\0\x12[static]call.fetch\x010\x01@\x02\x03urls\x05times\x1a\0/\x04\
+\0\x16[static]call.fetch-url\x011\x01@\x05\x09namespaces\x03pods\x09containers\x07\
+command\x14\x05times\x1a\0/\x04\0\x11[static]call.exec\x012\x01h\x1e\x01k\x1d\x01\
+j\x014\x01\x01\x01@\x02\x04self3\x0atimeout-msw\05\x04\0\x11[method]call.next\x01\
+6\x01j\x01\x09\x01\x01\x01@\x01\x02of\x05\07\x04\0\x08discover\x018\x01@\x02\x04\
+names\x06labels\x13\0#\x04\0\x10create-namespace\x019\x01@\x01\x04names\0#\x04\0\
+\x10delete-namespace\x01:\x01@\x02\x05names\x14\x0atimeout-msw\0#\x04\0\x14wait-\
+namespaces-gone\x01;\x01j\x01s\x01\x01\x01@\x01\x08manifests\0<\x04\0\x06create\x01\
+=\x04\0\x05apply\x01=\x01@\x03\x02of\x05\x09namespaces\x04names\0<\x04\0\x03get\x01\
+>\x01j\x01\x14\x01\x01\x01@\x02\x02of\x05\x06within\x07\0?\x04\0\x04list\x01@\x01\
+@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
+<\x04\0\x05patch\x01A\x01@\x03\x02of\x05\x09namespaces\x04names\0#\x04\0\x06dele\
+te\x01B\x01@\x02\x02of\x05\x06within\x07\0#\x04\0\x0adelete-all\x01C\x01@\x02\x0a\
+operations\x0e\x04need\x0d\x01\0\x04\0\x07declare\x01D\x01@\x02\x08manifests\x05\
+countw\x01\0\x04\0\x11declare-creations\x01E\x03\0\x1dkperf:benchmark/cluster@0.\
+1.8\x05\x09\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\
+\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\
+\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05\
+scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06la\
+bels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01\
+p\x0b\x01ps\x01r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservation\x03\0\x0f\
+\x04\0\x08observer\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready\
+-nsw\x04\0\x09readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x15\x01\
+\x01\x01@\0\0\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01p\x08\x01j\x01\
+\x19\x01\x01\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.answered\x01\x1b\
+\x01j\x01\x0d\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method]reading.measur\
+es\x01\x1d\x01ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09component\x1e\0\x20\x04\
+\0\x17[static]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\x02\x04self\"\x04\
+part\x1e\0#\x04\0\x16[method]observer.start\x01$\x01@\x01\x04self\"\x01\0\x04\0\x15\
+[method]observer.stop\x01%\x01kw\x01@\x02\x04self\"\x07objects&\0\x10\x04\0\x17[\
+method]observer.finish\x01'\x01@\x01\x04self\"\0\x0e\x04\0\x1e[method]observer.w\
+arning-codes\x01(\x01i\x14\x01j\x01)\x01\x01\x01@\x01\x08every-msw\0*\x04\0\x13[\
+static]probe.start\x01+\x01h\x14\x01@\x02\x04self,\x06paused\x7f\x01\0\x04\0\x13\
+[method]probe.pause\x01-\x01@\x01\x04self,\0\x13\x04\0\x13[method]probe.found\x01\
+.\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01/\x03\0\x1dkperf:benchmark/s\
+ervers@0.1.8\x05\x0a\x02\x03\0\x08\x07reading\x01Br\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0b\
+\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0d\
+setup-summary\x03\0\x07\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\
+\0\x09\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passe\
+d\x7f\x04\0\x06judged\x03\0\x0d\x01m\x04\x06passed\x06failed\x0cinconclusive\x0a\
+no-samples\x04\0\x10threshold-status\x03\0\x0f\x01ks\x01r\x04\x06status\x10\x08m\
+easured\x0c\x04units\x0bexplanation\x11\x04\0\x0aevaluation\x03\0\x12\x01r\x03\x0a\
+expressions\x06metric\x11\x09can-abort\x7f\x04\0\x0drun-threshold\x03\0\x14\x01r\
+\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0frespo\
+nse-p99-nsw\x04\0\x06second\x03\0\x16\x01r\x06\x09scheduledw\x06failedw\x0anever\
+-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\x04\0\x0d\
+request-stats\x03\0\x18\x01r\x04\x08baseline\x19\x08measured\x19\x08worsened\x06\
+\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x1a\x01r\x03\x09components\x10baseli\
+ne-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x1c\x01r\x03\x08s\
+everitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x1e\x01p\x1d\x01p\
+\x1f\x01r\x08\x0acomponents\x20\x05cause\x11\x0bcause-shareu\x14is-generator-lim\
+ited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x11\x08findings!\x04\0\
+\x09diagnosis\x03\0\"\x01i\x0b\x01j\x01$\x01\x01\x01@\x02\x07command\x06\x06expa\
+nd\x7f\0%\x04\0\x15[static]program.start\x01&\x01h\x0b\x01j\x01\x0a\x01\x01\x01@\
+\x02\x04self'\x0atimeout-msw\0(\x04\0\x14[method]program.wait\x01)\x01j\x01s\x01\
+\x01\x01@\x01\x04paths\0*\x04\0\x09read-file\x01+\x01@\0\0\x08\x04\0\x0edescribe\
+-setup\x01,\x01j\0\x01\x01\x01@\0\0-\x04\0\x0bapply-setup\x01.\x01@\0\x01\0\x04\0\
+\x0bstart-setup\x01/\x04\0\x11start-measurement\x01/\x04\0\x0dstart-cleanup\x01/\
+\x01@\x02\x07command\x06\x06expand\x7f\0-\x04\0\x10validate-command\x010\x01@\0\0\
+w\x04\0\x06now-ns\x011\x01@\x01\x02msw\0-\x04\0\x05sleep\x012\x04\0\x14sleep-unl\
+ess-stalled\x012\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01\
+3\x01@\x01\x04texts\x01\0\x04\0\x08describe\x014\x01@\x02\x04names\x05values\x01\
+\0\x04\0\x0breport-fact\x015\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06la\
+bels6\x01\0\x04\0\x0dreport-metric\x017\x01pw\x01@\x03\x04names\x06labels6\x09va\
+lues-ns8\x01\0\x04\0\x13report-distribution\x019\x01h\x05\x01k:\x01p\x0e\x01j\x01\
+<\x01\x01\x01@\x03\x04parts\x06limits\x06\x05since;\0=\x04\0\x05judge\x01>\x01p\x13\
+\x01j\x01?\x01\x01\x01@\x03\x04parts\x0athresholds\x06\x05since;\0\xc0\0\x04\0\x08\
+evaluate\x01A\x01p\x15\x01@\0\0\xc2\0\x04\0\x0athresholds\x01C\x01@\x01\x07subje\
+cts\x01\0\x04\0\x12announce-threshold\x01D\x04\0\x12withdraw-threshold\x01D\x01@\
+\x03\x07subjects\x06status\x10\x07messages\x01\0\x04\0\x10report-threshold\x01E\x01\
+@\x02\x04parts\x0athresholds\x06\0-\x04\0\x07monitor\x01F\x01p\x17\x01@\x01\x04p\
+arts\0\xc7\0\x04\0\x07seconds\x01H\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08bas\
+elines\0\xc9\0\x04\0\x06impact\x01J\x01j\x01#\x01\x01\x01@\x02\x04parts\x08basel\
+ine\x11\0\xcb\0\x04\0\x08diagnose\x01L\x01@\x02\x04loads\x09diagnosis#\x01\0\x04\
+\0\x10report-diagnosis\x01M\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01N\x01\
+@\x03\x04names\x06labels6\x04texts\x01\0\x04\0\x0freport-document\x01O\x01@\x03\x08\
+severitys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01P\x01@\x04\x07su\
+bjects\x08severitys\x04codes\x07messages\x01\0\x04\0\x14report-finding-about\x01\
+Q\x03\0\x19kperf:benchmark/run@0.1.8\x05\x0c\x02\x03\0\x07\x04kind\x02\x03\0\x07\
+\x05scope\x02\x03\0\x09\x10threshold-status\x01Ba\x02\x03\x02\x01\x03\x04\0\x07f\
+ailure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0d\x04\
+\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0e\x04\0\x05scope\x03\0\x06\x02\x03\x02\x01\
+\x0f\x04\0\x10threshold-status\x03\0\x08\x01r\x03\x04paths\x02ops\x05values\x04\0\
+\x05check\x03\0\x0a\x01p\x0b\x01r\x04\x04names\x06checks\x0c\x0bon-deletion\x7f\x08\
+api-times\x04\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x05\
+\x06within\x07\x0amilestones\x0f\x07capture\x10\x04\0\x0ftracker-options\x03\0\x11\
+\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x13\x01p\x14\x01r\x06\
+\x04seenw\x07presentw\x0amilestones\x15\x06eventsw\x0areconnectsw\x07relistsw\x04\
+\0\x0etracker-counts\x03\0\x16\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\
+\x7f\x04\0\x05stamp\x03\0\x18\x01p\x19\x01r\x07\x09namespaces\x04names\x03uids\x07\
+sent-nsw\x0banswered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\
+\x01r\x04\x0breceived-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09tim\
+estamp\x03\0\x1d\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-st\
+art-nsw\x07sent-nsw\x0banswered-nsw\x06stamps\x1f\x08captures\x10\x04\0\x0dobjec\
+t-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0fboun\
+ded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07untimed\x01\
+$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01r\x03\x06\
+plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\x01k(\x01\
+r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flatency-sample\
+s\x03\0+\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\0-\x01\
+r\x03\x04names\x09statistic.\x08limit-nsw\x04\0\x11latency-threshold\x03\0/\x01r\
+\x02\x06status\x09\x07messages\x04\0\x10threshold-result\x03\01\x01r\x03\x07sent\
+-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\03\x01k4\x01r\x02\x07\
+updated5\x07deleted5\x04\0\x0dobject-writes\x03\06\x04\0\x07tracker\x03\x01\x01r\
+\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-ns\
+w\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\09\x01i8\x01j\x01;\x01\x01\x01@\x01\
+\x07options\x12\0<\x04\0\x15[static]tracker.start\x01=\x01h8\x01@\x01\x04self>\0\
+\x17\x04\0\x16[method]tracker.counts\x01?\x01j\0\x01\x01\x01@\x04\x04self>\x09mi\
+lestones\x05countw\x0atimeout-msw\0\xc0\0\x04\0\x14[method]tracker.wait\x01A\x01\
+p\x1c\x01@\x02\x04self>\x06offsetw\0\xc2\0\x04\0\x17[method]tracker.objects\x01C\
+\x01p!\x01@\x02\x04self>\x06offsetw\0\xc4\0\x04\0\x17[method]tracker.records\x01\
+E\x01p7\x01@\x02\x04self>\x06offsetw\0\xc6\0\x04\0\x16[method]tracker.writes\x01\
+G\x01ks\x01@\x06\x04self>\x04names\x04part\xc8\0\x07requests\x09milestones\x07pl\
+annedw\0\xc0\0\x04\0\x1f[method]tracker.monitor-latency\x01I\x01p\x03\x01j\x01:\x01\
+\x01\x01@\x06\x04self>\x04names\x06labels\xca\0\x04froms\x02tos\x05clocks\0\xcb\0\
+\x04\0\x1e[method]tracker.report-latency\x01L\x01j\x01,\x01\x01\x01@\x04\x04self\
+>\x04froms\x02tos\x05clocks\0\xcd\0\x04\0\x17[method]tracker.samples\x01N\x01@\x01\
+\x04self>\x01\0\x04\0\x1e[method]tracker.report-objects\x01O\x04\0\x14[method]tr\
+acker.stop\x01O\x01@\x03\x04names\x06labels\xca\0\x07samples,\0:\x04\0\x10report\
+-latencies\x01P\x01p0\x01p2\x01@\x02\x07samples,\x0athresholds\xd1\0\0\xd2\0\x04\
+\0\x12evaluate-latencies\x01S\x03\0\x1ekperf:benchmark/tracking@0.1.8\x05\x10\x01\
+B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
+dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
+9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
+i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
+\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
+\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
+\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
+thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
+\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.8\x05\x11\x01\
+B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
+ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
+\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
+\x09\x03\0\x1bkperf:benchmark/nodes@0.1.8\x05\x12\x01B\x0b\x02\x03\x02\x01\x03\x04\
+\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
+\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\
+\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchma\
+rk/prometheus@0.1.8\x05\x13\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01\
+p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\
+\x03\x04kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\
+\x03\x04names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\
+\x01r\x08\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05\
+arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05\
+shardy\x06shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01\
+r\x09\x05county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04si\
+ze\x07\x0bcapture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\
+\0\x1dkperf:workload/requests@0.1.1\x05\x14\x04\04kperf:sdk/everything-with-all-\
+of-its-exports-removed\x04\0\x0b0\x01\0*everything-with-all-of-its-exports-remov\
+ed\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10\
+wit-bindgen-rust\x060.61.1";
 
 #[inline(never)]
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.7
+//     kperf:benchmark@0.1.8
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -28,7 +28,8 @@ type RunContext struct {
 	// True for a dry run: create nothing, and describe the planned work with `progress` and `report-finding`. Changes, loads and
 	// programs are `denied`.
 	DryRun bool
-	// Labels that the user gave the run.
+	// Labels that the user gave the run. The host adds `kperf-host.io/keep` with `--keep`, `kperf-host.io/namespace` with
+	// `--namespace`, and `kperf-host.io/run-namespace` if it provides a namespace.
 	Labels []kperf_core_vocabulary.Label
 }
 

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.7
+//     kperf:benchmark@0.1.8
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -67,6 +67,16 @@ type Operation struct {
 	Body string
 }
 
+const (
+	// The run fails without the permission.
+	NeedRequired uint8 = 0
+	// The run continues if the request is denied.
+	NeedOptional uint8 = 1
+)
+
+// Whether a run needs the permission for a request. Since 0.1.8.
+type Need = uint8
+
 // Operations that run sequentially and count as one unit for rate limiting.
 type Action struct {
 	// Scheduled time, in nanoseconds since the first `push`; ascending. Ignored unless the bulk is `scheduled`.
@@ -112,7 +122,7 @@ type BulkOutcome struct {
 	Late uint64
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [resource-drop]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
 // A bulk operation: many changes at a controlled rate. The host paces, sends and measures the requests. It retries 429 and
@@ -157,7 +167,7 @@ func BulkFromBorrowHandle(handleValue int32) *Bulk {
 	return &Bulk{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [resource-drop]webhook
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]webhook
 func resourceDropWebhook(handle int32)
 
 // A webhook served by the host, for measuring the impact of a slow webhook. It admits every request, and converts custom
@@ -221,7 +231,7 @@ type Reply struct {
 	Body []uint8
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [resource-drop]call
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]call
 func resourceDropCall(handle int32)
 
 // A request whose response is not a Kubernetes object. The host sends it in the background, without retries, and buffers the
@@ -267,7 +277,7 @@ func CallFromBorrowHandle(handleValue int32) *Call {
 	return &Call{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 discover
+//go:wasmimport kperf:benchmark/cluster@0.1.8 discover
 func wasm_import_discover(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Discover(of Kind) witTypes.Result[DiscoveredResource, kperf_core_vocabulary.Failure] {
@@ -307,7 +317,7 @@ func Discover(of Kind) witTypes.Result[DiscoveredResource, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 create-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.8 create-namespace
 func wasm_import_create_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -360,7 +370,7 @@ func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 delete-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.8 delete-namespace
 func wasm_import_delete_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -397,7 +407,7 @@ func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 wait-namespaces-gone
+//go:wasmimport kperf:benchmark/cluster@0.1.8 wait-namespaces-gone
 func wasm_import_wait_namespaces_gone(arg0 uintptr, arg1 uint32, arg2 int64, arg3 uintptr)
 
 func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -444,7 +454,7 @@ func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTyp
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 create
+//go:wasmimport kperf:benchmark/cluster@0.1.8 create
 func wasm_import_create(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -482,7 +492,7 @@ func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 apply
+//go:wasmimport kperf:benchmark/cluster@0.1.8 apply
 func wasm_import_apply(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -520,7 +530,7 @@ func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failur
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 get
+//go:wasmimport kperf:benchmark/cluster@0.1.8 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -564,7 +574,7 @@ func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_c
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 list
+//go:wasmimport kperf:benchmark/cluster@0.1.8 list
 func wasm_import_list(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary.Failure] {
@@ -616,7 +626,7 @@ func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 patch
+//go:wasmimport kperf:benchmark/cluster@0.1.8 patch
 func wasm_import_patch(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr)
 
 func Patch(of Kind, namespace string, name string, patchType string, subresource string, body string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -666,7 +676,7 @@ func Patch(of Kind, namespace string, name string, patchType string, subresource
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 delete
+//go:wasmimport kperf:benchmark/cluster@0.1.8 delete
 func wasm_import_delete(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -709,7 +719,7 @@ func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 delete-all
+//go:wasmimport kperf:benchmark/cluster@0.1.8 delete-all
 func wasm_import_delete_all(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -754,7 +764,71 @@ func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [constructor]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.8 declare
+func wasm_import_declare(arg0 uintptr, arg1 uint32, arg2 int32)
+
+func Declare(operations []Operation, need Need) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	slice := operations
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(16*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(16*4))
+		utf8 := unsafe.Pointer(unsafe.StringData((element).Verb))
+		pinner.Pin(utf8)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Verb)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf8)))
+		utf80 := unsafe.Pointer(unsafe.StringData(((element).Of).ApiVersion))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len(((element).Of).ApiVersion)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf80)))
+		utf81 := unsafe.Pointer(unsafe.StringData(((element).Of).Kind))
+		pinner.Pin(utf81)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4))) = uint32(uint32(len(((element).Of).Kind)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4))) = uint32(uintptr(uintptr(utf81)))
+		utf82 := unsafe.Pointer(unsafe.StringData((element).Namespace))
+		pinner.Pin(utf82)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (7 * 4))) = uint32(uint32(len((element).Namespace)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (6 * 4))) = uint32(uintptr(uintptr(utf82)))
+		utf83 := unsafe.Pointer(unsafe.StringData((element).Name))
+		pinner.Pin(utf83)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (9 * 4))) = uint32(uint32(len((element).Name)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 * 4))) = uint32(uintptr(uintptr(utf83)))
+		utf84 := unsafe.Pointer(unsafe.StringData((element).Subresource))
+		pinner.Pin(utf84)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (11 * 4))) = uint32(uint32(len((element).Subresource)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (10 * 4))) = uint32(uintptr(uintptr(utf84)))
+		utf85 := unsafe.Pointer(unsafe.StringData((element).PatchType))
+		pinner.Pin(utf85)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (13 * 4))) = uint32(uint32(len((element).PatchType)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (12 * 4))) = uint32(uintptr(uintptr(utf85)))
+		utf86 := unsafe.Pointer(unsafe.StringData((element).Body))
+		pinner.Pin(utf86)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (15 * 4))) = uint32(uint32(len((element).Body)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (14 * 4))) = uint32(uintptr(uintptr(utf86)))
+
+	}
+
+	wasm_import_declare(uintptr(result), length, int32(need))
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.8 declare-creations
+func wasm_import_declare_creations(arg0 uintptr, arg1 uint32, arg2 int64)
+
+func DeclareCreations(manifest string, count uint64) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	utf8 := unsafe.Pointer(unsafe.StringData(manifest))
+	pinner.Pin(utf8)
+	wasm_import_declare_creations(uintptr(utf8), uint32(len(manifest)), int64(count))
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [constructor]bulk
 func wasm_import_constructor_bulk(arg0 uintptr, arg1 uint32, arg2 float64, arg3 int32, arg4 int32, arg5 int32, arg6 int32) int32
 
 func MakeBulk(options BulkOptions) *Bulk {
@@ -780,7 +854,33 @@ func MakeBulk(options BulkOptions) *Bulk {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [method]bulk.push
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]bulk.unmeasured
+func wasm_import_static_bulk_unmeasured(arg0 uintptr, arg1 uint32, arg2 float64, arg3 int32, arg4 int32, arg5 int32, arg6 int32) int32
+
+func BulkUnmeasured(options BulkOptions) *Bulk {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	utf8 := unsafe.Pointer(unsafe.StringData((options).Name))
+	pinner.Pin(utf8)
+	var result int32
+	if (options).Scheduled {
+		result = 1
+	} else {
+		result = 0
+	}
+	var result0 int32
+	if (options).StopOnFailure {
+		result0 = 1
+	} else {
+		result0 = 0
+	}
+	result1 := wasm_import_static_bulk_unmeasured(uintptr(utf8), uint32(len((options).Name)), (options).RatePerSecond, int32((options).Burst), result, int32((options).InFlight), result0)
+	return BulkFromOwnHandle(int32(uintptr(result1)))
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]bulk.push
 func wasm_import_method_bulk_push(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -866,7 +966,7 @@ func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [method]bulk.finish
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]bulk.finish
 func wasm_import_method_bulk_finish(arg0 int32, arg1 uintptr)
 
 func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Failure] {
@@ -917,7 +1017,7 @@ func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [static]webhook.start
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]webhook.start
 func wasm_import_static_webhook_start(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabulary.Failure] {
@@ -954,7 +1054,7 @@ func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [method]webhook.client-config
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]webhook.client-config
 func wasm_import_method_webhook_client_config(arg0 int32, arg1 uintptr)
 
 func (self *Webhook) ClientConfig() string {
@@ -969,7 +1069,7 @@ func (self *Webhook) ClientConfig() string {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [method]webhook.delay
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]webhook.delay
 func wasm_import_method_webhook_delay(arg0 int32, arg1 int64)
 
 func (self *Webhook) Delay(ms uint64) {
@@ -978,7 +1078,7 @@ func (self *Webhook) Delay(ms uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [method]webhook.calls
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]webhook.calls
 func wasm_import_method_webhook_calls(arg0 int32) int64
 
 func (self *Webhook) Calls() uint64 {
@@ -988,7 +1088,7 @@ func (self *Webhook) Calls() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [static]call.fetch
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]call.fetch
 func wasm_import_static_call_fetch(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
 
 func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1025,7 +1125,7 @@ func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [static]call.fetch-url
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]call.fetch-url
 func wasm_import_static_call_fetch_url(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
 
 func CallFetchUrl(url string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1062,7 +1162,7 @@ func CallFetchUrl(url string, times CallTimes) witTypes.Result[*Call, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [static]call.exec
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]call.exec
 func wasm_import_static_call_exec(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 int64, arg9 int64, arg10 uintptr)
 
 func CallExec(namespace string, pod string, container string, command []string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1115,7 +1215,7 @@ func CallExec(namespace string, pod string, container string, command []string, 
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.7 [method]call.next
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]call.next
 func wasm_import_method_call_next(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Call) Next(timeoutMs uint64) witTypes.Result[witTypes.Option[Reply], kperf_core_vocabulary.Failure] {

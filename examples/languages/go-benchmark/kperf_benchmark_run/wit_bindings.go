@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.7
+//     kperf:benchmark@0.1.8
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -39,7 +39,7 @@ type ProgramEnd struct {
 	Output string
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 [resource-drop]program
+//go:wasmimport kperf:benchmark/run@0.1.8 [resource-drop]program
 func resourceDropProgram(handle int32)
 
 // A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
@@ -91,6 +91,42 @@ type Judged struct {
 	Unit string
 	// False if the value violates the threshold or was not measured.
 	Passed bool
+}
+
+const (
+	// Every value within the bounds of the measurement passes.
+	ThresholdStatusPassed uint8 = 0
+	// Every such value fails, or all of the work failed.
+	ThresholdStatusFailed uint8 = 1
+	// The result depends on the bounds, for example on send lag.
+	ThresholdStatusInconclusive uint8 = 2
+	// Nothing was measured.
+	ThresholdStatusNoSamples uint8 = 3
+)
+
+// The result of a threshold. Since 0.1.8.
+type ThresholdStatus = uint8
+
+// The evaluation of a threshold expression. Since 0.1.8.
+type Evaluation struct {
+	// The result.
+	Status ThresholdStatus
+	// The measured value in `unit`; none if there is none, or if it is only a bound.
+	Measured witTypes.Option[float64]
+	// Base unit.
+	Unit string
+	// Why the threshold neither passed nor failed, and the remedy.
+	Explanation witTypes.Option[string]
+}
+
+// A threshold that the user has set for the whole run, and that the host evaluates. Since 0.1.8.
+type RunThreshold struct {
+	// As the user wrote it.
+	Expression string
+	// The name of its metric or distribution; none for thresholds on requests, such as `response p99 < 1s`.
+	Metric witTypes.Option[string]
+	// True if a violation ends the run early.
+	CanAbort bool
 }
 
 // A one-second interval of a load. The last interval may be shorter.
@@ -178,7 +214,7 @@ type Diagnosis struct {
 	Findings []DiagnosisFinding
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 read-file
+//go:wasmimport kperf:benchmark/run@0.1.8 read-file
 func wasm_import_read_file(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -216,7 +252,7 @@ func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 describe-setup
+//go:wasmimport kperf:benchmark/run@0.1.8 describe-setup
 func wasm_import_describe_setup(arg0 uintptr)
 
 func DescribeSetup() SetupSummary {
@@ -238,7 +274,7 @@ func DescribeSetup() SetupSummary {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 apply-setup
+//go:wasmimport kperf:benchmark/run@0.1.8 apply-setup
 func wasm_import_apply_setup(arg0 uintptr)
 
 func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -273,7 +309,34 @@ func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] 
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 validate-command
+//go:wasmimport kperf:benchmark/run@0.1.8 start-setup
+func wasm_import_start_setup()
+
+func StartSetup() {
+
+	wasm_import_start_setup()
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 start-measurement
+func wasm_import_start_measurement()
+
+func StartMeasurement() {
+
+	wasm_import_start_measurement()
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 start-cleanup
+func wasm_import_start_cleanup()
+
+func StartCleanup() {
+
+	wasm_import_start_cleanup()
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 validate-command
 func wasm_import_validate_command(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -326,7 +389,7 @@ func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 [static]program.start
+//go:wasmimport kperf:benchmark/run@0.1.8 [static]program.start
 func wasm_import_static_program_start(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf_core_vocabulary.Failure] {
@@ -379,7 +442,7 @@ func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 [method]program.wait
+//go:wasmimport kperf:benchmark/run@0.1.8 [method]program.wait
 func wasm_import_method_program_wait(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_core_vocabulary.Failure] {
@@ -415,7 +478,7 @@ func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 now-ns
+//go:wasmimport kperf:benchmark/run@0.1.8 now-ns
 func wasm_import_now_ns() int64
 
 func NowNs() uint64 {
@@ -425,7 +488,7 @@ func NowNs() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 sleep
+//go:wasmimport kperf:benchmark/run@0.1.8 sleep
 func wasm_import_sleep(arg0 int64, arg1 uintptr)
 
 func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -460,7 +523,42 @@ func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 progress
+//go:wasmimport kperf:benchmark/run@0.1.8 sleep-unless-stalled
+func wasm_import_sleep_unless_stalled(arg0 int64, arg1 uintptr)
+
+func SleepUnlessStalled(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	wasm_import_sleep_unless_stalled(int64(ms), returnArea)
+	var result3 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result3 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value1, Value: value2})
+		}
+
+		result3 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value0, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result4 := result3
+	return result4
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 progress
 func wasm_import_progress(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64)
 
 func Progress(what string, done uint64, total uint64) {
@@ -473,7 +571,7 @@ func Progress(what string, done uint64, total uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 describe
+//go:wasmimport kperf:benchmark/run@0.1.8 describe
 func wasm_import_describe(arg0 uintptr, arg1 uint32)
 
 func Describe(text string) {
@@ -486,7 +584,7 @@ func Describe(text string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 report-fact
+//go:wasmimport kperf:benchmark/run@0.1.8 report-fact
 func wasm_import_report_fact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32)
 
 func ReportFact(name string, value string) {
@@ -501,7 +599,7 @@ func ReportFact(name string, value string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 report-metric
+//go:wasmimport kperf:benchmark/run@0.1.8 report-metric
 func wasm_import_report_metric(arg0 uintptr, arg1 uint32, arg2 float64, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32)
 
 func ReportMetric(name string, value float64, unit string, labels []kperf_core_vocabulary.Label) {
@@ -532,7 +630,7 @@ func ReportMetric(name string, value float64, unit string, labels []kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 report-distribution
+//go:wasmimport kperf:benchmark/run@0.1.8 report-distribution
 func wasm_import_report_distribution(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, valuesNs []uint64) {
@@ -563,7 +661,7 @@ func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, value
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 judge
+//go:wasmimport kperf:benchmark/run@0.1.8 judge
 func wasm_import_judge(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Judged, kperf_core_vocabulary.Failure] {
@@ -645,7 +743,176 @@ func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 monitor
+//go:wasmimport kperf:benchmark/run@0.1.8 evaluate
+func wasm_import_evaluate(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
+
+func Evaluate(part string, thresholds []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Evaluation, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(part))
+	pinner.Pin(utf8)
+	slice := thresholds
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(2*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(2*4))
+		utf80 := unsafe.Pointer(unsafe.StringData(element))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len(element)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf80)))
+
+	}
+
+	var option int32
+	var option1 int32
+	switch since.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option1 = 0
+	case witTypes.OptionSome:
+		payload := since.Some()
+
+		option = int32(1)
+		option1 = (payload).Handle()
+	default:
+		panic("unreachable")
+	}
+	wasm_import_evaluate(uintptr(utf8), uint32(len(part)), uintptr(result), length, option, option1, returnArea)
+	var result11 witTypes.Result[[]Evaluation, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		result5 := make([]Evaluation, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))), index*(32+4*4))
+			var option2 witTypes.Option[float64]
+			switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8))) {
+			case 0:
+
+				option2 = witTypes.None[float64]()
+			case 1:
+
+				option2 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(base), 16)))
+			default:
+				panic("unreachable")
+			}
+			value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 24))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 1*4))))
+			var option4 witTypes.Option[string]
+			switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 2*4)))) {
+			case 0:
+
+				option4 = witTypes.None[string]()
+			case 1:
+				value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 3*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 4*4))))
+
+				option4 = witTypes.Some[string](value3)
+			default:
+				panic("unreachable")
+			}
+
+			result5 = append(result5, Evaluation{Status: uint8(uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)))), Measured: option2, Unit: value, Explanation: option4})
+		}
+
+		result11 = witTypes.Ok[[]Evaluation, kperf_core_vocabulary.Failure](result5)
+	case 1:
+		value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value7 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result10 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value8 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value9 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result10 = append(result10, kperf_core_vocabulary.Label{Key: value8, Value: value9})
+		}
+
+		result11 = witTypes.Err[[]Evaluation, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value6, Message: value7, Hints: result10})
+	default:
+		panic("unreachable")
+	}
+	result12 := result11
+	return result12
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 thresholds
+func wasm_import_thresholds(arg0 uintptr)
+
+func Thresholds() []RunThreshold {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (2 * 4), 4))
+	wasm_import_thresholds(returnArea)
+	result := make([]RunThreshold, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0)))), index*(6*4))
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+		var option witTypes.Option[string]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))) {
+		case 0:
+
+			option = witTypes.None[string]()
+		case 1:
+			value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4))))
+
+			option = witTypes.Some[string](value0)
+		default:
+			panic("unreachable")
+		}
+
+		result = append(result, RunThreshold{Expression: value, Metric: option, CanAbort: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4)))) != 0)})
+	}
+
+	result1 := result
+	return result1
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 announce-threshold
+func wasm_import_announce_threshold(arg0 uintptr, arg1 uint32)
+
+func AnnounceThreshold(subject string) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	utf8 := unsafe.Pointer(unsafe.StringData(subject))
+	pinner.Pin(utf8)
+	wasm_import_announce_threshold(uintptr(utf8), uint32(len(subject)))
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 withdraw-threshold
+func wasm_import_withdraw_threshold(arg0 uintptr, arg1 uint32)
+
+func WithdrawThreshold(subject string) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	utf8 := unsafe.Pointer(unsafe.StringData(subject))
+	pinner.Pin(utf8)
+	wasm_import_withdraw_threshold(uintptr(utf8), uint32(len(subject)))
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 report-threshold
+func wasm_import_report_threshold(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32)
+
+func ReportThreshold(subject string, status ThresholdStatus, message string) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	utf8 := unsafe.Pointer(unsafe.StringData(subject))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(message))
+	pinner.Pin(utf80)
+	wasm_import_report_threshold(uintptr(utf8), uint32(len(subject)), int32(status), uintptr(utf80), uint32(len(message)))
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 monitor
 func wasm_import_monitor(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -694,7 +961,7 @@ func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kp
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 seconds
+//go:wasmimport kperf:benchmark/run@0.1.8 seconds
 func wasm_import_seconds(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Seconds(part string) []Second {
@@ -717,7 +984,7 @@ func Seconds(part string) []Second {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 impact
+//go:wasmimport kperf:benchmark/run@0.1.8 impact
 func wasm_import_impact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core_vocabulary.Failure] {
@@ -829,7 +1096,7 @@ func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 diagnose
+//go:wasmimport kperf:benchmark/run@0.1.8 diagnose
 func wasm_import_diagnose(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
 func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Diagnosis, kperf_core_vocabulary.Failure] {
@@ -940,7 +1207,7 @@ func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Dia
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 report-diagnosis
+//go:wasmimport kperf:benchmark/run@0.1.8 report-diagnosis
 func wasm_import_report_diagnosis(arg0 uintptr)
 
 func ReportDiagnosis(load string, diagnosis Diagnosis) {
@@ -1054,7 +1321,7 @@ func ReportDiagnosis(load string, diagnosis Diagnosis) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 conclude-from
+//go:wasmimport kperf:benchmark/run@0.1.8 conclude-from
 func wasm_import_conclude_from(arg0 uintptr, arg1 uint32)
 
 func ConcludeFrom(part string) {
@@ -1067,7 +1334,7 @@ func ConcludeFrom(part string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 report-document
+//go:wasmimport kperf:benchmark/run@0.1.8 report-document
 func wasm_import_report_document(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text string) {
@@ -1098,7 +1365,7 @@ func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text stri
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.7 report-finding
+//go:wasmimport kperf:benchmark/run@0.1.8 report-finding
 func wasm_import_report_finding(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportFinding(severity string, code string, message string) {
@@ -1112,6 +1379,25 @@ func ReportFinding(severity string, code string, message string) {
 	utf81 := unsafe.Pointer(unsafe.StringData(message))
 	pinner.Pin(utf81)
 	wasm_import_report_finding(uintptr(utf8), uint32(len(severity)), uintptr(utf80), uint32(len(code)), uintptr(utf81), uint32(len(message)))
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.8 report-finding-about
+func wasm_import_report_finding_about(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32)
+
+func ReportFindingAbout(subject string, severity string, code string, message string) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	utf8 := unsafe.Pointer(unsafe.StringData(subject))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(severity))
+	pinner.Pin(utf80)
+	utf81 := unsafe.Pointer(unsafe.StringData(code))
+	pinner.Pin(utf81)
+	utf82 := unsafe.Pointer(unsafe.StringData(message))
+	pinner.Pin(utf82)
+	wasm_import_report_finding_about(uintptr(utf8), uint32(len(subject)), uintptr(utf80), uint32(len(severity)), uintptr(utf81), uint32(len(code)), uintptr(utf82), uint32(len(message)))
 
 }
 

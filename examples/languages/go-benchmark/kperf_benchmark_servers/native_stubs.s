@@ -15,6 +15,7 @@ TEXT ·wasm_import_static_observer_create(SB), NOSPLIT, $0; JMP ·hostUnavailabl
 TEXT ·wasm_import_method_observer_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_observer_stop(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_observer_finish(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_observer_warning_codes(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_static_probe_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_probe_pause(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_probe_found(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.7
+//     kperf:benchmark@0.1.8
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -14,6 +14,7 @@ import (
 	witRuntime "go.bytecodealliance.org/pkg/wit/runtime"
 	witTypes "go.bytecodealliance.org/pkg/wit/types"
 	"hot_pods/kperf_benchmark_cluster"
+	"hot_pods/kperf_benchmark_run"
 	"hot_pods/kperf_core_vocabulary"
 	"runtime"
 	"unsafe"
@@ -23,6 +24,7 @@ type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 type Kind = kperf_benchmark_cluster.Kind
 type Scope = kperf_benchmark_cluster.Scope
+type ThresholdStatus = kperf_benchmark_run.ThresholdStatus
 
 // A condition on a field of an object.
 type Check struct {
@@ -117,6 +119,186 @@ type Tracked struct {
 	Captures []string
 }
 
+// The watch event with which an object reached a milestone. All times are 0 if it never did. Since 0.1.8.
+type Timestamp struct {
+	// Receive time of this event, in nanoseconds from the start of the run.
+	ReceivedNs uint64
+	// Receive time of the first of the object's events that arrived together with this event, as they do after a stall. The
+	// time between two events with the same `burst-ns` is unknown.
+	BurstNs uint64
+	// The object's own timestamp, in microseconds since the Unix epoch; 0 = none.
+	ApiUnixUs uint64
+	// As in `stamp`.
+	Exact bool
+}
+
+// An object that a tracker has seen. Unlike `tracked`, it has the time of each event. Since 0.1.8.
+type ObjectRecord struct {
+	// Empty for cluster-scoped kinds.
+	Namespace string
+	// Name of the object.
+	Name string
+	// Distinguishes the object from an earlier object with the same name.
+	Uid string
+	// No latency of the object starts earlier: when the run requested the object or its owner, in nanoseconds from the start of
+	// the run; 0 = unknown.
+	EarliestStartNs uint64
+	// When the request that created the object was sent, on the same clock; 0 = not created by a bulk of this run.
+	SentNs uint64
+	// When the response to that request arrived.
+	AnsweredNs uint64
+	// One timestamp per milestone, in order.
+	Stamps []Timestamp
+	// The latest value of each `capture` path, in order, as JSON; empty = none.
+	Captures []string
+}
+
+// A latency that is known only within bounds, in nanoseconds. Since 0.1.8.
+type BoundedLatency struct {
+	// The value for the distribution.
+	ValueNs uint64
+	// The lowest possible latency.
+	LowerNs uint64
+	// The highest possible latency.
+	UpperNs uint64
+}
+
+const (
+	// The measured latency.
+	LatencySampleExact uint8 = 0
+	// A latency with bounds, for example from timestamps in whole seconds.
+	LatencySampleBounded uint8 = 1
+	// The object finished, but was not timed. The value is the highest possible latency, if that is known.
+	LatencySampleUntimed uint8 = 2
+	// The object was still in progress at the end. The value is its age.
+	LatencySamplePending uint8 = 3
+	// The benchmark gave up on the object, or the object failed. It counts as slower than any limit.
+	LatencySampleUnfinished uint8 = 4
+)
+
+// The latency of one object, or the reason why it has none. Times are in nanoseconds. Since 0.1.8.
+type LatencySample struct {
+	tag   uint8
+	value any
+}
+
+func (self LatencySample) Tag() uint8 {
+	return self.tag
+}
+
+func (self LatencySample) Exact() uint64 {
+	if self.tag != LatencySampleExact {
+		panic("tag mismatch")
+	}
+	return self.value.(uint64)
+}
+func (self LatencySample) Bounded() BoundedLatency {
+	if self.tag != LatencySampleBounded {
+		panic("tag mismatch")
+	}
+	return self.value.(BoundedLatency)
+}
+func (self LatencySample) Untimed() witTypes.Option[uint64] {
+	if self.tag != LatencySampleUntimed {
+		panic("tag mismatch")
+	}
+	return self.value.(witTypes.Option[uint64])
+}
+func (self LatencySample) Pending() uint64 {
+	if self.tag != LatencySamplePending {
+		panic("tag mismatch")
+	}
+	return self.value.(uint64)
+}
+
+func MakeLatencySampleExact(value uint64) LatencySample {
+	return LatencySample{LatencySampleExact, value}
+}
+func MakeLatencySampleBounded(value BoundedLatency) LatencySample {
+	return LatencySample{LatencySampleBounded, value}
+}
+func MakeLatencySampleUntimed(value witTypes.Option[uint64]) LatencySample {
+	return LatencySample{LatencySampleUntimed, value}
+}
+func MakeLatencySamplePending(value uint64) LatencySample {
+	return LatencySample{LatencySamplePending, value}
+}
+func MakeLatencySampleUnfinished() LatencySample {
+	return LatencySample{LatencySampleUnfinished, nil}
+}
+
+// Selects the creations of the run's bulks that lead to the measured objects: those of the objects and of their owners, such
+// as Deployments. Since 0.1.8.
+type Creations struct {
+	// The resource of the measured objects, for example `pods`.
+	Plural string
+	// Only bulks that started at or after this time count, in nanoseconds from the start of the run.
+	SinceNs uint64
+	// True if a selector may exclude some of the created objects from the measurement.
+	IsFiltered bool
+}
+
+// All objects that a latency should describe. Since 0.1.8.
+type LatencySamples struct {
+	// One entry for each object that exists or existed, in any order; at most 1,000,000.
+	Objects []LatencySample
+	// Objects that a controller had yet to create at the end.
+	Uncreated uint64
+	// Objects that do not exist because their creation failed.
+	Failed uint64
+	// If this is set, the host adds the objects that do not exist because one of these creations failed.
+	Creations witTypes.Option[Creations]
+}
+
+const (
+	// The nearest-rank percentile, from 0 for the minimum to 100 for the maximum.
+	StatisticPercentile uint8 = 0
+	// The arithmetic mean.
+	StatisticMean uint8 = 1
+)
+
+// A statistic of latencies. Since 0.1.8.
+type Statistic struct {
+	tag   uint8
+	value any
+}
+
+func (self Statistic) Tag() uint8 {
+	return self.tag
+}
+
+func (self Statistic) Percentile() float64 {
+	if self.tag != StatisticPercentile {
+		panic("tag mismatch")
+	}
+	return self.value.(float64)
+}
+
+func MakeStatisticPercentile(value float64) Statistic {
+	return Statistic{StatisticPercentile, value}
+}
+func MakeStatisticMean() Statistic {
+	return Statistic{StatisticMean, nil}
+}
+
+// An upper limit on a latency, from the benchmark's own configuration. Since 0.1.8.
+type LatencyThreshold struct {
+	// Names the value in the message, for example `p99 of pod startup`.
+	Name string
+	// The statistic that is limited.
+	Statistic Statistic
+	// The highest value that passes, in nanoseconds.
+	LimitNs uint64
+}
+
+// The result of a `latency-threshold`, for `run.report-threshold`. Since 0.1.8.
+type ThresholdResult struct {
+	// `no-samples` if there are no objects.
+	Status kperf_benchmark_run.ThresholdStatus
+	// One sentence with the value and the limit, or with the reason why the value is unknown.
+	Message string
+}
+
 // A successful request that changed an object. Since 0.1.5.
 type WriteTiming struct {
 	// When the first attempt was sent, in nanoseconds from the start of the run.
@@ -135,7 +317,7 @@ type ObjectWrites struct {
 	Deleted witTypes.Option[WriteTiming]
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [resource-drop]tracker
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
 // A watch that recovers from expiry, broken connections and server restarts.
@@ -201,7 +383,254 @@ type Latency struct {
 	MeanNs float64
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [static]tracker.start
+//go:wasmimport kperf:benchmark/tracking@0.1.8 report-latencies
+func wasm_import_report_latencies(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 int64, arg7 int64, arg8 int32, arg9 uintptr, arg10 uint32, arg11 int64, arg12 int32, arg13 uintptr)
+
+func ReportLatencies(name string, labels []kperf_core_vocabulary.Label, samples LatencySamples) Latency {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, 72, 8))
+	utf8 := unsafe.Pointer(unsafe.StringData(name))
+	pinner.Pin(utf8)
+	slice := labels
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(4*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(4*4))
+		utf80 := unsafe.Pointer(unsafe.StringData((element).Key))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Key)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf80)))
+		utf81 := unsafe.Pointer(unsafe.StringData((element).Value))
+		pinner.Pin(utf81)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Value)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf81)))
+
+	}
+
+	slice2 := (samples).Objects
+	length4 := uint32(len(slice2))
+	result3 := witRuntime.Allocate(pinner, uintptr(length4*32), 8)
+	for index, element := range slice2 {
+		base := unsafe.Add(result3, index*32)
+
+		switch element.Tag() {
+		case LatencySampleExact:
+			payload := element.Exact()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(0))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64(payload)
+
+		case LatencySampleBounded:
+			payload := element.Bounded()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64((payload).ValueNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64((payload).LowerNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64((payload).UpperNs)
+
+		case LatencySampleUntimed:
+			payload := element.Untimed()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(2))
+
+			switch payload.Tag() {
+			case witTypes.OptionNone:
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(0))
+
+			case witTypes.OptionSome:
+				payload := payload.Some()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(1))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+			default:
+				panic("unreachable")
+			}
+
+		case LatencySamplePending:
+			payload := element.Pending()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(3))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64(payload)
+
+		case LatencySampleUnfinished:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(4))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	var option int32
+	var option7 uintptr
+	var option8 uint32
+	var option9 int64
+	var option10 int32
+	switch (samples).Creations.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option7 = 0
+		option8 = 0
+		option9 = 0
+		option10 = 0
+	case witTypes.OptionSome:
+		payload := (samples).Creations.Some()
+		utf85 := unsafe.Pointer(unsafe.StringData((payload).Plural))
+		pinner.Pin(utf85)
+		var result6 int32
+		if (payload).IsFiltered {
+			result6 = 1
+		} else {
+			result6 = 0
+		}
+
+		option = int32(1)
+		option7 = uintptr(utf85)
+		option8 = uint32(len((payload).Plural))
+		option9 = int64((payload).SinceNs)
+		option10 = result6
+	default:
+		panic("unreachable")
+	}
+	wasm_import_report_latencies(uintptr(utf8), uint32(len(name)), uintptr(result), length, uintptr(result3), length4, int64((samples).Uncreated), int64((samples).Failed), option, option7, option8, option9, option10, returnArea)
+	result11 := Latency{Count: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 0))), Missing: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 8))), MinNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 16))), P50Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))), P90Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 32))), P95Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 40))), P99Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 48))), MaxNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 56))), MeanNs: *(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 64))}
+	return result11
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 evaluate-latencies
+func wasm_import_evaluate_latencies(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int64, arg8 int32, arg9 uintptr, arg10 uint32, arg11 uintptr)
+
+func EvaluateLatencies(samples LatencySamples, thresholds []LatencyThreshold) []ThresholdResult {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (2 * 4), 4))
+	slice := (samples).Objects
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*32), 8)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*32)
+
+		switch element.Tag() {
+		case LatencySampleExact:
+			payload := element.Exact()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(0))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64(payload)
+
+		case LatencySampleBounded:
+			payload := element.Bounded()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64((payload).ValueNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64((payload).LowerNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64((payload).UpperNs)
+
+		case LatencySampleUntimed:
+			payload := element.Untimed()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(2))
+
+			switch payload.Tag() {
+			case witTypes.OptionNone:
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(0))
+
+			case witTypes.OptionSome:
+				payload := payload.Some()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(1))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+			default:
+				panic("unreachable")
+			}
+
+		case LatencySamplePending:
+			payload := element.Pending()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(3))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64(payload)
+
+		case LatencySampleUnfinished:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(4))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	var option int32
+	var option1 uintptr
+	var option2 uint32
+	var option3 int64
+	var option4 int32
+	switch (samples).Creations.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option1 = 0
+		option2 = 0
+		option3 = 0
+		option4 = 0
+	case witTypes.OptionSome:
+		payload := (samples).Creations.Some()
+		utf8 := unsafe.Pointer(unsafe.StringData((payload).Plural))
+		pinner.Pin(utf8)
+		var result0 int32
+		if (payload).IsFiltered {
+			result0 = 1
+		} else {
+			result0 = 0
+		}
+
+		option = int32(1)
+		option1 = uintptr(utf8)
+		option2 = uint32(len((payload).Plural))
+		option3 = int64((payload).SinceNs)
+		option4 = result0
+	default:
+		panic("unreachable")
+	}
+	slice6 := thresholds
+	length8 := uint32(len(slice6))
+	result7 := witRuntime.Allocate(pinner, uintptr(length8*(24+2*4)), 8)
+	for index, element := range slice6 {
+		base := unsafe.Add(result7, index*(24+2*4))
+		utf85 := unsafe.Pointer(unsafe.StringData((element).Name))
+		pinner.Pin(utf85)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Name)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf85)))
+
+		switch (element).Statistic.Tag() {
+		case StatisticPercentile:
+			payload := (element).Statistic.Percentile()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = int8(int32(0))
+			*(*float64)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = payload
+
+		case StatisticMean:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = int8(int32(1))
+
+		default:
+			panic("unreachable")
+		}
+		*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = int64((element).LimitNs)
+
+	}
+
+	wasm_import_evaluate_latencies(uintptr(result), length, int64((samples).Uncreated), int64((samples).Failed), option, option1, option2, option3, option4, uintptr(result7), length8, returnArea)
+	result9 := make([]ThresholdResult, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0)))), index*(3*4))
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))))
+
+		result9 = append(result9, ThresholdResult{Status: uint8(uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)))), Message: value})
+	}
+
+	result10 := result9
+	return result10
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [static]tracker.start
 func wasm_import_static_tracker_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr, arg15 uint32, arg16 uintptr)
 
 func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_vocabulary.Failure] {
@@ -305,7 +734,7 @@ func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.counts
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.counts
 func wasm_import_method_tracker_counts(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Counts() TrackerCounts {
@@ -327,7 +756,7 @@ func (self *Tracker) Counts() TrackerCounts {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.wait
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.wait
 func wasm_import_method_tracker_wait(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int64, arg4 int64, arg5 uintptr)
 
 func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -364,7 +793,7 @@ func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witT
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.objects
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.objects
 func wasm_import_method_tracker_objects(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Objects(offset uint64) []Tracked {
@@ -402,7 +831,45 @@ func (self *Tracker) Objects(offset uint64) []Tracked {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.writes
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.records
+func wasm_import_method_tracker_records(arg0 int32, arg1 int64, arg2 uintptr)
+
+func (self *Tracker) Records(offset uint64) []ObjectRecord {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (2 * 4), 4))
+	wasm_import_method_tracker_records((self).Handle(), int64(offset), returnArea)
+	result4 := make([]ObjectRecord, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0)))), index*(24+10*4))
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+		value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+		value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4))))
+		result := make([]Timestamp, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 7*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 7*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 6*4))))), index*32)
+
+			result = append(result, Timestamp{ReceivedNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 0))), BurstNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8))), ApiUnixUs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 16))), Exact: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 24))) != 0)})
+		}
+
+		result3 := make([]string, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 9*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 9*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (24 + 8*4))))), index*(2*4))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+
+			result3 = append(result3, value2)
+		}
+
+		result4 = append(result4, ObjectRecord{Namespace: value, Name: value0, Uid: value1, EarliestStartNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (6 * 4)))), SentNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (8 + 6*4)))), AnsweredNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 6*4)))), Stamps: result, Captures: result3})
+	}
+
+	result5 := result4
+	return result5
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.writes
 func wasm_import_method_tracker_writes(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Writes(offset uint64) []ObjectWrites {
@@ -445,7 +912,7 @@ func (self *Tracker) Writes(offset uint64) []ObjectWrites {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.monitor-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.monitor-latency
 func wasm_import_method_tracker_monitor_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 int64, arg11 uintptr)
 
 func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], request string, milestone string, planned uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -506,7 +973,7 @@ func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], r
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.report-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.report-latency
 func wasm_import_method_tracker_report_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.Label, from string, to string, clock string) witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -565,7 +1032,103 @@ func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.L
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.report-objects
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.samples
+func wasm_import_method_tracker_samples(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr)
+
+func (self *Tracker) Samples(from string, to string, clock string) witTypes.Result[LatencySamples, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (48 + 4*4), 8))
+	utf8 := unsafe.Pointer(unsafe.StringData(from))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(to))
+	pinner.Pin(utf80)
+	utf81 := unsafe.Pointer(unsafe.StringData(clock))
+	pinner.Pin(utf81)
+	wasm_import_method_tracker_samples((self).Handle(), uintptr(utf8), uint32(len(from)), uintptr(utf80), uint32(len(to)), uintptr(utf81), uint32(len(clock)), returnArea)
+	var result8 witTypes.Result[LatencySamples, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		result := make([]LatencySample, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8)))), index*32)
+			var variant LatencySample
+			switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))) {
+			case 0:
+
+				variant = MakeLatencySampleExact(uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8))))
+
+			case 1:
+
+				variant = MakeLatencySampleBounded(BoundedLatency{ValueNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8))), LowerNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 16))), UpperNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)))})
+
+			case 2:
+				var option witTypes.Option[uint64]
+				switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8))) {
+				case 0:
+
+					option = witTypes.None[uint64]()
+				case 1:
+
+					option = witTypes.Some[uint64](uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 16))))
+				default:
+					panic("unreachable")
+				}
+
+				variant = MakeLatencySampleUntimed(option)
+
+			case 3:
+
+				variant = MakeLatencySamplePending(uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8))))
+
+			case 4:
+
+				variant = MakeLatencySampleUnfinished()
+
+			default:
+				panic("unreachable")
+			}
+
+			result = append(result, variant)
+		}
+
+		var option2 witTypes.Option[Creations]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 2*4)))) {
+		case 0:
+
+			option2 = witTypes.None[Creations]()
+		case 1:
+			value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (32 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (32 + 3*4))))
+
+			option2 = witTypes.Some[Creations](Creations{Plural: value, SinceNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), (32 + 4*4)))), IsFiltered: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (40 + 4*4)))) != 0)})
+		default:
+			panic("unreachable")
+		}
+
+		result8 = witTypes.Ok[LatencySamples, kperf_core_vocabulary.Failure](LatencySamples{Objects: result, Uncreated: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))), Failed: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 2*4)))), Creations: option2})
+	case 1:
+		value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 3*4))))
+		result7 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 4*4))))), index*(4*4))
+			value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result7 = append(result7, kperf_core_vocabulary.Label{Key: value5, Value: value6})
+		}
+
+		result8 = witTypes.Err[LatencySamples, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value3, Message: value4, Hints: result7})
+	default:
+		panic("unreachable")
+	}
+	result9 := result8
+	return result9
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.report-objects
 func wasm_import_method_tracker_report_objects(arg0 int32)
 
 func (self *Tracker) ReportObjects() {
@@ -574,7 +1137,7 @@ func (self *Tracker) ReportObjects() {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.stop
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.stop
 func wasm_import_method_tracker_stop(arg0 int32)
 
 func (self *Tracker) Stop() {

@@ -30,6 +30,7 @@ declare namespace kperf.cluster {
   type Scope = { namespace: string; labelSelector: string; fieldSelector: string };
   type DiscoveredResource = { plural: string; namespaced: boolean };
   type Operation = { verb: string; of: Kind; namespace: string; name: string; subresource: string; patchType: string; body: string };
+  type Need = 'required' | 'optional';
   type Action = { atNs: bigint; operations: Array<Operation> };
   type BulkOptions = { name: string; ratePerSecond: number; burst: number; scheduled: boolean; inFlight: number; stopOnFailure: boolean };
   type BulkOutcome = { actions: bigint; succeeded: bigint; failed: bigint; errors: Array<vocabulary.Label>; messages: Array<string>; lengthNs: bigint; achievedRate: number; late: bigint };
@@ -39,7 +40,7 @@ declare namespace kperf.cluster {
   type Reply = { beginNs: bigint; endNs: bigint; body: Uint8Array };
   type Call = { next(timeoutMs: bigint): Reply | null };
   interface Api {
-    Bulk: { new(options: BulkOptions): Bulk };
+    Bulk: { new(options: BulkOptions): Bulk; unmeasured(options: BulkOptions): Bulk };
     Webhook: { start(address: string): Webhook };
     Call: { fetch(path: string, times: CallTimes): Call; fetchUrl(url: string, times: CallTimes): Call; exec(namespace: string, pod: string, container: string, command: Array<string>, times: CallTimes): Call };
     discover(of: Kind): DiscoveredResource;
@@ -53,27 +54,11 @@ declare namespace kperf.cluster {
     patch(of: Kind, namespace: string, name: string, patchType: string, subresource: string, body: string): string;
     delete(of: Kind, namespace: string, name: string): void;
     deleteAll(of: Kind, within: Scope): void;
+    declare(operations: Array<Operation>, need: Need): void;
+    declareCreations(manifest: string, count: bigint): void;
   }
 }
-declare module 'kperf:benchmark/cluster@0.1.7' { const api: kperf.cluster.Api; export default api }
-
-declare namespace kperf.tracking {
-  type Check = { path: string; op: string; value: string };
-  type Milestone = { name: string; checks: Array<Check>; onDeletion: boolean; apiTime: string };
-  type TrackerOptions = { name: string; of: cluster.Kind; within: cluster.Scope; milestones: Array<Milestone>; capture: Array<string> };
-  type MilestoneCount = { name: string; reached: bigint };
-  type TrackerCounts = { seen: bigint; present: bigint; milestones: Array<MilestoneCount>; events: bigint; reconnects: bigint; relists: bigint };
-  type Stamp = { receivedNs: bigint; apiUnixUs: bigint; exact: boolean };
-  type Tracked = { namespace: string; name: string; uid: string; sentNs: bigint; answeredNs: bigint; stamps: Array<Stamp>; captures: Array<string> };
-  type WriteTiming = { sentNs: bigint; answeredNs: bigint; generation: bigint };
-  type ObjectWrites = { updated: WriteTiming | null; deleted: WriteTiming | null };
-  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; reportObjects(): void; stop(): void };
-  type Latency = { count: bigint; missing: bigint; minNs: bigint; p50Ns: bigint; p90Ns: bigint; p95Ns: bigint; p99Ns: bigint; maxNs: bigint; meanNs: number };
-  interface Api {
-    Tracker: { start(options: TrackerOptions): Tracker };
-  }
-}
-declare module 'kperf:benchmark/tracking@0.1.7' { const api: kperf.tracking.Api; export default api }
+declare module 'kperf:benchmark/cluster@0.1.8' { const api: kperf.cluster.Api; export default api }
 
 declare namespace kperf.load {
   type Outcome = { sent: bigint; succeeded: bigint; failed: bigint; lengthNs: bigint; achievedRate: number; responseP50Ns: bigint; responseP99Ns: bigint; ended: string; reason: string };
@@ -83,7 +68,7 @@ declare namespace kperf.load {
     validate(name: string, profile: string, runners: number): void;
   }
 }
-declare module 'kperf:benchmark/load@0.1.7' { const api: kperf.load.Api; export default api }
+declare module 'kperf:benchmark/load@0.1.8' { const api: kperf.load.Api; export default api }
 
 declare namespace kperf.nodes {
   type Pool = { name: string; nodes: number; cpu: number; memoryGib: number; maxPods: number; labels: Array<vocabulary.Label> };
@@ -92,7 +77,7 @@ declare namespace kperf.nodes {
     deletePool(name: string): void;
   }
 }
-declare module 'kperf:benchmark/nodes@0.1.7' { const api: kperf.nodes.Api; export default api }
+declare module 'kperf:benchmark/nodes@0.1.8' { const api: kperf.nodes.Api; export default api }
 
 declare namespace kperf.servers {
   type Bucket = { atMostSeconds: number; count: bigint };
@@ -100,7 +85,7 @@ declare namespace kperf.servers {
   type Measure = { name: string; labels: Array<vocabulary.Label>; value: number; unit: string };
   type Reading = { answered(): Array<Answered>; measures(): Array<Measure> };
   type Observation = { measures: Array<Measure>; warnings: Array<string> };
-  type Observer = { start(part: string | null): void; stop(): void; finish(objects: bigint | null): Observation };
+  type Observer = { start(part: string | null): void; stop(): void; finish(objects: bigint | null): Observation; warningCodes(): Array<string> };
   type Readiness = { ready: bigint; notReady: bigint; longestNotReadyNs: bigint };
   type Probe = { pause(paused: boolean): void; found(): Readiness };
   interface Api {
@@ -110,7 +95,7 @@ declare namespace kperf.servers {
     checkpoint(timeoutMs: bigint): void;
   }
 }
-declare module 'kperf:benchmark/servers@0.1.7' { const api: kperf.servers.Api; export default api }
+declare module 'kperf:benchmark/servers@0.1.8' { const api: kperf.servers.Api; export default api }
 
 declare namespace kperf.prometheus {
   type Sample = { labels: Array<vocabulary.Label>; value: number };
@@ -118,13 +103,16 @@ declare namespace kperf.prometheus {
     query(expression: string): Array<Sample>;
   }
 }
-declare module 'kperf:benchmark/prometheus@0.1.7' { const api: kperf.prometheus.Api; export default api }
+declare module 'kperf:benchmark/prometheus@0.1.8' { const api: kperf.prometheus.Api; export default api }
 
 declare namespace kperf.run {
   type SetupSummary = { totalBytes: bigint; crds: Array<string> };
   type ProgramEnd = { exitCode: number; output: string };
   type Program = { wait(timeoutMs: bigint): ProgramEnd };
   type Judged = { measured: number | null; unit: string; passed: boolean };
+  type ThresholdStatus = 'passed' | 'failed' | 'inconclusive' | 'no-samples';
+  type Evaluation = { status: ThresholdStatus; measured: number | null; unit: string; explanation: string | null };
+  type RunThreshold = { expression: string; metric: string | null; canAbort: boolean };
   type Second = { beginNs: bigint; sent: bigint; succeeded: bigint; failed: bigint; responseP50Ns: bigint; responseP99Ns: bigint };
   type RequestStats = { scheduled: bigint; failed: bigint; neverSent: bigint; p50Seconds: number | null; p99Seconds: number | null; longestGapSeconds: number | null };
   type LoadImpact = { baseline: RequestStats; measured: RequestStats; worsened: Array<string>; isValid: boolean };
@@ -136,15 +124,24 @@ declare namespace kperf.run {
     readFile(path: string): string;
     describeSetup(): SetupSummary;
     applySetup(): void;
+    startSetup(): void;
+    startMeasurement(): void;
+    startCleanup(): void;
     validateCommand(command: Array<string>, expand: boolean): void;
     nowNs(): bigint;
     sleep(ms: bigint): void;
+    sleepUnlessStalled(ms: bigint): void;
     progress(what: string, done: bigint, total: bigint): void;
     describe(text: string): void;
     reportFact(name: string, value: string): void;
     reportMetric(name: string, value: number, unit: string, labels: Array<vocabulary.Label>): void;
     reportDistribution(name: string, labels: Array<vocabulary.Label>, valuesNs: bigint[] | BigUint64Array): void;
     judge(part: string, limits: Array<string>, since: servers.Reading | null): Array<Judged>;
+    evaluate(part: string, thresholds: Array<string>, since: servers.Reading | null): Array<Evaluation>;
+    thresholds(): Array<RunThreshold>;
+    announceThreshold(subject: string): void;
+    withdrawThreshold(subject: string): void;
+    reportThreshold(subject: string, status: ThresholdStatus, message: string): void;
     monitor(part: string, thresholds: Array<string>): void;
     seconds(part: string): Array<Second>;
     impact(part: string, baseline: string): LoadImpact;
@@ -153,9 +150,39 @@ declare namespace kperf.run {
     concludeFrom(part: string): void;
     reportDocument(name: string, labels: Array<vocabulary.Label>, text: string): void;
     reportFinding(severity: string, code: string, message: string): void;
+    reportFindingAbout(subject: string, severity: string, code: string, message: string): void;
   }
 }
-declare module 'kperf:benchmark/run@0.1.7' { const api: kperf.run.Api; export default api }
+declare module 'kperf:benchmark/run@0.1.8' { const api: kperf.run.Api; export default api }
+
+declare namespace kperf.tracking {
+  type Check = { path: string; op: string; value: string };
+  type Milestone = { name: string; checks: Array<Check>; onDeletion: boolean; apiTime: string };
+  type TrackerOptions = { name: string; of: cluster.Kind; within: cluster.Scope; milestones: Array<Milestone>; capture: Array<string> };
+  type MilestoneCount = { name: string; reached: bigint };
+  type TrackerCounts = { seen: bigint; present: bigint; milestones: Array<MilestoneCount>; events: bigint; reconnects: bigint; relists: bigint };
+  type Stamp = { receivedNs: bigint; apiUnixUs: bigint; exact: boolean };
+  type Tracked = { namespace: string; name: string; uid: string; sentNs: bigint; answeredNs: bigint; stamps: Array<Stamp>; captures: Array<string> };
+  type Timestamp = { receivedNs: bigint; burstNs: bigint; apiUnixUs: bigint; exact: boolean };
+  type ObjectRecord = { namespace: string; name: string; uid: string; earliestStartNs: bigint; sentNs: bigint; answeredNs: bigint; stamps: Array<Timestamp>; captures: Array<string> };
+  type BoundedLatency = { valueNs: bigint; lowerNs: bigint; upperNs: bigint };
+  type LatencySample = { tag: 'exact'; val: bigint } | { tag: 'bounded'; val: BoundedLatency } | { tag: 'untimed'; val: bigint | null } | { tag: 'pending'; val: bigint } | { tag: 'unfinished' };
+  type Creations = { plural: string; sinceNs: bigint; isFiltered: boolean };
+  type LatencySamples = { objects: Array<LatencySample>; uncreated: bigint; failed: bigint; creations: Creations | null };
+  type Statistic = { tag: 'percentile'; val: number } | { tag: 'mean' };
+  type LatencyThreshold = { name: string; statistic: Statistic; limitNs: bigint };
+  type ThresholdResult = { status: run.ThresholdStatus; message: string };
+  type WriteTiming = { sentNs: bigint; answeredNs: bigint; generation: bigint };
+  type ObjectWrites = { updated: WriteTiming | null; deleted: WriteTiming | null };
+  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; records(offset: bigint): Array<ObjectRecord>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; samples(from: string, to: string, clock: string): LatencySamples; reportObjects(): void; stop(): void };
+  type Latency = { count: bigint; missing: bigint; minNs: bigint; p50Ns: bigint; p90Ns: bigint; p95Ns: bigint; p99Ns: bigint; maxNs: bigint; meanNs: number };
+  interface Api {
+    Tracker: { start(options: TrackerOptions): Tracker };
+    reportLatencies(name: string, labels: Array<vocabulary.Label>, samples: LatencySamples): Latency;
+    evaluateLatencies(samples: LatencySamples, thresholds: Array<LatencyThreshold>): Array<ThresholdResult>;
+  }
+}
+declare module 'kperf:benchmark/tracking@0.1.8' { const api: kperf.tracking.Api; export default api }
 
 declare namespace kperf.benchmark {
   type RunContext = { runId: string; seed: bigint; startUnixUs: bigint; dryRun: boolean; labels: Array<vocabulary.Label> };
@@ -165,7 +192,7 @@ declare namespace kperf.benchmark {
     run(context: RunContext, config: string): Verdict;
   }
 }
-declare module 'kperf:benchmark/benchmark@0.1.7' { const api: kperf.benchmark.Api; export default api }
+declare module 'kperf:benchmark/benchmark@0.1.8' { const api: kperf.benchmark.Api; export default api }
 
 declare namespace kperf.requests {
   type Template = { series: string; method: string; path: string; headers: Array<vocabulary.Label>; body: Uint8Array; kind: string; capture: Array<string>; hints: Array<vocabulary.Label> };

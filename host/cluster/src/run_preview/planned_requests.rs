@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_engine::request::ApiPath;
-use kperf_formats::report_names::COUNT_ANNOTATION;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
@@ -175,13 +174,6 @@ impl Intents {
         let manifest = has_manifest
             .then(|| Manifest::parse(&operation.body).ok())
             .flatten();
-        if let Some(Manifest {
-            value, namespace, ..
-        }) = &manifest
-            && let Some(count) = value["metadata"]["annotations"][COUNT_ANNOTATION].as_str()
-        {
-            self.count_objects(namespace, value, count.parse().unwrap_or(0));
-        }
         let (api_version, kind, namespace, name) = match &manifest {
             Some(parsed) => (
                 parsed.api_version.clone(),

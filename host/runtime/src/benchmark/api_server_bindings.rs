@@ -3,7 +3,7 @@
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
-use super::Judged;
+use super::{Evaluation, Part};
 pub use crate::bindings_v0_1::kperf::benchmark::servers::{
     Answered, Bucket, Measure, Observation, Readiness,
 };
@@ -26,8 +26,12 @@ host_functions! {
 pub trait ReadingHandle: Send {
     async fn answered(&self) -> Result<Vec<Answered>, Failure>;
     async fn measures(&self) -> Result<Vec<Measure>, Failure>;
-    /// Evaluates thresholds like `run.judge`, using the metrics of this reading.
-    async fn judge(&self, part: String, limits: Vec<String>) -> Result<Vec<Judged>, Failure>;
+    /// Evaluates thresholds like `run.evaluate`, using the metrics of this reading.
+    async fn evaluate(
+        &self,
+        part: Part,
+        thresholds: Vec<String>,
+    ) -> Result<Vec<Evaluation>, Failure>;
 }
 
 pub type OpenReading = Box<dyn ReadingHandle>;
@@ -63,6 +67,7 @@ pub trait ObserverHandle: Send {
     async fn start(&mut self, part: Option<String>) -> Result<(), Failure>;
     fn stop(&mut self);
     async fn finish(&mut self, objects: Option<u64>) -> Observation;
+    fn warning_codes(&self) -> Vec<String>;
 }
 
 pub type OpenObserver = Box<dyn ObserverHandle>;
@@ -95,6 +100,13 @@ impl servers::HostObserver for Guest {
         objects: Option<u64>,
     ) -> wasmtime::Result<Observation> {
         Ok(self.resource_mut(&observer)?.finish(objects).await)
+    }
+
+    async fn warning_codes(
+        &mut self,
+        observer: Resource<OpenObserver>,
+    ) -> wasmtime::Result<Vec<String>> {
+        Ok(self.resource_mut(&observer)?.warning_codes())
     }
 
     async fn drop(&mut self, observer: Resource<OpenObserver>) -> wasmtime::Result<()> {

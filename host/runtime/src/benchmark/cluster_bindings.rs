@@ -4,7 +4,8 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::cluster::{
-    Action, BulkOptions, BulkOutcome, CallTimes, DiscoveredResource, Kind, Operation, Reply, Scope,
+    Action, BulkOptions, BulkOutcome, CallTimes, DiscoveredResource, Kind, Need, Operation, Reply,
+    Scope,
 };
 use crate::{
     Label,
@@ -28,9 +29,12 @@ host_functions! {
         ) -> Result<String, Failure>;
         delete(of: Kind, namespace: String, name: String) -> Result<(), Failure>;
         delete_all(of: Kind, within: Scope) -> Result<(), Failure>;
+        declare(operations: Vec<Operation>, need: Need) -> ();
+        declare_creations(manifest: String, count: u64) -> ();
     }
     also {
         bulk(options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure>;
+        unmeasured_bulk(options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure>;
         webhook(address: String) -> Result<Box<dyn WebhookHandle>, Failure>;
         fetch(path: String, times: CallTimes) -> Result<OpenCall, Failure>;
         fetch_url(url: String, times: CallTimes) -> Result<OpenCall, Failure>;
@@ -57,6 +61,11 @@ pub type OpenBulk = Result<Box<dyn BulkHandle>, Failure>;
 impl cluster::HostBulk for Guest {
     async fn new(&mut self, options: BulkOptions) -> wasmtime::Result<Resource<OpenBulk>> {
         let bulk = self.host()?.bulk(options).await;
+        Ok(self.table.push(bulk)?)
+    }
+
+    async fn unmeasured(&mut self, options: BulkOptions) -> wasmtime::Result<Resource<OpenBulk>> {
+        let bulk = self.host()?.unmeasured_bulk(options).await;
         Ok(self.table.push(bulk)?)
     }
 

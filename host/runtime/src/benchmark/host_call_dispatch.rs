@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use wasmtime::component::Resource;
 
-use super::{BenchmarkHost, SetupSummary};
+use super::{BenchmarkHost, Latency, SetupSummary};
 use crate::{
     host_call_failure::{Failure, failure},
     instance_state::Guest,
@@ -89,6 +89,22 @@ impl Fallback for SetupSummary {
         Self {
             total_bytes: 0,
             crds: Vec::new(),
+        }
+    }
+}
+
+impl Fallback for Latency {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
+        Self {
+            count: 0,
+            missing: 0,
+            min_ns: 0,
+            p50_ns: 0,
+            p90_ns: 0,
+            p95_ns: 0,
+            p99_ns: 0,
+            max_ns: 0,
+            mean_ns: 0.0,
         }
     }
 }

@@ -4,8 +4,9 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::tracking::{
-    Check, Latency, Milestone, MilestoneCount, ObjectWrites, Stamp, Tracked, TrackerCounts,
-    TrackerOptions, WriteTiming,
+    BoundedLatency, Check, Creations, Latency, LatencySample, LatencySamples, LatencyThreshold,
+    Milestone, MilestoneCount, ObjectRecord, ObjectWrites, Stamp, Statistic, ThresholdResult,
+    Timestamp, Tracked, TrackerCounts, TrackerOptions, WriteTiming,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::tracking, host_call_failure::Failure,
@@ -13,7 +14,10 @@ use crate::{
 };
 
 host_functions! {
-    TrackingHost for tracking {}
+    TrackingHost for tracking {
+        report_latencies(name: String, labels: Vec<Label>, samples: LatencySamples) -> Latency;
+        evaluate_latencies(samples: LatencySamples, thresholds: Vec<LatencyThreshold>) -> Vec<ThresholdResult>;
+    }
     also {
         track(options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure>;
     }
@@ -25,6 +29,8 @@ pub trait TrackerHandle: Send + Sync {
     fn counts(&self) -> TrackerCounts;
     async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure>;
     fn objects(&self, offset: u64) -> Vec<Tracked>;
+    fn records(&self, offset: u64) -> Vec<ObjectRecord>;
+    fn samples(&self, from: &str, to: &str, clock: &str) -> Result<LatencySamples, Failure>;
     fn writes(&self, offset: u64) -> Vec<ObjectWrites>;
     fn report_latency(
         &self,
@@ -36,14 +42,12 @@ pub trait TrackerHandle: Send + Sync {
     ) -> Result<Latency, Failure>;
     fn monitor_latency(
         &self,
-        _name: String,
-        _part: Option<String>,
-        _request: &str,
-        _milestone: &str,
-        _planned: u64,
-    ) -> Result<(), Failure> {
-        Err(crate::failure("failed", "this tracker cannot be monitored"))
-    }
+        name: String,
+        part: Option<String>,
+        request: &str,
+        milestone: &str,
+        planned: u64,
+    ) -> Result<(), Failure>;
     fn report_objects(&self);
     fn stop(&self);
 }
@@ -80,6 +84,24 @@ impl tracking::HostTracker for Guest {
         offset: u64,
     ) -> wasmtime::Result<Vec<Tracked>> {
         Ok(self.resource_mut(&tracker)?.objects(offset))
+    }
+
+    async fn records(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        offset: u64,
+    ) -> wasmtime::Result<Vec<ObjectRecord>> {
+        Ok(self.resource_mut(&tracker)?.records(offset))
+    }
+
+    async fn samples(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        from: String,
+        to: String,
+        clock: String,
+    ) -> wasmtime::Result<Result<LatencySamples, Failure>> {
+        Ok(self.resource_mut(&tracker)?.samples(&from, &to, &clock))
     }
 
     async fn writes(

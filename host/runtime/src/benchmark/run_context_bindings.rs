@@ -5,8 +5,8 @@ use wasmtime_wasi::async_trait;
 
 use super::OpenReading;
 pub use crate::bindings_v0_1::kperf::benchmark::run::{
-    ComponentTime, Diagnosis, DiagnosisFinding, Judged, LoadImpact, ProgramEnd, RequestStats,
-    Second, SetupSummary,
+    ComponentTime, Diagnosis, DiagnosisFinding, Evaluation, LoadImpact, ProgramEnd, RequestStats,
+    RunThreshold, Second, SetupSummary, ThresholdStatus,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::run, host_call_failure::Failure, instance_state::Guest,
@@ -17,13 +17,21 @@ host_functions! {
         read_file(path: String) -> Result<String, Failure>;
         describe_setup() -> SetupSummary;
         apply_setup() -> Result<(), Failure>;
+        start_setup() -> ();
+        start_measurement() -> ();
+        start_cleanup() -> ();
         validate_command(command: Vec<String>, expand: bool) -> Result<(), Failure>;
         sleep(ms: u64) -> Result<(), Failure>;
+        sleep_unless_stalled(ms: u64) -> Result<(), Failure>;
         progress(what: String, done: u64, total: u64) -> ();
         describe(text: String) -> ();
         report_fact(name: String, value: String) -> ();
         report_metric(name: String, value: f64, unit: String, labels: Vec<Label>) -> ();
         report_distribution(name: String, labels: Vec<Label>, values_ns: Vec<u64>) -> ();
+        thresholds() -> Vec<RunThreshold>;
+        announce_threshold(subject: String) -> ();
+        withdraw_threshold(subject: String) -> ();
+        report_threshold(subject: String, status: ThresholdStatus, message: String) -> ();
         monitor(part: String, thresholds: Vec<String>) -> Result<(), Failure>;
         seconds(part: String) -> Vec<Second>;
         impact(part: String, baseline: String) -> Result<LoadImpact, Failure>;
@@ -32,11 +40,12 @@ host_functions! {
         conclude_from(part: String) -> ();
         report_document(name: String, labels: Vec<Label>, text: String) -> ();
         report_finding(severity: String, code: String, message: String) -> ();
+        report_finding_about(subject: String, severity: String, code: String, message: String) -> ();
     }
     also {
         start_program(command: Vec<String>, expand: bool) -> Result<Box<dyn ProgramHandle>, Failure>;
         now_ns() -> u64;
-        judge(part: String, limits: Vec<String>) -> Result<Vec<Judged>, Failure>;
+        evaluate(part: Part, thresholds: Vec<String>) -> Result<Vec<Evaluation>, Failure>;
     }
     impl {
         async fn now_ns(&mut self) -> wasmtime::Result<u64> {
@@ -52,13 +61,56 @@ host_functions! {
             part: String,
             limits: Vec<String>,
             since: Option<Resource<OpenReading>>,
-        ) -> wasmtime::Result<Result<Vec<Judged>, Failure>> {
-            let host = self.host()?;
-            Ok(match since {
-                Some(reading) => self.resource_mut(&reading)?.judge(part, limits).await,
-                None => host.judge(part, limits).await,
-            })
+        ) -> wasmtime::Result<Result<Vec<run::Judged>, Failure>> {
+            let part = Part { name: part, is_whole: false };
+            let evaluations = self.evaluate_part(part, limits, since).await?;
+            Ok(evaluations.map(|evaluations| evaluations.into_iter().map(to_judged).collect()))
         }
+
+        async fn evaluate(
+            &mut self,
+            part: String,
+            thresholds: Vec<String>,
+            since: Option<Resource<OpenReading>>,
+        ) -> wasmtime::Result<Result<Vec<Evaluation>, Failure>> {
+            let part = Part { name: part, is_whole: true };
+            self.evaluate_part(part, thresholds, since).await
+        }
+    }
+}
+
+/// The part of a run on which thresholds are evaluated.
+#[derive(Debug)]
+pub struct Part {
+    pub name: String,
+    /// True if the part includes its later stages, and server metrics must cover all of it.
+    pub is_whole: bool,
+}
+
+impl Guest {
+    async fn evaluate_part(
+        &mut self,
+        part: Part,
+        thresholds: Vec<String>,
+        since: Option<Resource<OpenReading>>,
+    ) -> wasmtime::Result<Result<Vec<Evaluation>, Failure>> {
+        let host = self.host()?;
+        Ok(match since {
+            Some(reading) => {
+                self.resource_mut(&reading)?
+                    .evaluate(part, thresholds)
+                    .await
+            }
+            None => host.evaluate(part, thresholds).await,
+        })
+    }
+}
+
+fn to_judged(evaluation: Evaluation) -> run::Judged {
+    run::Judged {
+        measured: evaluation.measured,
+        unit: evaluation.unit,
+        passed: evaluation.status == ThresholdStatus::Passed,
     }
 }
 

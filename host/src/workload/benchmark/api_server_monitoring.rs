@@ -22,7 +22,8 @@ use kperf_results::{
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{
-        Answered, Bucket, Judged, Measure, OpenObserver, ProbeHandle, ReadingHandle, ServersHost,
+        Answered, Bucket, Evaluation, Measure, OpenObserver, Part, ProbeHandle, ReadingHandle,
+        ServersHost,
     },
     failure,
 };
@@ -33,7 +34,7 @@ use super::{
     checkpoints::{Checkpoints, Span, overlap, sending_span},
     component_observer,
     host_state::{Host, unless_stopped},
-    plugin_thresholds::{PluginThresholds, covers_whole_part, part_name},
+    plugin_thresholds::PluginThresholds,
 };
 use crate::monitoring::{
     diagnosis::{Load, LoadShares, Window},
@@ -220,17 +221,21 @@ impl Reading {
 
 #[async_trait]
 impl ReadingHandle for Reading {
-    async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+    async fn evaluate(
+        &self,
+        part: Part,
+        thresholds: Vec<String>,
+    ) -> Result<Vec<Evaluation>, Failure> {
         self.servers.prepare_for(&thresholds);
         let observations = self.observations().await?;
         let mut metrics = to_report_metrics(&observations);
-        let (phases, _) = self.servers.thresholds.recorder.part(part_name(&part));
+        let (phases, _) = self.servers.thresholds.recorder.part(&part.name);
         let phases = phases.iter().map(|phase| &phase.report);
         let before_scrape = load_ratio_before(&observations.before, phases.clone());
         let load = Load::new(phases, |series| self.classes.key(series));
         let shares = LoadShares::after_late_scrape(&load, &observations.changes, before_scrape);
         metrics.extend(shares.iter().flat_map(LoadShares::metrics));
-        if covers_whole_part(&part) {
+        if part.is_whole {
             // A server reads its counters at some time during a scrape, so they may lack less than `before_scrape`.
             let uncounted = shares.map_or(0.0, |shares| shares.uncounted_ratio.min(before_scrape));
             metrics.push(Metric::new(LOAD_BEFORE_SCRAPE, before_scrape, "ratio"));

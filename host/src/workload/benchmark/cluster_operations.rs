@@ -15,17 +15,16 @@ use kperf_cluster::{
     api::{Code, Command, PatchType, Scope as ApiScope},
     session::stall_diagnosis::Selection,
 };
-use kperf_formats::report_names::{DECLARATION, OPTIONAL_DECLARATION};
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
-        BulkHandle, BulkOptions, CallTimes, ClusterHost, DiscoveredResource, Kind, OpenCall, Scope,
-        WebhookHandle,
+        self, BulkHandle, BulkOptions, CallTimes, ClusterHost, DiscoveredResource, Kind, Need,
+        OpenCall, Scope, WebhookHandle,
     },
 };
 use serde_json::Value;
 
-use self::{background_call::CallRequest, dry_run_bulk::DryRunBulk, url_fetch::UrlFetch};
+use self::{background_call::CallRequest, bulk_operation::Accounting, url_fetch::UrlFetch};
 use super::host_state::{Host, to_plugin_failure};
 use crate::monitoring::observe::Work;
 
@@ -201,16 +200,19 @@ impl ClusterHost for Host {
     }
 
     async fn bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
-        let is_optional = options.name == OPTIONAL_DECLARATION;
-        if is_optional || options.name == DECLARATION || self.check_can_modify().is_err() {
-            let declared = Arc::clone(&self.declared);
-            return Ok(Box::new(DryRunBulk {
-                declared,
-                is_optional,
-            }));
-        }
-        let bulk = bulk_operation::RunningBulk::start(self, options).await?;
-        Ok(Box::new(bulk))
+        bulk_operation::start(self, options, Accounting::Measured).await
+    }
+
+    async fn unmeasured_bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
+        bulk_operation::start(self, options, Accounting::Unmeasured).await
+    }
+
+    async fn declare(&self, operations: Vec<benchmark::Operation>, need: Need) {
+        self.declared.lock().add_operations(operations, need);
+    }
+
+    async fn declare_creations(&self, manifest: String, count: u64) {
+        self.declared.lock().add_creations(&manifest, count);
     }
 
     async fn webhook(&self, address: String) -> Result<Box<dyn WebhookHandle>, Failure> {

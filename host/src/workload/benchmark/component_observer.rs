@@ -51,6 +51,7 @@ struct PluginObserver {
     /// The open period, and the number of phases that had ended before it.
     period: Option<(Period, usize)>,
     part: Option<String>,
+    warning_codes: Vec<String>,
     single_requests: Arc<Mutex<Work>>,
     /// The values of `single_requests` at the start and at the end of the period.
     single_request_bounds: (Work, Option<Work>),
@@ -74,6 +75,7 @@ pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, F
         components,
         period: None,
         part: None,
+        warning_codes: Vec::new(),
         single_requests: Arc::clone(&host.work.single_requests),
         single_request_bounds: Default::default(),
         thresholds: host.thresholds.clone(),
@@ -181,13 +183,18 @@ impl ObserverHandle for PluginObserver {
                 recorder.add_finding(Severity::Info, &note.code, note.message);
             }
         }
+        let warnings = observed.findings.into_iter();
+        let (codes, warnings) = warnings
+            .map(|finding| (finding.code, finding.message))
+            .unzip();
+        self.warning_codes = codes;
         Observation {
             measures: to_measures(observed.metrics),
-            warnings: observed
-                .findings
-                .into_iter()
-                .map(|finding| finding.message)
-                .collect(),
+            warnings,
         }
+    }
+
+    fn warning_codes(&self) -> Vec<String> {
+        self.warning_codes.clone()
     }
 }

@@ -1,6 +1,6 @@
 //! The preview of a benchmark, for its dry run and for the countdown.
 //!
-//! In a dry run a plugin declares a change by attempting it: the host denies the call and records it. The host also
+//! In a dry run a plugin declares a change or attempts it: the host denies the attempt and records it. The host also
 //! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
 //! changes too, so that their grants are checked in time.
 

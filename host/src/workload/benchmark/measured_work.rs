@@ -1,8 +1,8 @@
 //! Fits the run's [`Period`] to a benchmark's loads and bulks.
 //!
-//! The host does not know a plugin's plan. It therefore opens the period again if the first measured work follows a set-up,
-//! and closes the period provisionally when the plugin announces its cleanup. It also counts the requests that belong to no
-//! phase, because the costs of components must cover them.
+//! The period starts with the plugin. It opens again if the first measured work follows a set-up, and closes provisionally
+//! when the plugin announces its cleanup. This module also counts the requests that belong to no phase, because the costs of
+//! components must cover them.
 
 use std::{
     mem,
@@ -64,15 +64,12 @@ impl Host {
         }
         self.session.retries().clear();
         self.work.has_unmeasured_work.store(false, Relaxed);
-        self.period.open_provisionally(opening).await;
-        // Only a warm-up shows that the earlier activity of a third-party plugin was set-up.
-        if !self.benchmark.is_builtin {
-            self.period.confirm_start();
+        if *self.work.stage.lock() != Stage::SettingUp {
+            self.period.open(opening).await;
         }
     }
 
-    /// Starts measured work without a warm-up.
-    pub(super) async fn start_measurement(&self) -> MeasuredWork {
+    pub(super) async fn start_work_without_warm_up(&self) -> MeasuredWork {
         let mut work = self.start_measured_work(false).await;
         if let Some(period) = work.period_to_open.take() {
             period.open(Opening::AfterPreparation).await;
@@ -80,10 +77,8 @@ impl Host {
         work
     }
 
-    /// Whatever a built-in benchmark does before its first load is set-up, such as creating nodes.
     pub(super) async fn start_load_work(&self, has_warm_up: bool) -> MeasuredWork {
-        let follows_setup = has_warm_up || self.benchmark.is_builtin;
-        let work = self.start_measured_work(follows_setup).await;
+        let work = self.start_measured_work(has_warm_up).await;
         if has_warm_up && work.period_to_open.is_none() {
             self.add_unmeasured_work();
             // Runners do not report the requests of their warm-up.
@@ -94,12 +89,12 @@ impl Host {
         work
     }
 
-    /// `follows_setup` is true if the plugin's earlier activity is set-up, whether or not the plugin has marked it.
-    async fn start_measured_work(&self, follows_setup: bool) -> MeasuredWork {
+    /// A warm-up shows that the plugin's earlier activity was set-up, even if the plugin has not marked it.
+    async fn start_measured_work(&self, has_warm_up: bool) -> MeasuredWork {
         let previous = mem::replace(&mut *self.work.stage.lock(), Stage::Measuring);
         let opens = match previous {
             Stage::AfterNodePool | Stage::SettingUp => true,
-            Stage::Starting | Stage::Writing => follows_setup,
+            Stage::Starting | Stage::Writing => has_warm_up,
             Stage::Measuring | Stage::CleaningUp => false,
         };
         if opens {
@@ -108,8 +103,6 @@ impl Host {
         } else if previous == Stage::CleaningUp {
             self.period.resume();
             self.add_unmeasured_work();
-        } else if previous != Stage::Measuring {
-            self.period.confirm_start();
         }
         MeasuredWork {
             period_to_open: opens.then(|| self.period.clone()),
@@ -117,22 +110,28 @@ impl Host {
         }
     }
 
-    /// One unmeasured bulk does not end the period, because waits and pauses that count may follow it.
-    pub(super) async fn start_unmeasured_work(&self, is_one_bulk: bool) {
+    /// A set-up between measured work does not end the period, because waits and pauses that count may follow it.
+    pub(super) async fn enter_setup(&self) {
         let stage = *self.work.stage.lock();
         match stage {
             Stage::Starting | Stage::AfterNodePool | Stage::Writing => {
                 *self.work.stage.lock() = Stage::SettingUp;
                 self.period.cancel_start().await;
             }
-            Stage::Measuring if is_one_bulk || Arc::strong_count(&self.work.running) > 1 => {
-                self.add_unmeasured_work();
-            }
-            Stage::Measuring => {
+            Stage::Measuring => self.add_unmeasured_work(),
+            Stage::SettingUp | Stage::CleaningUp => {}
+        }
+    }
+
+    pub(super) async fn enter_cleanup(&self) {
+        let stage = *self.work.stage.lock();
+        match stage {
+            _ if Arc::strong_count(&self.work.running) > 1 => self.add_unmeasured_work(),
+            Stage::Starting | Stage::Writing | Stage::Measuring => {
                 *self.work.stage.lock() = Stage::CleaningUp;
                 self.period.close_provisionally().await;
             }
-            Stage::SettingUp | Stage::CleaningUp => {}
+            Stage::AfterNodePool | Stage::SettingUp | Stage::CleaningUp => {}
         }
     }
 

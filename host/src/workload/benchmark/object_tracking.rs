@@ -20,8 +20,11 @@ use kperf_cluster::{
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
-    Failure, async_trait,
-    benchmark::{TrackerHandle, TrackerOptions, TrackingHost},
+    Failure, Label, async_trait,
+    benchmark::{
+        Latency, LatencySamples, LatencyThreshold, ThresholdResult, TrackerHandle, TrackerOptions,
+        TrackingHost,
+    },
     failure,
 };
 use tokio::sync::watch;
@@ -30,6 +33,7 @@ use self::{latency::TrackingPeriod, latency_monitor::LatencyMonitors};
 use super::{
     cluster_operations::{to_api_scope, to_selection},
     host_state::{Host, to_plugin_failure},
+    object_latencies::ObjectLatencies,
     progress::ProgressDisplay,
     result_recorder::Recorder,
     stalled_waits::{StalledWaits, TICK},
@@ -44,6 +48,28 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
 #[async_trait]
 impl TrackingHost for Host {
+    async fn report_latencies(
+        &self,
+        name: String,
+        labels: Vec<Label>,
+        samples: LatencySamples,
+    ) -> Latency {
+        ObjectLatencies::new(samples, &self.recorder, self.epoch).report(
+            &self.recorder,
+            name,
+            labels,
+        )
+    }
+
+    async fn evaluate_latencies(
+        &self,
+        samples: LatencySamples,
+        thresholds: Vec<LatencyThreshold>,
+    ) -> Vec<ThresholdResult> {
+        ObjectLatencies::new(samples, &self.recorder, self.epoch)
+            .evaluate(&thresholds, &self.recorder)
+    }
+
     async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
         let namespace = &options.within.namespace;
         self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
@@ -79,7 +105,6 @@ impl TrackingHost for Host {
         Ok(Box::new(PluginTracker {
             named,
             listed_ns,
-            capture_paths: options.capture.clone(),
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
@@ -276,7 +301,6 @@ struct PluginTracker {
     named: Arc<NamedTracker>,
     /// When the initial list was requested.
     listed_ns: u64,
-    capture_paths: Vec<String>,
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,

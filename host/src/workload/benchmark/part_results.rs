@@ -1,4 +1,4 @@
-//! Remembers which parts of a benchmark had inconclusive thresholds. A plugin learns only whether a threshold has passed.
+//! Remembers which parts of a benchmark had inconclusive thresholds. A verdict only says that the run has not passed.
 
 use std::collections::BTreeMap;
 

@@ -7,7 +7,7 @@ use std::{
 
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
-use kperf_formats::report_names::{ABORT_LABEL_PREFIX, KEEP_LABEL, THRESHOLDS_LABEL};
+use kperf_formats::report_names::KEEP_LABEL;
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -65,6 +65,13 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
         (PluginOutcome::Interrupted, Some(StopReason::Timeout(limit))) => {
             PluginOutcome::TimedOut(limit)
         }
+        (PluginOutcome::Returned(verdict), _) if verdict.passed => {
+            let failed = host.recorder.failed_threshold();
+            PluginOutcome::Returned(failed.map_or(verdict, |message| Verdict {
+                passed: false,
+                message,
+            }))
+        }
         (outcome, _) => outcome,
     };
     host.programs.terminate_all().await;
@@ -80,17 +87,6 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     labels.extend(namespace.map(|name| (RUN_NAMESPACE_LABEL.to_owned(), name.to_owned())));
     if run.job.cleanup.keep {
         labels.push((KEEP_LABEL.to_owned(), true.to_string()));
-    }
-    if !run.job.thresholds.is_empty() {
-        labels.push((THRESHOLDS_LABEL.to_owned(), true.to_string()));
-    }
-    for threshold in &run.job.thresholds {
-        if let Some(name) = threshold.metric_name()
-            && threshold.is_on_objects()
-            && threshold.can_abort()
-        {
-            labels.push((format!("{ABORT_LABEL_PREFIX}{name}"), true.to_string()));
-        }
     }
     RunContext {
         run_id: run.id.clone(),
@@ -144,11 +140,9 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
 pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
     // The plugin only passes on these errors of the host.
     let details = error.details();
-    if let (Some("unreachable" | "setup"), Some(message), true) = (
-        details.plugin_code.as_deref(),
-        &details.plugin_message,
-        benchmark.is_builtin,
-    ) {
+    if let (Some("unreachable" | "setup"), Some(message)) =
+        (details.plugin_code.as_deref(), &details.plugin_message)
+    {
         return message.clone();
     }
     match (config_location(error, benchmark), details.config_problem()) {
@@ -194,7 +188,7 @@ impl PluginOutcome {
         let add_finding = |severity, code: &str, message| {
             host.recorder.add_final_finding(severity, code, message)
         };
-        if !self.is_pass() {
+        if !host.benchmark.is_dry_run() {
             host.recorder.report_pending_thresholds();
         }
         let info = host.benchmark.plugin.manifest();

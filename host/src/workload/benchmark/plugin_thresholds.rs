@@ -1,22 +1,21 @@
 //! The thresholds that a plugin passes to the host: those of a part of the run, and those of its loads.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, UNIX_EPOCH},
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
 };
 
-use kperf_report::{Metric, Severity, Threshold};
+use kperf_report::{Metric, Threshold};
 use kperf_results::{
-    estimate::{GeneratorEffect, Uncertainty},
-    names::code,
     report_builder,
     threshold::{self, ThresholdSpec},
 };
-use kperf_runtime::{Failure, benchmark::Judged, failure};
-use run_result::{ThresholdStatus, rates::measured};
+use kperf_runtime::{
+    Failure,
+    benchmark::{self, Evaluation, Part},
+    failure,
+};
+use run_result::ThresholdStatus;
 
 use super::{
     part_results::PartResults, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
@@ -27,24 +26,6 @@ use crate::run::LiveThresholds;
 const MAX_THRESHOLDS: usize = 4096;
 /// The report truncates longer names of phases.
 const MAX_PART_BYTES: usize = 256;
-/// The part with which a plugin asks whether a pause explains a latency above a limit of its own file. The released WIT has
-/// no such function. The expressions are the latency and the limit in seconds, and the result is the pause, if it does.
-const PAUSE_PART: &str = "kperf-host.io/pause";
-/// With this prefix on a part, only failed thresholds do not pass, and the host reports why the others are inconclusive.
-const LENIENT_PREFIX: &str = "kperf-host.io/lenient/";
-/// With this prefix on a part, a threshold that has a value but no decision has the unit `inconclusive`.
-const STATUS_PREFIX: &str = "kperf-host.io/status/";
-
-/// Removes the prefix with which a plugin selects a kind of evaluation.
-pub(super) fn part_name(part: &str) -> &str {
-    part.trim_start_matches(LENIENT_PREFIX)
-        .trim_start_matches(STATUS_PREFIX)
-}
-
-/// Whether thresholds on the API servers apply to the whole part, instead of the time since the start of their reading.
-pub(super) fn covers_whole_part(part: &str) -> bool {
-    part.starts_with(STATUS_PREFIX)
-}
 
 #[derive(Clone)]
 pub(super) struct PluginThresholds {
@@ -105,19 +86,16 @@ impl PluginThresholds {
     /// use the empty name to validate their thresholds.
     pub(super) fn evaluate(
         &self,
-        part: &str,
+        Part {
+            name: part,
+            is_whole,
+        }: &Part,
         expressions: &[String],
         extra_metrics: Vec<Metric>,
-    ) -> Result<Vec<Judged>, Failure> {
-        if part == PAUSE_PART {
-            return Ok(Vec::from_iter(self.explaining_pause(expressions)));
-        }
-        let is_lenient = part.starts_with(LENIENT_PREFIX);
-        let wants_status = part.starts_with(STATUS_PREFIX);
-        let part = part_name(part);
+    ) -> Result<Vec<Evaluation>, Failure> {
         let specs = parse(expressions)?;
         let (mut phases, mut results) = self.recorder.part(part);
-        if wants_status {
+        if *is_whole {
             phases.extend(self.recorder.later_stages(part));
         }
         results.metrics.extend(extra_metrics);
@@ -148,76 +126,39 @@ impl PluginThresholds {
         if !part.is_empty() {
             self.parts.record(part, &report, &explanations, has_value);
         }
-        for finding in explanations.iter().flatten() {
-            if is_lenient && finding.code == code::THRESHOLD_INCONCLUSIVE {
-                let message = format!("{part}: {}", finding.message);
-                self.recorder.add_finding(
-                    Severity::Warning,
-                    code::BENCHMARK_THRESHOLD_INCONCLUSIVE,
-                    message,
-                );
-            }
-        }
         let status = |result: &Threshold| ThresholdStatus::of(result, &report);
         // A preset has several results.
         let worst_results = specs.iter().filter_map(|spec| {
             let expanded = spec.expand(&report);
-            let results = report.thresholds.iter();
+            let results = report.thresholds.iter().zip(&explanations);
             results
-                .filter(|result| {
+                .filter(|(result, _)| {
                     expanded
                         .iter()
                         .any(|spec| spec.expression() == result.expression)
                 })
-                .max_by(|a, b| {
+                .max_by(|(a, _), (b, _)| {
                     status(b)
                         .cmp(&status(a))
                         .then(limit_ratio(a).total_cmp(&limit_ratio(b)))
                 })
         });
-        let judged = worst_results.map(|result| Judged {
-            measured: result.measured,
-            unit: match status(result) {
-                _ if !wants_status => result.unit.clone(),
-                ThresholdStatus::NotEvaluated if has_value(result) => "inconclusive".to_owned(),
-                ThresholdStatus::Failed if result.measured.is_none() => "failed".to_owned(),
-                _ => result.unit.clone(),
+        let evaluations = worst_results.map(|(result, explanation)| Evaluation {
+            status: match status(result) {
+                ThresholdStatus::Passed => benchmark::ThresholdStatus::Passed,
+                ThresholdStatus::Failed => benchmark::ThresholdStatus::Failed,
+                ThresholdStatus::NotEvaluated if has_value(result) => {
+                    benchmark::ThresholdStatus::Inconclusive
+                }
+                ThresholdStatus::NotEvaluated => benchmark::ThresholdStatus::NoSamples,
             },
-            passed: result.passed || is_lenient && status(result) != ThresholdStatus::Failed,
+            measured: result.measured,
+            unit: result.unit.clone(),
+            explanation: (explanation.as_ref())
+                .filter(|_| status(result) == ThresholdStatus::NotEvaluated)
+                .map(|finding| finding.message.clone()),
         });
-        Ok(judged.collect())
-    }
-
-    /// See [`PAUSE_PART`].
-    fn explaining_pause(&self, expressions: &[String]) -> Option<Judged> {
-        let [latency, limit] = expressions else {
-            return None;
-        };
-        let (latency, limit) = (latency.parse().ok()?, limit.parse().ok()?);
-        let recorder = &self.recorder;
-        let seconds = recorder.with_phases(|phases| {
-            let phases = measured::phases(phases.iter().map(|phase| &phase.report));
-            let bulks = Vec::from_iter(phases.filter(|phase| phase.is_bulk()));
-            let start_us = bulks.iter().map(|bulk| bulk.start_unix_us).min();
-            let start = UNIX_EPOCH + Duration::from_micros(start_us.unwrap_or(0));
-            let pause = recorder.pauses.max_since(start).as_secs_f64();
-            GeneratorEffect::pause_explains(pause, &bulks, latency, limit).then_some(pause)
-        })?;
-        let message = format!(
-            "kperf-host was paused or saturated for {} while it timed objects; {}",
-            kperf_text::seconds(seconds),
-            Uncertainty::SendLag { seconds }.remedy()
-        );
-        recorder.add_finding_once(
-            Severity::Warning,
-            code::BENCHMARK_THRESHOLD_INCONCLUSIVE,
-            &message,
-        );
-        Some(Judged {
-            measured: Some(seconds),
-            unit: "seconds".to_owned(),
-            passed: false,
-        })
+        Ok(evaluations.collect())
     }
 }
 

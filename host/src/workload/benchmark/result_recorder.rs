@@ -4,14 +4,14 @@
 mod distributions;
 mod phases;
 mod run_info;
+mod thresholds;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
 use kperf_formats::{
     finding_subjects::{NEXT_SUBJECT, Subjects},
-    missing_samples::{self, MissingSamples},
-    report_names::{EVALUATED_THRESHOLD_DOCUMENT, PENDING_THRESHOLD_DOCUMENT},
+    missing_samples::MissingSamples,
 };
 use kperf_report::{self as report, Severity};
 use kperf_results::{
@@ -34,8 +34,6 @@ const MAX_NAME_BYTES: usize = 256;
 const MAX_LABELS: usize = 32;
 /// Across all object tables.
 const MAX_ROWS: usize = 1_000_000;
-/// For the missing samples of one distribution.
-const MAX_DESCRIPTION_BYTES: usize = 64 << 10;
 const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 /// Below the 1000 files that an exporter may write.
 const MAX_DOCUMENTS: usize = 900;
@@ -75,12 +73,10 @@ struct RecorderState {
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
     missing_samples: Vec<MissingSamples>,
-    /// The description of the next distribution.
-    next_missing_samples: Option<MissingSamples>,
     /// The subjects of the plugin's own thresholds that it has not evaluated yet.
     pending_thresholds: BTreeSet<String>,
-    /// The name of the plugin's next bulk, if that bulk is set-up or cleanup.
-    unmeasured_bulk: Option<String>,
+    /// The message of the first of the plugin's own thresholds that has failed.
+    failed_threshold: Option<String>,
     values: usize,
     rows: usize,
     /// Per-second records, each with the name of its phase.
@@ -105,7 +101,12 @@ impl RecorderState {
     fn add_finding(&mut self, finding: report::Finding, subject: Option<String>) {
         if self.admit_entry(|state| state.results.findings.len()) {
             // The key must equal the message in the final report.
-            let entry = subject.map(|subject| (redact_output(&finding.message), subject));
+            let entry = subject.map(|subject| {
+                (
+                    redact_output(&finding.message),
+                    truncate(subject, MAX_TEXT_BYTES),
+                )
+            });
             self.subjects.extend(entry);
             self.results.findings.push(finding);
         }
@@ -153,7 +154,6 @@ impl Recorder {
         }
     }
 
-    /// Some documents are messages to the host, which the report does not include.
     pub(crate) fn add_document(
         &self,
         name: String,
@@ -161,22 +161,8 @@ impl Recorder {
         text: String,
     ) {
         let mut state = self.state.lock();
-        let subject = |text| truncate(text, MAX_TEXT_BYTES);
         match &*name {
-            missing_samples::NEXT_DISTRIBUTION => {
-                let fits = state.admit(text.len() <= MAX_DESCRIPTION_BYTES);
-                state.next_missing_samples =
-                    fits.then(|| serde_json::from_str(&text).ok()).flatten();
-            }
-            NEXT_SUBJECT => state.next_subject = Some(subject(text)),
-            PENDING_THRESHOLD_DOCUMENT => {
-                if state.admit_entry(|state| state.pending_thresholds.len()) {
-                    state.pending_thresholds.insert(subject(text));
-                }
-            }
-            EVALUATED_THRESHOLD_DOCUMENT => {
-                state.pending_thresholds.remove(&subject(text));
-            }
+            NEXT_SUBJECT => state.next_subject = Some(text),
             _ => state.add_document(name, truncate_labels(labels), text),
         }
     }
@@ -205,9 +191,15 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {
+    pub(crate) fn add_plugin_finding(
+        &self,
+        subject: Option<String>,
+        severity: Severity,
+        code: &str,
+        message: String,
+    ) {
         let mut state = self.state.lock();
-        let subject = state.next_subject.take();
+        let subject = subject.or(state.next_subject.take());
         state.add_finding(truncated_finding(severity, code, message), subject);
     }
 
@@ -217,24 +209,6 @@ impl Recorder {
             .filter(|finding| finding.severity() == Some(Severity::Warning))
             .map(|finding| finding.message.clone())
             .collect()
-    }
-
-    /// Returns the message of the first threshold that the plugin has reported as not evaluated.
-    pub(crate) fn unevaluated_threshold(&self) -> Option<String> {
-        let state = self.state.lock();
-        let mut findings = state.results.findings.iter();
-        let finding = findings.find(|finding| finding.code == code::THRESHOLD_NOT_EVALUATED)?;
-        Some(finding.message.clone())
-    }
-
-    /// Lists the thresholds that the plugin has announced, but not evaluated.
-    pub(crate) fn report_pending_thresholds(&self) {
-        let mut state = self.state.lock();
-        for subject in std::mem::take(&mut state.pending_thresholds) {
-            let message = format!("the benchmark ended without evaluating `{subject}`");
-            let finding = report::Finding::warning(code::THRESHOLD_NOT_EVALUATED, message);
-            state.add_finding(finding, Some(subject));
-        }
     }
 
     /// Adds a host finding about the end of the run. It is never dropped because of a limit.

@@ -4,12 +4,14 @@ pub(super) mod local_programs;
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
-use kperf_formats::report_names::{MEASUREMENT_START_DOCUMENT, UNMEASURED_BULK_DOCUMENT};
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
     Failure, Label, async_trait,
-    benchmark::{Diagnosis, Judged, LoadImpact, ProgramHandle, RunHost, Second, SetupSummary},
+    benchmark::{
+        Diagnosis, Evaluation, LoadImpact, Part, ProgramHandle, RunHost, RunThreshold, Second,
+        SetupSummary, ThresholdStatus,
+    },
 };
 
 use super::host_state::Host;
@@ -33,6 +35,18 @@ impl RunHost for Host {
         self.apply_deferred_setup().await
     }
 
+    async fn start_setup(&self) {
+        self.enter_setup().await;
+    }
+
+    async fn start_measurement(&self) {
+        self.start_work_without_warm_up().await;
+    }
+
+    async fn start_cleanup(&self) {
+        self.enter_cleanup().await;
+    }
+
     async fn start_program(
         &self,
         command: Vec<String>,
@@ -51,14 +65,16 @@ impl RunHost for Host {
     }
 
     async fn sleep(&self, ms: u64) -> Result<(), Failure> {
-        if self.benchmark.is_builtin {
-            self.stalls.on_sleep()?;
-        }
         let sleep = async {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             Ok(())
         };
         self.unless_stopped(sleep).await
+    }
+
+    async fn sleep_unless_stalled(&self, ms: u64) -> Result<(), Failure> {
+        self.stalls.on_sleep()?;
+        self.sleep(ms).await
     }
 
     async fn progress(&self, step: String, done: u64, total: u64) {
@@ -83,12 +99,38 @@ impl RunHost for Host {
         let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
         let missing = self.recorder.missing_samples(&name, &labels);
         self.recorder
-            .add_distribution(name, labels, values_ns, missing);
+            .add_distribution(name, labels, values_ns, missing, None);
     }
 
-    async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+    async fn evaluate(
+        &self,
+        part: Part,
+        thresholds: Vec<String>,
+    ) -> Result<Vec<Evaluation>, Failure> {
         self.servers.prepare_for(&thresholds);
         self.thresholds.evaluate(&part, &thresholds, Vec::new())
+    }
+
+    async fn thresholds(&self) -> Vec<RunThreshold> {
+        let specs = self.thresholds.live.run_specs().into_iter();
+        let thresholds = specs.map(|spec| RunThreshold {
+            expression: spec.expression().to_owned(),
+            metric: spec.metric_name().map(str::to_owned),
+            can_abort: spec.can_abort(),
+        });
+        thresholds.collect()
+    }
+
+    async fn announce_threshold(&self, subject: String) {
+        self.recorder.announce_threshold(subject);
+    }
+
+    async fn withdraw_threshold(&self, subject: String) {
+        self.recorder.withdraw_threshold(subject);
+    }
+
+    async fn report_threshold(&self, subject: String, status: ThresholdStatus, message: String) {
+        self.recorder.add_threshold_result(subject, status, message);
     }
 
     async fn monitor(&self, part: String, thresholds: Vec<String>) -> Result<(), Failure> {
@@ -116,36 +158,43 @@ impl RunHost for Host {
     }
 
     async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
-        if name == MEASUREMENT_START_DOCUMENT {
-            self.start_measurement().await;
-            return;
-        }
-        if name == UNMEASURED_BULK_DOCUMENT {
-            let is_one_bulk = !text.is_empty();
-            self.recorder.set_unmeasured_bulk(text);
-            return self.start_unmeasured_work(is_one_bulk).await;
-        }
         let labels = labels.into_iter().map(Into::into);
         self.recorder.add_document(name, labels, text);
     }
 
     async fn report_finding(&self, severity: String, code: String, message: String) {
-        if self.benchmark.is_dry_run() && code == code::PREVIEW_INCOMPLETE {
-            return self.declare_incomplete(&message);
-        }
-        let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
-        if severity == Severity::Warning {
-            self.warn_before_start(&message);
-        }
-        self.recorder.add_plugin_finding(severity, &code, message);
+        self.add_plugin_finding(None, &severity, &code, message);
+    }
+
+    async fn report_finding_about(
+        &self,
+        subject: String,
+        severity: String,
+        code: String,
+        message: String,
+    ) {
+        self.add_plugin_finding(Some(subject), &severity, &code, message);
     }
 }
 
 impl Host {
-    /// Prints the warning of a finding while the user can still stop the run. The summary is only printed afterwards.
-    fn warn_before_start(&self, message: &str) {
-        if !self.has_started.load(Relaxed) && !self.benchmark.is_dry_run() {
-            self.progress.warn(message);
+    fn add_plugin_finding(
+        &self,
+        subject: Option<String>,
+        severity: &str,
+        code: &str,
+        message: String,
+    ) {
+        let is_dry_run = self.benchmark.is_dry_run();
+        if is_dry_run && code == code::PREVIEW_INCOMPLETE.as_str() {
+            return self.declare_incomplete(&message);
         }
+        let severity = Severity::parse(severity).unwrap_or(Severity::Info);
+        // The summary comes too late for a user who would stop the run.
+        if severity == Severity::Warning && !self.has_started.load(Relaxed) && !is_dry_run {
+            self.progress.warn(&message);
+        }
+        self.recorder
+            .add_plugin_finding(subject, severity, code, message);
     }
 }

@@ -36,54 +36,55 @@ pub(crate) fn declare(test: &Test, definition: Definition) {
                     let actions =
                         reconciler.plan(&phase.namespaces, &phase.object_set_keys(), replicas);
                     let actions = actions.unwrap_or_default();
-                    dry_run_preview::declare(operations(phase, actions, &new_namespaces));
+                    declare_actions(phase, actions, &new_namespaces);
                 }
             }
         }
     }
 }
 
-/// Returns every operation that may affect an existing object. For other operations, one per verb and namespace is
+/// Declares every operation that may affect an existing object. For other operations, one per verb and namespace is
 /// enough to check the permission.
-fn operations<'a>(
-    phase: &'a TestPhase,
+fn declare_actions(
+    phase: &TestPhase,
     actions: Vec<BundleAction>,
-    new_namespaces: &'a BTreeSet<String>,
-) -> impl Iterator<Item = Operation> + 'a {
-    let namespace_name = |action: &BundleAction| {
-        let namespace = phase.namespaces.get(action.namespace as usize);
-        namespace.map_or("", String::as_str)
+    new_namespaces: &BTreeSet<String>,
+) {
+    let namespace_name = |index: u32| {
+        phase
+            .namespaces
+            .get(index as usize)
+            .map_or("", String::as_str)
     };
-    let mut creations: BTreeMap<_, u64> = BTreeMap::new();
-    for action in actions.iter().filter(|action| action.verb == Verb::Create) {
-        *creations.entry(action.namespace).or_default() += 1;
+    let templates = phase.bundle.iter().map(|(template, _)| template);
+    let objects =
+        templates.flat_map(|template| template.kinds().iter().map(move |kind| (template, kind)));
+    let (creations, changes): (Vec<_>, Vec<_>) = actions
+        .into_iter()
+        .partition(|action| action.verb == Verb::Create);
+    let mut counts: BTreeMap<_, u64> = BTreeMap::new();
+    for action in creations {
+        *counts.entry(action.namespace).or_default() += 1;
+    }
+    for (namespace, count) in counts {
+        for (_, kind) in objects.clone() {
+            let manifest = json!({"apiVersion": kind.api_version, "kind": kind.kind});
+            dry_run_preview::declare_creations(&manifest, namespace_name(namespace), count);
+        }
     }
     let mut declared = BTreeSet::new();
-    let actions = actions.into_iter().filter(move |action| {
-        let may_affect_existing =
-            action.verb != Verb::Create && !new_namespaces.contains(namespace_name(action));
-        may_affect_existing || declared.insert((action.verb, action.namespace))
+    let changes = changes.into_iter().filter(|action| {
+        !new_namespaces.contains(namespace_name(action.namespace))
+            || declared.insert((action.verb, action.namespace))
     });
-    actions.flat_map(move |action| {
-        let namespace = namespace_name(&action);
-        let count = creations
-            .get(&action.namespace)
-            .copied()
-            .unwrap_or_default();
-        phase.bundle.iter().flat_map(move |(template, _)| {
-            template.kinds().iter().map(move |kind| {
-                let name = template.name(action.index);
-                match action.verb {
-                    Verb::Create => {
-                        let manifest = json!({"apiVersion": kind.api_version, "kind": kind.kind});
-                        dry_run_preview::creations(&manifest, namespace, count)
-                    }
-                    Verb::Patch => {
-                        Operation::merge_patch(kind.clone(), namespace, name, &json!({}))
-                    }
-                    Verb::Delete => Operation::delete(kind.clone(), namespace, name),
-                }
-            })
+    dry_run_preview::declare(changes.flat_map(|action| {
+        let namespace = namespace_name(action.namespace);
+        objects.clone().map(move |(template, kind)| {
+            let name = template.name(action.index);
+            match action.verb {
+                Verb::Delete => Operation::delete(kind.clone(), namespace, name),
+                _ => Operation::merge_patch(kind.clone(), namespace, name, &json!({})),
+            }
         })
-    })
+    }));
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::{go_json, report_names::FindingCode};
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, finding_subjects, label};
+use workload::{Problems, label};
 
 use crate::measurements::{Call, MeasurementState, pending_thresholds};
 use crate::phase_plan::Planner;
@@ -115,9 +115,9 @@ pub(crate) fn run_test(
     test: &Test,
 ) -> Result<Verdict, Failure> {
     let enforcing_calls = pending_thresholds::announce(test);
-    workload::bulk_operations::start_unmeasured_work();
+    run::start_setup();
     create_namespaces(test)?;
-    workload::bulk_operations::start_measurement();
+    run::start_measurement();
     let shared = SharedState {
         context,
         config,
@@ -345,14 +345,12 @@ impl<'a> Execution<'a> {
     /// Reports that the call's thresholds have passed, unless it has reported another result.
     fn finish_thresholds(&self) {
         let subject = &self.location;
-        finding_subjects::set_evaluated(subject);
+        run::withdraw_threshold(subject);
         let has_result =
             self.is_skipped || self.has_threshold_results || !self.problems.0.is_empty();
         if !has_result && self.shared.enforcing_calls.contains(subject) {
-            finding_subjects::report_passed_threshold(
-                subject,
-                &format!("{subject}: within its thresholds"),
-            );
+            let message = format!("{subject}: within its thresholds");
+            run::report_threshold(subject, ThresholdStatus::Passed, &message);
         }
     }
 

@@ -97,7 +97,7 @@ impl Benchmark for ClusterLoader2 {
             findings::warning(code::TEST_CONFIG, note);
         }
         for (note, subject) in &test.skipped_measurements {
-            workload::finding_subjects::warn_not_measured(subject, note);
+            workload::warn_not_measured(subject, note);
         }
         measurements::prometheus::warn_if_not_configured(&test)?;
         measurements::warn_about_ssh_measurements(&test);

@@ -12,7 +12,6 @@ mod exec;
 mod finished_jobs;
 mod job_latency;
 mod load_balancer_node_sync;
-mod milestone_latencies;
 mod network_performance;
 mod network_policy_enforcement;
 mod network_probes;

@@ -1,7 +1,7 @@
 //! Declares the changes of an incident, for the preview of a dry run and for the check of its grants.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::dry_run_preview::creations;
+use workload::dry_run_preview::declare_creations;
 
 use crate::{
     config::{DisruptionKind, Incident},
@@ -19,11 +19,7 @@ pub(crate) fn declare(incident: &Incident, is_dry_run: bool) {
             DisruptionKind::Objects(objects) => {
                 let count = objects.count(incident.periods.during);
                 let namespace = objects.manifest["metadata"]["namespace"].as_str();
-                operations.push(creations(
-                    &objects.manifest,
-                    namespace.unwrap_or_default(),
-                    count,
-                ));
+                declare_creations(&objects.manifest, namespace.unwrap_or_default(), count);
                 // The incident ends with deletions by name, which would also delete pre-existing objects. The
                 // incident's own namespace is new, so one deletion there is enough to check the permission.
                 let is_in_own_namespace = incident.is_new_namespace

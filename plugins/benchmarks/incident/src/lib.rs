@@ -23,6 +23,7 @@ mod dry_run_preview;
 mod key_aliases;
 mod load_kinds;
 mod load_result;
+mod load_thresholds;
 mod load_variables;
 mod names;
 mod objects_config;
@@ -71,12 +72,13 @@ impl Benchmark for IncidentBenchmark {
             }
             return Ok(Verdict::passed("nothing was created"));
         }
-        run_result::announce_thresholds(&incident);
+        incident.loads.iter().for_each(load_thresholds::announce);
+        run::start_setup();
         run::apply_setup()?;
         let webhooks =
             slow_webhooks::register(&incident.disruptions, &incident.namespace, &context.run_id)?;
         let timeline = timeline::run(&incident, &webhooks)?;
-        run_result::conclude(&context, &incident, &timeline)
+        run_result::conclude(&incident, &timeline)
     }
 }
 

@@ -5,12 +5,13 @@ use kperf_sdk::benchmark::{
     run::{Diagnosis, LoadImpact, RequestStats},
 };
 use kperf_text::{line, seconds};
-use thresholds::{evaluate, is_on, report_latency_thresholds};
+use thresholds::{evaluate, report_latency_thresholds};
 
 use crate::{
     config::MeasuredLoad,
+    load_thresholds::{self, LoadThreshold},
     names::metric,
-    period_boundary::{ends_in_outage, exceeds_limit, max_pause, min_gap, unobserved_seconds},
+    period_boundary::{ends_in_outage, max_pause, min_gap, unobserved_seconds},
     recovery::recovery_seconds,
     timeline::phase_names,
 };
@@ -21,8 +22,6 @@ const MAX_RECOVERY_SECONDS: f64 = 3.0;
 const MIN_STALL_SECONDS: f64 = 2.0;
 /// Shorter recovery times are within the resolution of the measurement.
 const IMMEDIATE_RECOVERY_SECONDS: f64 = 1.5;
-/// With this prefix on a part, the host lets inconclusive thresholds pass, and reports their reasons.
-const LENIENT_PREFIX: &str = "kperf-host.io/lenient/";
 const WORKFLOW_EXPLANATION: &str = "the latency of the requests does not explain the slower iterations; check what the workflow polls for or retries";
 
 pub(crate) struct LoadResult {
@@ -39,10 +38,7 @@ pub(crate) struct LoadResult {
     recovery_seconds: Option<f64>,
     /// The time after the incident in which the load only waited for timeouts.
     unobserved_seconds: Option<usize>,
-    /// The expression, a message and whether it failed, for each threshold that did not pass during the incident.
-    pub(crate) unmet_thresholds: Vec<(String, String, bool)>,
-    /// The expression and the measured value of each threshold that passed.
-    pub(crate) passed_thresholds: Vec<(String, String)>,
+    pub(crate) thresholds: Vec<LoadThreshold>,
 }
 
 impl LoadResult {
@@ -114,50 +110,8 @@ impl LoadResult {
             );
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
-        let mut evaluation = evaluate(&during, &load.thresholds, &[])?;
-        let lenient = evaluate(&format!("{LENIENT_PREFIX}{during}"), &load.thresholds, &[])?;
-        let failures = evaluation
-            .failed_thresholds
-            .into_iter()
-            .zip(evaluation.failures);
-        let mut unmet_thresholds: Vec<_> = failures
-            .map(|(expression, mut message)| {
-                let has_failed = lenient.failed_thresholds.contains(&expression);
-                if !has_failed {
-                    message = format!("threshold `{expression}` was not evaluated");
-                }
-                let message = format!("{}: {message}", line(&during));
-                (expression, message, has_failed)
-            })
-            .collect();
-        // The host evaluated only the part of the gap that lies within the period.
-        if let Some(gap) = extended_gap {
-            let passed = &mut evaluation.passed_thresholds;
-            for (expression, _) in
-                passed.extract_if(.., |(expression, _)| exceeds_limit(gap, expression))
-            {
-                let min_gap = min_gap(gap, unobserved_seconds);
-                let has_failed = exceeds_limit(min_gap, &expression);
-                let result = match has_failed {
-                    true => "failed",
-                    false => "is inconclusive",
-                };
-                let length = match min_gap < gap {
-                    true => format!("{} to {}", seconds(min_gap), seconds(gap)),
-                    false => seconds(gap),
-                };
-                let message = format!(
-                    "{}: threshold `{expression}` {result}: the outage outlasted the period, and took {length}",
-                    line(&during),
-                );
-                unmet_thresholds.push((expression, message, has_failed));
-            }
-            for (expression, value) in passed {
-                if is_on(expression, "longest_gap") {
-                    *value = seconds(gap);
-                }
-            }
-        }
+        let outage = extended_gap.map(|gap| (min_gap(gap, unobserved_seconds), gap));
+        let thresholds = load_thresholds::evaluate(load, &during, outage)?;
 
         let is_delayed = impact_during.worsened.is_empty()
             && !impact_after.worsened.is_empty()
@@ -202,8 +156,7 @@ impl LoadResult {
             diagnosis,
             recovery_seconds,
             unobserved_seconds,
-            unmet_thresholds,
-            passed_thresholds: evaluation.passed_thresholds,
+            thresholds,
         })
     }
 

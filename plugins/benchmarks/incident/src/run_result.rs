@@ -1,9 +1,7 @@
 //! Draws the conclusion of a run: which loads were degraded, how much, for how long, and why.
 
-use kperf_formats::report_names::THRESHOLDS_LABEL;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::line;
-use workload::finding_subjects;
 
 use crate::{
     config::{DisruptionKind, Incident, MeasuredLoad},
@@ -14,11 +12,7 @@ use crate::{
 
 const DATABASE_FULL: &str = "the API server's database is full: compact and defragment etcd, then run `etcdctl alarm disarm`";
 
-pub(crate) fn conclude(
-    context: &RunContext,
-    incident: &Incident,
-    timeline: &Timeline,
-) -> Result<Verdict, Failure> {
+pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdict, Failure> {
     for (name, at_ns) in [
         (metric::INCIDENT_BEGIN, timeline.start_ns),
         (metric::INCIDENT_END, timeline.stop_ns),
@@ -76,8 +70,11 @@ pub(crate) fn conclude(
     sentences.extend(
         incomplete.map(|reason| format!("The incident did not run as configured: {reason}")),
     );
-    let mut unmet = results.iter().flat_map(|result| &result.unmet_thresholds);
-    sentences.extend(unmet.clone().map(|(_, message, _)| message.clone()));
+    let thresholds = results.iter().flat_map(|result| &result.thresholds);
+    let mut unmet = thresholds
+        .clone()
+        .filter(|threshold| threshold.status != ThresholdStatus::Passed);
+    sentences.extend(unmet.clone().map(|threshold| threshold.message.clone()));
     let sentences = sentences.join(". ");
     // Send lag that is small next to the largest effect does not change the conclusion.
     let mut deciding = results
@@ -94,8 +91,8 @@ pub(crate) fn conclude(
         None
     };
     // Thresholds have bounds of their own.
-    let has_thresholds = context.label(THRESHOLDS_LABEL).is_some()
-        || incident.loads.iter().any(MeasuredLoad::has_thresholds);
+    let has_thresholds =
+        !run::thresholds().is_empty() || incident.loads.iter().any(MeasuredLoad::has_thresholds);
     let sentences = match uncertainty {
         None => sentences,
         Some(uncertainty) if has_thresholds => {
@@ -113,43 +110,13 @@ pub(crate) fn conclude(
             "thresholds cannot pass in an incomplete incident; fix the cause below, and repeat the run. {sentences}"
         )));
     }
-    results.iter().for_each(report_thresholds);
-    if !passed && !unmet.any(|(_, _, has_failed)| *has_failed) {
+    for threshold in thresholds {
+        run::report_threshold(&threshold.subject, threshold.status, &threshold.message);
+    }
+    if !passed && !unmet.any(|threshold| threshold.status == ThresholdStatus::Failed) {
         findings::info(code::INCONCLUSIVE, "a threshold was not evaluated");
     }
     Ok(Verdict::passed_if(passed, sentences))
-}
-
-/// The subject names a JUnit test case, so it must not change.
-fn threshold_subject(load: &str, expression: &str) -> String {
-    format!("{load}: {expression}")
-}
-
-pub(crate) fn announce_thresholds(incident: &Incident) {
-    for load in &incident.loads {
-        for expression in &load.thresholds {
-            finding_subjects::set_pending(&threshold_subject(&load.name, expression));
-        }
-    }
-}
-
-fn report_thresholds(result: &LoadResult) {
-    for (expression, message, has_failed) in &result.unmet_thresholds {
-        let subject = threshold_subject(&result.name, expression);
-        finding_subjects::set_evaluated(&subject);
-        if *has_failed {
-            finding_subjects::set_next(&subject);
-            findings::error(code::THRESHOLD_EXCEEDED, message);
-        } else {
-            finding_subjects::report_unevaluated_threshold(&subject, message);
-        }
-    }
-    for (expression, value) in &result.passed_thresholds {
-        let subject = threshold_subject(&result.name, expression);
-        let message = format!("{subject} passed during the incident (measured {value})");
-        finding_subjects::set_evaluated(&subject);
-        finding_subjects::report_passed_threshold(&subject, &message);
-    }
 }
 
 /// Reports the breakdown of each load. Loads share the servers, so each finding is reported once.

@@ -48,8 +48,7 @@ impl ConfigMapSet<'_> {
         let mut random = Random::new(seed);
         let options = BulkOptions::unpaced("create ConfigMaps", self.group_size.clamp(1, 200))
             .stop_on_failure();
-        workload::bulk_operations::exclude_from_totals(&options.name);
-        let bulk = Bulk::new(&options);
+        let bulk = Bulk::unmeasured(&options);
         for index in 0..self.total {
             let create = Operation::create(&self.manifest(index, &mut random));
             bulk.push(&[Action::of(create)])?;

@@ -1,11 +1,7 @@
 //! Jobs on virtual nodes.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{
-    MissingSamples,
-    receive_time::{self, receive_times},
-    tracked_objects,
-};
+use workload::tracked_objects;
 
 use crate::{
     names::metric,
@@ -80,8 +76,7 @@ pub fn track(namespace: &str) -> Result<Tracker, Failure> {
                     .when(Check::condition("Complete"))
                     .api_time("/status/completionTime"),
             )
-            .milestone(Milestone::new("failed").when(Check::condition("Failed")))
-            .capture(receive_time::CAPTURE_PATH),
+            .milestone(Milestone::new("failed").when(Check::condition("Failed"))),
     )
 }
 
@@ -121,29 +116,20 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
 /// Reports how long the Jobs took. The end of the load cuts a Job short, which matters only if that Job is already
 /// slower than all completed Jobs.
 pub fn report_completion(tracker: &Tracker) {
-    let (mut latencies_ns, mut ages_ns, mut untimed) = (Vec::new(), Vec::new(), 0);
-    for job in tracked_objects::objects(tracker) {
-        if let Some(age_ns) = tracked_objects::pending_age_ns(&job, COMPLETE, run::now_ns()) {
-            ages_ns.push(age_ns);
-        } else if let Some(latency_ns) = receive_time::latency_ns(&receive_times(&job), 0, COMPLETE)
-        {
-            latencies_ns.push(latency_ns);
-        } else {
-            untimed += 1;
-        }
-    }
-    ages_ns.retain(|age_ns| Some(age_ns) > latencies_ns.iter().max());
-    let mut description = MissingSamples::default();
-    for age_ns in &ages_ns {
-        description.add_pending(*age_ns);
-    }
-    workload::describe_missing_samples(&description);
-    workload::report_latencies(
-        metric::JOB_COMPLETION,
-        &[],
-        &latencies_ns,
-        ages_ns.len() + untimed,
+    let now_ns = run::now_ns();
+    let jobs = tracker.all_records();
+    let mut samples: LatencySamples = jobs
+        .map(|job| tracked_objects::sample(&job, 0, COMPLETE, now_ns))
+        .collect();
+    let slowest_ns = samples
+        .objects
+        .iter()
+        .filter_map(LatencySample::value_ns)
+        .max();
+    samples.objects.retain(
+        |sample| !matches!(sample, LatencySample::Pending(age_ns) if Some(*age_ns) <= slowest_ns),
     );
+    tracking::report_latencies(metric::JOB_COMPLETION, &[], &samples);
 }
 
 /// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first, and fails

@@ -154,6 +154,7 @@ impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
             findings::info(code::DRY_RUN, &description);
             return Ok(Verdict::passed("nothing was created, and no load was sent"));
         }
+        run::start_setup();
         S::run(&context, &config, &load)
     }
 }

@@ -12,7 +12,7 @@ use crate::{
     job_objects::ObjectEntry,
     names::{code, metric},
     namespaces,
-    object_selector::{SelectedObject, Selection},
+    object_selector::{Pacing, SelectedObject, Selection},
     rate_limiter::PacedBulk,
 };
 
@@ -148,7 +148,8 @@ fn replace_namespaces(
             |object: &SelectedObject| iterations.binary_search(&object.iteration).is_ok();
         selection.objects.retain(is_chosen);
         let name = format!("delete {} for churn", entry.kind.kind);
-        let deleted = selection.delete_in_foreground(&name, None, &mut execution.problems)?;
+        let deleted =
+            selection.delete_in_foreground(&name, Pacing::Unlimited, &mut execution.problems)?;
         cluster_scoped.push((selection, deleted));
     }
     let names: BTreeSet<String> = iterations
@@ -210,7 +211,7 @@ fn replace_objects(
         }
         let name = format!("delete {} for churn", entry.kind.kind);
         let (limiter, problems) = (&mut execution.limiter, &mut execution.problems);
-        let deleted = selection.delete_in_foreground(&name, Some(limiter), problems)?;
+        let deleted = selection.delete_in_foreground(&name, Pacing::Limited(limiter), problems)?;
         if let Some(group) = &mut entry.group {
             group.record_deletions(deleted)?;
         }

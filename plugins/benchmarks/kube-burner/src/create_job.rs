@@ -14,7 +14,7 @@ use crate::{
     measure::JobMeasurements,
     names::{code, metric},
     namespaces,
-    object_selector::Selection,
+    object_selector::{Pacing, Selection},
     rate_limiter::PacedBulk,
 };
 
@@ -410,8 +410,7 @@ impl<'a> CreateJob<'a> {
         for entry in self.entries.iter_mut().filter(|entry| should_delete(entry)) {
             let selection = Selection::new(&entry.kind, &entry.selector(plan, execution.run_id))?;
             let name = format!("delete {} of {}", entry.kind.kind, plan.job.name);
-            workload::bulk_operations::exclude_from_totals(&name);
-            let count = selection.delete_in_foreground(&name, None, problems)?;
+            let count = selection.delete_in_foreground(&name, Pacing::Cleanup, problems)?;
             if let Some(group) = &mut entry.group {
                 group.record_deletions(count)?;
             }
@@ -425,7 +424,7 @@ impl<'a> CreateJob<'a> {
 
     pub(crate) fn delete_all(&mut self, execution: &mut Execution<'_>) -> Result<(), Failure> {
         // Namespaces are deleted without a bulk, but the report must still note the unmeasured work.
-        workload::bulk_operations::exclude_from_totals("delete namespaces");
+        run::start_setup();
         let plan = self.plan;
         let is_by_kind = execution.source.file.global.deletion_strategy == "gvr";
         let deletes_every_kind = is_by_kind || execution.namespaces.has_preexisting();

@@ -79,7 +79,7 @@ fn declare_creations(
             dry_run_preview::declare(owns_namespaces.then(dry_run_preview::namespace_creation));
         }
         let count = object.count(&iterations);
-        dry_run_preview::declare([dry_run_preview::creations(&first, &namespace, count)]);
+        dry_run_preview::declare_creations(&first, &namespace, count);
         if let Some(wait) = WaitSpec::for_object(object, &first, &context.run_id)? {
             watch_scope::declare(Need::Required, &Kind::from(&wait.target.kind));
         }

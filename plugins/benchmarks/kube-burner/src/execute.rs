@@ -131,7 +131,7 @@ pub(crate) fn run(
         .collect();
     // Excluding a set-up costs another scrape of the API servers.
     if source.file.global.cluster_health || plans.iter().any(|plan| !plan.job.hooks.is_empty()) {
-        workload::bulk_operations::start_unmeasured_work();
+        run::start_setup();
     }
     if source.file.global.cluster_health {
         health_check::check(&mut execution.problems)?;
@@ -148,7 +148,7 @@ pub(crate) fn run(
         execution.run_hooks(*plan, "afterGC")?;
     }
     report_nodes();
-    workload::bulk_operations::start_measurement();
+    run::start_measurement();
     let mut windows = Vec::new();
     for (index, plan) in plans.iter().enumerate() {
         let start_ns = run::now_ns();
@@ -249,7 +249,7 @@ impl<'a> Execution<'a> {
             }
             if is_complete && job.gc {
                 if is_last && self.final_waits.is_empty() && self.measurements.is_none() {
-                    workload::bulk_operations::start_unmeasured_work();
+                    run::start_cleanup();
                 }
                 cleanup_result = creation.delete_all(self);
             }

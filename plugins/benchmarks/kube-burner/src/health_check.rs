@@ -35,7 +35,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
         }
         Err(failure) => return Err(failure),
     };
-    for node in workload::tracked_objects::objects(&nodes) {
+    for node in nodes.all_records() {
         let conditions = node.captures.first().map_or("", String::as_str);
         if let Some(condition) = unhealthy_condition(conditions) {
             let message = format!("node {} is not healthy: {condition}", node.name);

@@ -93,7 +93,7 @@ impl Benchmark for KubeBurner {
             findings::warning(code::LEFT_OUT, warning);
         }
         for (warning, name) in &source.file.unsupported_measurements() {
-            workload::finding_subjects::warn_not_measured(name, warning);
+            workload::warn_not_measured(name, warning);
         }
         let search_path = SearchPath::new(&config);
         let mut profiles =

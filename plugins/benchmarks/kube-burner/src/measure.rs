@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 
 use kperf_formats::missing_samples::is_built_in_group;
-use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::benchmark::{prelude::*, tracking::ThresholdResult};
 use workload::label;
 
 mod definitions;
 mod exec_pod;
 mod latency_documents;
-mod latency_evaluation;
 mod latency_report;
+mod latency_samples;
 mod measurement_tracker;
 mod network_policy_latency;
 pub(crate) mod pending_thresholds;
@@ -24,7 +24,6 @@ use crate::{
     config_file::{Job, Measurement},
     create_job::CreateJob,
     execute::{Execution, JobPlan},
-    names::code,
 };
 use definitions::{MEASUREMENTS, MeasurementDefinition};
 pub(crate) use definitions::{METRICS, conditions};
@@ -117,7 +116,7 @@ fn start_service_probes(
                 "{SERVICE_LATENCY} is not measured in full (only the LoadBalancer condition is timed): {}",
                 failure.message
             );
-            workload::finding_subjects::warn_not_measured(SERVICE_LATENCY, &message);
+            workload::warn_not_measured(SERVICE_LATENCY, &message);
             Ok(None)
         }
         result => result.map(Some),
@@ -135,7 +134,7 @@ fn skip_measurement(
         return Err(failure);
     }
     let message = format!("{name} is not measured: {}", failure.message);
-    workload::finding_subjects::warn_not_measured(name, &message);
+    workload::warn_not_measured(name, &message);
     Ok(has_thresholds
         .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
@@ -169,7 +168,7 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
             pvc_resize::DISPLAY_NAME => pvc_resize::CONDITION,
             name => name,
         };
-        workload::finding_subjects::warn_not_measured(subject, &message);
+        workload::warn_not_measured(subject, &message);
         if *name == "podLatency" && has_custom_resources {
             workload::planned_objects::report_owners_without_pods(name);
         }
@@ -313,36 +312,29 @@ impl JobMeasurements {
                 .try_for_each(MeasurementTracker::wait_until_due)?;
         }
         workload::background_task::set(None);
-        if let Some(violations) = self
-            .pvc_resize
-            .as_ref()
-            .and_then(|resize| resize.report(&self.job))
-        {
+        let resize = self.pvc_resize.as_ref();
+        if let Some(results) = resize.and_then(|resize| resize.report(&self.job, is_complete)) {
             execution.measured_names.insert(pvc_resize::DISPLAY_NAME);
-            for message in violations.into_iter().filter(|_| is_complete) {
-                self.fail_threshold(execution, pvc_resize::DISPLAY_NAME, message);
-            }
+            self.report_thresholds(execution, pvc_resize::DISPLAY_NAME, results);
         }
         if let Some(policies) = self.policies.take().filter(|_| is_complete) {
             let has_thresholds = policies.has_thresholds();
             execution
                 .measured_names
                 .insert(network_policy_latency::NAME);
-            let violations = match policies.finish(execution, &self) {
-                Ok(violations) => violations,
-                Err(failure) => Vec::from_iter(skip_measurement(
-                    network_policy_latency::NAME,
-                    has_thresholds,
-                    failure,
-                )?),
+            let name = network_policy_latency::NAME;
+            let results = match policies.finish(execution, &self) {
+                Ok(results) => results,
+                Err(failure) => {
+                    Vec::from_iter(skip_measurement(name, has_thresholds, failure)?.map(failed))
+                }
             };
-            for message in violations {
-                self.fail_threshold(execution, network_policy_latency::NAME, message);
-            }
+            self.report_thresholds(execution, name, results);
         }
         for message in &self.skipped_thresholds {
-            if !execution.problems.0.contains(message) {
-                self.fail_threshold(execution, "skipped measurement", message.clone());
+            let mut problems = execution.problems.0.iter();
+            if !problems.any(|problem| problem.ends_with(message)) {
+                self.report_thresholds(execution, "skipped measurement", [failed(message.clone())]);
             }
         }
         self.trackers.iter_mut().for_each(MeasurementTracker::stop);
@@ -355,26 +347,30 @@ impl JobMeasurements {
             // Without objects of this kind, the job had nothing to measure.
             if tracked.count() + tracked.count_uncreated() > 0 {
                 execution.measured_names.insert(tracked.definition.name);
-                for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
-                    self.fail_threshold(execution, tracked.definition.name, violation);
-                }
+                let results = self.report_and_evaluate(tracked, &vms, is_complete)?;
+                self.report_thresholds(execution, tracked.definition.name, results);
             } else if tracked.creations.known.failed + tracked.creations.possible.failed > 0 {
                 self.report_without_samples(tracked, tracked.definition.ready_condition);
             }
         }
         for subject in self.pending_thresholds.iter().filter(|_| is_complete) {
-            workload::finding_subjects::set_evaluated(subject);
+            run::withdraw_threshold(subject);
         }
         self.pprof
             .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
     }
 
-    /// The subject of the finding names a JUnit test case, so it must not change.
-    fn fail_threshold(&self, execution: &mut Execution<'_>, measurement: &str, message: String) {
+    fn report_thresholds(
+        &self,
+        execution: &mut Execution<'_>,
+        measurement: &str,
+        results: impl IntoIterator<Item = ThresholdResult>,
+    ) {
         let subject = format!("{}: {measurement}", self.job);
-        let problems = &mut execution.problems;
-        problems.add_with_subject(&subject, code::THRESHOLD_EXCEEDED, message);
+        for ThresholdResult { status, message } in results {
+            execution.problems.add_threshold(&subject, status, &message);
+        }
     }
 
     /// Waits until the measurement watches have received the events that the job waited for.
@@ -396,5 +392,12 @@ impl JobMeasurements {
                 min_count,
             )
         }))
+    }
+}
+
+fn failed(message: String) -> ThresholdResult {
+    ThresholdResult {
+        status: ThresholdStatus::Failed,
+        message,
     }
 }

@@ -107,7 +107,7 @@ pub(crate) struct SelectedObject {
 }
 
 impl SelectedObject {
-    fn new(tracked: Tracked) -> Self {
+    fn new(tracked: ObjectRecord) -> Self {
         let number = |index: usize| {
             let text = tracked.captures.get(index);
             text.and_then(|text| text.trim_matches('"').parse().ok())
@@ -121,6 +121,14 @@ impl SelectedObject {
             name: tracked.name,
         }
     }
+}
+
+/// How the objects of a selection are deleted.
+pub(crate) enum Pacing<'a> {
+    Limited(&'a mut RateLimiter),
+    Unlimited,
+    /// Unlimited, and outside the measurement.
+    Cleanup,
 }
 
 impl Selection {
@@ -154,7 +162,7 @@ impl Selection {
         }
         let objects = tracker
             .iter()
-            .flat_map(workload::tracked_objects::objects)
+            .flat_map(Tracker::all_records)
             .map(SelectedObject::new)
             .collect();
         Ok(Self {
@@ -164,12 +172,12 @@ impl Selection {
         })
     }
 
-    /// Deletes the objects with foreground propagation, so their dependents are deleted first. Without a limiter, the
-    /// rate is unlimited. Returns the number of successful deletions.
+    /// Deletes the objects with foreground propagation, so their dependents are deleted first. Returns
+    /// the number of successful deletions.
     pub(crate) fn delete_in_foreground(
         &self,
         name: &str,
-        limiter: Option<&mut RateLimiter>,
+        pacing: Pacing<'_>,
         problems: &mut Problems,
     ) -> Result<u64, Failure> {
         let operations = self.objects.iter().map(|object| {
@@ -179,16 +187,21 @@ impl Selection {
             deletion
         });
         let count = self.objects.len() as u64;
-        let (outcome, failures) = match limiter {
-            Some(limiter) => {
+        let (outcome, failures) = match pacing {
+            Pacing::Limited(limiter) => {
                 let mut bulk = PacedBulk::new(name.to_owned(), count);
                 for operation in operations {
                     bulk.push(limiter, operation)?;
                 }
                 bulk.finish(limiter)?
             }
-            None => {
-                let outcome = bulk_operations::run_all(name, None, count, operations.map(Ok))?;
+            Pacing::Unlimited | Pacing::Cleanup => {
+                let options = bulk_operations::options(name, None);
+                let bulk = match pacing {
+                    Pacing::Cleanup => Bulk::unmeasured(&options),
+                    _ => Bulk::new(&options),
+                };
+                let outcome = bulk_operations::run_all(&bulk, name, count, operations.map(Ok))?;
                 let failures = bulk_operations::failure_message(name, &outcome);
                 (outcome, failures)
             }

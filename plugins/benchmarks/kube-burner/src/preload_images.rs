@@ -36,7 +36,7 @@ pub(crate) fn pull(plans: &[JobPlan<'_>], context: &RunContext) -> Result<(), Fa
             warn_about_namespace(job);
             continue;
         }
-        workload::bulk_operations::start_unmeasured_work();
+        run::start_setup();
         let start_ns = run::now_ns();
         let created = cluster::create_namespace(&namespace, &[label(JOB_LABEL, "preload")]);
         let result = match created {
@@ -187,7 +187,7 @@ fn pull_on_all_nodes(
     let start_ns = run::now_ns();
     let period_ns = u64::try_from(plan.job.pre_load_period.ns).unwrap_or(0);
     loop {
-        let nodes = daemon_sets.objects(0).first().and_then(desired_nodes);
+        let nodes = daemon_sets.records(0).first().and_then(desired_nodes);
         let (pulled, total) = (
             count_pulled(&pods),
             nodes.unwrap_or(0) * images.len() as u64,
@@ -214,13 +214,13 @@ fn pull_on_all_nodes(
                     go_duration::format(period_ns)
                 )));
             }
-            _ => run::sleep(POLL_INTERVAL_MS)?,
+            _ => run::sleep_unless_stalled(POLL_INTERVAL_MS)?,
         }
     }
 }
 
 /// Returns the DaemonSet's desired number of nodes, or `None` until its controller has set the status.
-fn desired_nodes(tracked: &Tracked) -> Option<u64> {
+fn desired_nodes(tracked: &ObjectRecord) -> Option<u64> {
     let mut numbers = tracked.captures.iter().map(|text| text.parse::<u64>());
     let observed = numbers.next()?;
     observed.ok().filter(|generation| *generation > 0)?;
@@ -273,7 +273,8 @@ fn daemon_set(plan: JobPlan<'_>, images: &BTreeSet<String>, namespace: &str) -> 
 
 /// Returns the number of pulled images, summed over all nodes.
 fn count_pulled(pods: &Tracker) -> u64 {
-    let statuses = workload::tracked_objects::objects(pods)
+    let statuses = pods
+        .all_records()
         .map(|pod| workload::tracked_objects::capture(&pod, 0))
         .filter_map(|list| serde_json::from_value::<Vec<Value>>(list).ok());
     statuses.flatten().filter(is_pulled).count() as u64

@@ -117,7 +117,7 @@ impl Profiles {
                 let message = format!(
                     "alerts and metrics in {names} are not evaluated; specify a Prometheus server with --prometheus URL"
                 );
-                workload::finding_subjects::warn_not_measured("alerts", &message);
+                workload::warn_not_measured("alerts", &message);
                 *self = Self::default();
             }
             // Other failures are reported when an expression is evaluated.

@@ -291,18 +291,18 @@ impl WaitTarget {
     /// Returns the number of ready objects and the total number of objects.
     fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
         let (mut ready, mut total) = (0, 0);
-        let is_deleted = |object: &Tracked| {
+        let is_deleted = |object: &ObjectRecord| {
             let deleted = object.stamps.first();
             deleted.is_some_and(|deleted| deleted.received_ns > 0)
         };
-        let is_included = |object: &Tracked| {
+        let is_included = |object: &ObjectRecord| {
             let names = self.namespaces.as_ref();
             names.is_none_or(|names| names.contains(&object.namespace))
                 && !self
                     .excluded
                     .contains(&(object.namespace.clone(), object.name.clone()))
         };
-        let objects = workload::tracked_objects::objects(tracker);
+        let objects = tracker.all_records();
         for object in objects.filter(|object| !is_deleted(object) && is_included(object)) {
             let field = |path: &str| {
                 let index = paths.binary_search(&path).ok()?;

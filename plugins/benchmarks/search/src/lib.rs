@@ -42,7 +42,7 @@ mod watchers;
 mod workflow_timing;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{bulk_operations, dry_run_preview::Need};
+use workload::dry_run_preview::Need;
 
 pub use crate::config::Config;
 use crate::{
@@ -100,6 +100,7 @@ impl Benchmark for Search {
                     findings::info(code::DRY_RUN, &load.describe_plan());
                     return Ok(Verdict::passed("no requests were sent"));
                 }
+                run::start_setup();
                 let dimension = if load.has_workflows() {
                     ITERATIONS
                 } else {
@@ -125,9 +126,9 @@ impl Benchmark for Search {
                     }
                     return Ok(Verdict::passed("nothing was created"));
                 }
-                bulk_operations::start_unmeasured_work();
+                run::start_setup();
                 let max_rate = workload.prepare()?;
-                bulk_operations::start_measurement();
+                run::start_measurement();
                 let dimension = if max_rate < config.to {
                     Dimension {
                         upper_bound_hint: NO_CAPACITY_HINT,

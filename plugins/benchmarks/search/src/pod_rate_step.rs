@@ -224,7 +224,8 @@ impl PodWorkload {
 
 /// Returns a failure if the startup latency rose steadily. A long startup hides such a backlog in the number of pending pods.
 fn check_rising_startup(tracker: &Tracker, rate: f64) -> Option<String> {
-    let times_ns = workload::tracked_objects::objects(tracker)
+    let times_ns = tracker
+        .all_records()
         .filter_map(|pod| Some((pod.sent_ns, pod.stamps.first()?.received_ns)));
     let seconds = operator_workload::added_delay_seconds(times_ns.collect(), rate)?;
     Some(format!(

@@ -17,8 +17,6 @@ use crate::{
 
 /// The concurrency of creates and deletes.
 const MAX_IN_FLIGHT: u32 = 100;
-/// The number of objects passed to the host in one call.
-const CHUNK_SIZE: usize = 100;
 /// Label of the search's objects.
 pub(crate) const LABEL: &str = "search";
 /// Each step times the creation of this many objects. A larger batch at a larger size would measure its own burst.
@@ -153,6 +151,10 @@ impl<'c> GrowthWorkload<'c> {
     /// Has the host compile the watchers' generator, or creates the namespace for the objects and detects whether their
     /// kind is namespaced.
     pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
+        // Without a load or a bulk, nothing would end the set-up of a search for nodes.
+        if self.load.is_some() || !matches!(self.grow, Grow::Nodes {}) {
+            run::start_setup();
+        }
         if let Grow::Watchers(config) = self.grow {
             return validate_watcher(config);
         }
@@ -339,7 +341,7 @@ impl<'c> GrowthWorkload<'c> {
         let existing = self.objects.borrow().len();
         let names: Vec<String> = (existing..count).map(|_| self.new_name()).collect();
         let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
-        let outcome = run_bulk(phase, &names, create)?;
+        let outcome = run_bulk(Bulk::new, phase, &names, create)?;
         let absent = (names.len() as u64).saturating_sub(outcome.succeeded);
         self.objects.borrow_mut().extend(names);
         let first_error = outcome.messages.first().map_or("", String::as_str);
@@ -377,9 +379,7 @@ impl<'c> GrowthWorkload<'c> {
             let tracker = Tracker::start(&options.milestone(Milestone::new("seen")))?;
             let delete =
                 |object: &String| Operation::delete(kind.clone(), &self.namespace, object.as_str());
-            let name = "delete objects";
-            workload::bulk_operations::exclude_from_totals(name);
-            let deleted = run_bulk(name, &surplus, delete)?;
+            let deleted = run_bulk(Bulk::unmeasured, "delete objects", &surplus, delete)?;
             if deleted.errors.iter().any(|error| error.key == "http/403") {
                 return Err(Failure::new(
                     "forbidden",
@@ -415,47 +415,33 @@ fn is_scraped(threshold: &str) -> bool {
 
 /// Reports the latency from the creation of each object to its condition. The first `existing` objects are not timed.
 fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
-    let mut latencies = Vec::new();
-    let mut offset = existing;
-    loop {
-        let page = tracker.objects(offset as u64);
-        if page.is_empty() {
-            break;
-        }
-        offset += page.len();
-        latencies.extend(page.iter().filter_map(|object| {
-            let reached = object.stamps.first()?;
-            let is_known = reached.exact && object.sent_ns > 0;
-            is_known.then(|| reached.received_ns.saturating_sub(object.sent_ns))
-        }));
-    }
-    let part = Label::from(("part", step));
-    let missing = offset - existing - latencies.len();
-    if missing > 0 {
-        // The host counts these as missing in the distribution.
-        let labels = [part.clone(), Label::from(("transition", "reached"))];
-        run::report_metric(
-            metric::OBJECTS_WITHOUT_TIMES,
-            missing as f64,
-            "objects",
-            &labels,
-        );
-    }
-    run::report_distribution(metric::REACHED, &[part], &latencies);
+    let samples = tracker
+        .all_records()
+        .skip(existing)
+        .map(|object| match object.stamps.first() {
+            Some(reached) if reached.exact && object.sent_ns > 0 => {
+                LatencySample::Exact(reached.received_ns.saturating_sub(object.sent_ns))
+            }
+            Some(reached) if reached.is_reached() => LatencySample::Untimed(None),
+            _ => LatencySample::Unfinished,
+        });
+    tracking::report_latencies(
+        metric::REACHED,
+        &[Label::from(("part", step))],
+        &samples.collect(),
+    );
 }
 
 /// Applies `operation` to each object in one bulk operation.
 fn run_bulk(
+    new_bulk: fn(&BulkOptions) -> Bulk,
     name: &str,
     objects: &[String],
     operation: impl Fn(&String) -> Operation,
 ) -> Result<BulkOutcome, Failure> {
-    let bulk = Bulk::new(&BulkOptions::unpaced(name, MAX_IN_FLIGHT));
-    for objects in objects.chunks(CHUNK_SIZE) {
-        let actions = objects.iter().map(|object| Action::of(operation(object)));
-        bulk.push(&actions.collect::<Vec<_>>())?;
-    }
-    bulk.finish()
+    let bulk = new_bulk(&BulkOptions::unpaced(name, MAX_IN_FLIGHT));
+    let operations = objects.iter().map(operation).map(Ok);
+    workload::bulk_operations::run_all(&bulk, name, objects.len() as u64, operations)
 }
 
 fn kind(manifest: &Value) -> Kind {

@@ -4,12 +4,11 @@
 
 use std::{cell::RefCell, collections::BTreeSet};
 
-use kperf_formats::finding_subjects::DETAIL;
 use kperf_sdk::benchmark::{
     prelude::*,
     servers::{Measure, Observer},
 };
-use workload::{finding_subjects, label};
+use workload::label;
 
 use crate::{
     file::{Metrics, parse_duration},
@@ -98,7 +97,7 @@ impl Controller {
         let leader = highest(measures, "component_leader", None);
         if leader.is_some_and(|leader| leader.value == 0.0 || is_bound(leader)) {
             let message = "the scrapes reached a standby replica (leader_election_master_status is 0), so the controller's metrics are omitted; use `metrics.service` to include the leader";
-            observed.warnings.insert(0, message.to_owned());
+            self.warn_once(findings::warning, message);
             measures.retain(|measure| measure.name == "component_instances");
         }
         // The number of restarts is a bound only if the first or the last scrape failed.
@@ -107,30 +106,34 @@ impl Controller {
             measures.iter_mut().for_each(mark_stale);
         }
         if has_failed_scrape {
-            observed.warnings.push(
-                "the first or the last scrape failed, so the `controller_*` metrics are omitted"
-                    .to_owned(),
-            );
+            let message =
+                "the first or the last scrape failed, so the `controller_*` metrics are omitted";
+            self.warn_once(findings::warning, message);
         } else {
             Self::report(measures, objects, lacks_samples, labels);
         }
-        // A missing metric always causes a warning, so a single warning is about that metric.
-        let is_detail = observed.warnings.len() == 1
-            && !self.has_selectors
-            && lacks_only_optional_metrics(measures);
+        let is_optional = !self.has_selectors && lacks_only_optional_metrics(measures);
         for measure in measures {
             measure.labels.extend_from_slice(labels);
             run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
         }
-        for warning in &observed.warnings {
-            if self.reported_warnings.borrow_mut().insert(warning.clone()) {
-                if is_detail {
-                    finding_subjects::set_next(DETAIL);
-                }
-                findings::warning(code::CONTROLLER_METRICS, warning);
+        for (code, warning) in self.observer.warning_codes().iter().zip(&observed.warnings) {
+            match is_optional && *code == code::OBSERVE_MISSING_METRIC {
+                true => self.warn_once(findings::detail, warning),
+                false => self.warn_once(findings::warning, warning),
             }
         }
         settled
+    }
+
+    fn warn_once(&self, report: fn(&str, &str), message: &str) {
+        if self
+            .reported_warnings
+            .borrow_mut()
+            .insert(message.to_owned())
+        {
+            report(code::CONTROLLER_METRICS, message);
+        }
     }
 
     fn report(measures: &[Measure], objects: Option<u64>, lacks_samples: bool, labels: &[Label]) {

@@ -25,7 +25,6 @@ mod watch;
 
 use std::cell::Cell;
 
-use kperf_formats::report_names::ABORT_LABEL_PREFIX;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::Variables;
 use workload::{dry_run_preview, namespaces};
@@ -86,9 +85,9 @@ impl OperatorWorkload {
         }
         workload.declare_changes(context, file.count);
         workload.warn_about_ignored_aborts(|name| {
-            context
-                .label(&format!("{ABORT_LABEL_PREFIX}{name}"))
-                .is_some()
+            let mut thresholds = run::thresholds().into_iter();
+            thresholds
+                .any(|threshold| threshold.can_abort && threshold.metric.as_deref() == Some(name))
         });
         Ok(workload)
     }
@@ -169,15 +168,11 @@ impl OperatorWorkload {
     /// Lets the host check the grants and, in a dry run, the permissions and the quotas.
     fn declare_changes(&self, context: &RunContext, count: u64) {
         let kind = self.objects.kind();
-        let mut operations: Vec<_> = self
-            .objects
-            .render(0)
-            .iter()
-            .map(|manifest| {
-                let namespace = manifest["metadata"]["namespace"].as_str();
-                dry_run_preview::creations(manifest, namespace.unwrap_or_default(), count)
-            })
-            .collect();
+        if let Ok(manifest) = self.objects.render(0) {
+            let namespace = manifest["metadata"]["namespace"].as_str();
+            dry_run_preview::declare_creations(&manifest, namespace.unwrap_or_default(), count);
+        }
+        let mut operations = Vec::new();
         // The run changes only objects that it created, so a placeholder name declares the permissions.
         let (namespace, name) = (
             self.objects.namespace().unwrap_or_default(),

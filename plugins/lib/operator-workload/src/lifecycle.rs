@@ -255,7 +255,7 @@ fn update(
                 generation_paths.join(" or ")
             ));
         }
-        stages.report_latencies(Write::Update, &[]);
+        stages.report_latencies(Write::Update, []);
         return Ok(None);
     };
     let kind = stages.kind.clone();
@@ -312,7 +312,7 @@ fn update(
 
 fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Failure> {
     if objects.is_empty() {
-        stages.report_latencies(Write::Delete, &[]);
+        stages.report_latencies(Write::Delete, []);
         return Ok(());
     }
     let stage = Stage {
@@ -328,7 +328,7 @@ fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Fail
     };
     let kind = stages.kind.clone();
     let deletes = objects.iter().map(|object| {
-        let Tracked {
+        let ObjectRecord {
             namespace, name, ..
         } = &object.tracked;
         Ok(Operation::delete(kind.clone(), namespace, name))

@@ -8,4 +8,5 @@ kperf_formats::metric_names! { pub [
 
 kperf_formats::finding_codes! { pub [
     "": ABORT_IGNORED, CONTROLLER_METRICS, DRY_RUN, NOT_MEASURED, OBJECTS_MISSING;
+    "observe/": OBSERVE_MISSING_METRIC;
 ]}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
-use workload::{MissingSamples, bulk_operations, label, ms};
+use workload::{bulk_operations, label, ms};
 
 use crate::{
     backlog,
@@ -12,9 +12,6 @@ use crate::{
     watch::Watch,
 };
 
-/// The maximum number of operations, and of their bytes, passed to the host in one call.
-const MAX_CHUNK_OPERATIONS: usize = 100;
-const MAX_CHUNK_BYTES: usize = 4 << 20;
 /// The concurrency without a rate limit.
 const UNPACED_IN_FLIGHT: u32 = 50;
 /// With a rate, the concurrency limit is that of this many seconds, within these bounds.
@@ -64,7 +61,7 @@ impl Write {
         }
     }
 
-    fn sent_ns(self, object: &Tracked, writes: &ObjectWrites) -> Option<u64> {
+    fn sent_ns(self, object: &ObjectRecord, writes: &ObjectWrites) -> Option<u64> {
         match self {
             Self::Create => (object.sent_ns > 0).then_some(object.sent_ns),
             Self::Update => writes.updated.map(|write| write.sent_ns),
@@ -91,7 +88,6 @@ pub(crate) struct Stages<'a> {
 
 pub(crate) struct Stage {
     pub(crate) write: Write,
-    /// A tracker has only this milestone, because the host may give several milestones of an object one timestamp.
     pub(crate) milestone: Milestone,
     /// The child to which the milestone, `state_fields` and `condition_types` apply.
     pub(crate) child: Option<Child>,
@@ -105,7 +101,7 @@ pub(crate) struct Stage {
 
 /// An object whose write succeeded.
 pub(crate) struct WrittenObject {
-    pub(crate) tracked: Tracked,
+    pub(crate) tracked: ObjectRecord,
     pub(crate) writes: ObjectWrites,
     pub(crate) sent_ns: u64,
 }
@@ -117,7 +113,7 @@ impl WrittenObject {
     }
 
     /// Returns when the object reached the milestone.
-    pub(crate) fn stamp(&self) -> Option<&Stamp> {
+    pub(crate) fn stamp(&self) -> Option<&Timestamp> {
         self.tracked
             .stamps
             .first()
@@ -222,23 +218,7 @@ impl Stages<'_> {
         } else {
             BulkOptions::unpaced(&name, UNPACED_IN_FLIGHT)
         };
-        let bulk = Bulk::new(&options);
-        let (mut chunk, mut chunk_bytes, mut pushed) = (Vec::new(), 0, 0);
-        let mut operations = operations.peekable();
-        while let Some(operation) = operations.next().transpose()? {
-            chunk_bytes += operation.body.len();
-            chunk.push(Action::of(operation));
-            if chunk.len() == MAX_CHUNK_OPERATIONS
-                || chunk_bytes > MAX_CHUNK_BYTES
-                || operations.peek().is_none()
-            {
-                bulk.push(&chunk)?;
-                pushed += chunk.len() as u64;
-                (chunk, chunk_bytes) = (Vec::new(), 0);
-                run::progress(&name, pushed, self.count);
-            }
-        }
-        bulk.finish()
+        bulk_operations::run_all(&Bulk::new(&options), &name, self.count, operations)
     }
 
     fn wait(&mut self, watch: &Watch, stage: &Stage, written: u64) -> Result<(), Failure> {
@@ -314,33 +294,25 @@ impl Stages<'_> {
                 most_frequent_state(stage, &late)
             ));
         }
-        let latencies_ns: Vec<u64> = reached
-            .iter()
-            .filter_map(|object| {
-                object
-                    .stamp()
-                    .filter(|stamp| stamp.exact)?
-                    .received_ns
-                    .checked_sub(object.sent_ns)
-            })
-            .collect();
-        if latencies_ns.len() < reached.len() {
+        let samples = reached.iter().map(|object| {
+            let stamp = object.stamp().filter(|stamp| stamp.exact);
+            let latency_ns = stamp.and_then(|stamp| stamp.received_ns.checked_sub(object.sent_ns));
+            latency_ns.map_or(LatencySample::Untimed(None), LatencySample::Exact)
+        });
+        let latency = self.report_latencies(stage.write, samples);
+        let timed = latency.count as usize;
+        if timed < reached.len() {
             let message = format!(
                 "{} of {} objects were {goal}, but have no latency because the watch was interrupted",
-                reached.len() - latencies_ns.len(),
+                reached.len() - timed,
                 self.count
             );
-            if latencies_ns.is_empty() {
+            if timed == 0 {
                 self.problems.push(message);
             } else {
                 findings::warning(code::NOT_MEASURED, &message);
             }
         }
-        workload::describe_missing_samples(&MissingSamples {
-            unfinished: self.count.saturating_sub(reached.len() as u64),
-            ..MissingSamples::default()
-        });
-        self.report_latencies(stage.write, &latencies_ns);
         if self.part.is_none() || stage.write == Write::Create {
             crate::object_counts::report(stage.write, &observed.objects, self.start_unix_us);
         }
@@ -352,12 +324,10 @@ impl Stages<'_> {
         let times_ns = reached
             .iter()
             .filter_map(|object| Some((object.sent_ns, object.stamp()?.received_ns)));
-        let total_seconds: f64 = latencies_ns.iter().map(|ns| *ns as f64 / 1e9).sum();
         Ok(StageResult {
             requests,
             pending: observed.pending,
-            mean_seconds: (!latencies_ns.is_empty())
-                .then(|| total_seconds / latencies_ns.len() as f64),
+            mean_seconds: (timed > 0).then_some(latency.mean_ns / 1e9),
             added_delay_seconds: backlog::added_delay_seconds(times_ns.collect(), self.rate),
         })
     }
@@ -390,10 +360,14 @@ impl Stages<'_> {
         );
     }
 
-    pub(crate) fn report_latencies(&self, write: Write, latencies_ns: &[u64]) {
-        let labels = self.labels();
-        let missing = (self.count as usize).saturating_sub(latencies_ns.len());
-        workload::report_latencies(write.distribution(), &labels, latencies_ns, missing);
+    /// The other objects of the measurement count as unfinished.
+    pub(crate) fn report_latencies(
+        &self,
+        write: Write,
+        finished: impl IntoIterator<Item = LatencySample>,
+    ) -> Latency {
+        let samples = LatencySamples::from_iter(finished).padded_to(self.count);
+        tracking::report_latencies(write.distribution(), &self.labels(), &samples)
     }
 }
 
@@ -417,7 +391,7 @@ fn count_pending(watch: &Watch, write: Write, written: u64) -> u64 {
 
 /// Describes the state in which most of the objects are, with the name of one of them.
 fn most_frequent_state(stage: &Stage, objects: &[&WrittenObject]) -> String {
-    let mut by_state: BTreeMap<String, Vec<&Tracked>> = BTreeMap::new();
+    let mut by_state: BTreeMap<String, Vec<&ObjectRecord>> = BTreeMap::new();
     for object in objects {
         let values = object.tracked.captures.iter().skip(stage.captures.len());
         let fields = stage

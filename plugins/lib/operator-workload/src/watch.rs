@@ -55,10 +55,10 @@ impl Watch {
     }
 
     /// Returns the measured objects. An owner gets the timestamp and the state of its child.
-    pub(crate) fn objects(&self) -> impl Iterator<Item = (Tracked, ObjectWrites)> {
+    pub(crate) fn objects(&self) -> impl Iterator<Item = (ObjectRecord, ObjectWrites)> {
         let mut children = self.owners.as_ref().map(|_| self.first_child_by_owner());
         let measured = self.owners.as_ref().unwrap_or(&self.tracker);
-        let objects = tracked_objects::objects(measured).map(move |mut object| {
+        let objects = measured.all_records().map(move |mut object| {
             if let Some(children) = &mut children {
                 object.stamps.clear();
                 if let Some(child) = children.remove(&object.uid) {
@@ -71,13 +71,13 @@ impl Watch {
         objects.zip(tracked_objects::writes(measured))
     }
 
-    fn first_child_by_owner(&self) -> BTreeMap<String, Tracked> {
-        let reached_ns = |child: &Tracked| {
+    fn first_child_by_owner(&self) -> BTreeMap<String, ObjectRecord> {
+        let reached_ns = |child: &ObjectRecord| {
             let stamp = child.stamps.first().filter(|stamp| stamp.received_ns > 0);
             stamp.map_or(u64::MAX, |stamp| stamp.received_ns)
         };
         let mut children = BTreeMap::new();
-        for mut child in tracked_objects::objects(&self.tracker) {
+        for mut child in self.tracker.all_records() {
             let owner_json = child.captures.pop().unwrap_or_default();
             let owner = owner_json.trim_matches('"');
             if children

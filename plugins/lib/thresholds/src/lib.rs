@@ -14,21 +14,14 @@ use crate::names::metric;
 
 /// The metrics that each observed period reports. `component_instances` also lists the components without data.
 const SUMMARY_PREFIXES: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
-/// With this prefix on a part, the host gives a threshold that has a value but no decision the unit [`INCONCLUSIVE`].
-const STATUS_PREFIX: &str = "kperf-host.io/status/";
-const INCONCLUSIVE: &str = "inconclusive";
-/// Likewise, the unit of a threshold that has failed without a value, because all of its work failed.
-const FAILED: &str = "failed";
 
 pub struct Evaluation {
     /// A message for each threshold that did not pass.
     pub failures: Vec<String>,
-    /// The messages in `failures` whose thresholds are inconclusive. Only a [`Period`] identifies them.
+    /// The messages in `failures` whose thresholds are inconclusive.
     pub inconclusive: Vec<String>,
-    /// The expression of each threshold that failed.
+    /// The expression of each threshold that did not pass.
     pub failed_thresholds: Vec<String>,
-    /// The expression and the measured value of each threshold that passed.
-    pub passed_thresholds: Vec<(String, String)>,
     /// True if thresholds failed only because requests failed.
     pub is_error_failure: bool,
     /// The values of the additional expressions.
@@ -110,9 +103,13 @@ impl<'a> Period<'a> {
 
     /// Evaluates the thresholds and the additional metric `expressions`.
     pub fn evaluate(self, expressions: &[&str]) -> Result<Evaluation, Failure> {
-        let part = format!("{STATUS_PREFIX}{}", self.part);
         // The last values of a component can take seconds, which must not count for the API servers.
-        let mut results = judge(&part, self.thresholds, expressions, self.reading.as_ref())?;
+        let mut results = judge(
+            self.part,
+            self.thresholds,
+            expressions,
+            self.reading.as_ref(),
+        )?;
         let observed = self.observer.finish(None);
         for mut measure in observed.measures {
             let has_prefix = |prefix| measure.name.starts_with(prefix);
@@ -128,7 +125,7 @@ impl<'a> Period<'a> {
         for (threshold, result) in self.thresholds.iter().zip(&mut results) {
             if is_on_components(threshold)
                 && let Some(judged) =
-                    run::judge(&part, std::slice::from_ref(threshold), None)?.pop()
+                    run::evaluate(self.part, std::slice::from_ref(threshold), None)?.pop()
             {
                 *result = judged;
             }
@@ -155,22 +152,22 @@ fn judge(
     thresholds: &[String],
     expressions: &[&str],
     reading: Option<&servers::Reading>,
-) -> Result<Vec<run::Judged>, Failure> {
+) -> Result<Vec<run::Evaluation>, Failure> {
     let expressions = [&[ERROR_RATIO_EXPRESSION], expressions].concat();
     let expressions = expressions
         .iter()
         .map(|expression| (*expression).to_owned());
     let queries: Vec<String> = thresholds.iter().cloned().chain(expressions).collect();
-    match run::judge(phase, &queries, reading) {
+    match run::evaluate(phase, &queries, reading) {
         // The server may be too busy to serve its metrics.
         Err(failure) if reading.is_some() && failure.code != "interrupted" => {
-            run::judge(phase, &queries, None)
+            run::evaluate(phase, &queries, None)
         }
         results => results,
     }
 }
 
-fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
+fn summarise(thresholds: &[String], results: &[run::Evaluation]) -> Evaluation {
     let (threshold_results, expression_results) =
         results.split_at(thresholds.len().min(results.len()));
     let (error_result, expression_results) =
@@ -180,21 +177,23 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
         .and_then(|result| result.measured)
         .unwrap_or(0.0);
     let pairs = thresholds.iter().zip(threshold_results);
-    let passes = pairs.clone().filter(|(_, result)| result.passed);
-    let failures = pairs.filter(|(_, result)| !result.passed);
+    let failures = pairs.filter(|(_, result)| result.status != ThresholdStatus::Passed);
     // A window or a kind of API call also lacks a value if all of its requests failed.
     let may_lack_value =
         |threshold: &str| error_ratio > 0.0 && comparison(threshold) != threshold.trim();
     let (inconclusive, decided): (Vec<_>, Vec<_>) =
-        (failures.clone()).partition(|(_, result)| result.unit == INCONCLUSIVE);
+        (failures.clone()).partition(|(_, result)| result.status == ThresholdStatus::Inconclusive);
     let mut unmeasured = (decided.into_iter()).filter(|(threshold, result)| {
-        result.measured.is_none() && result.unit != FAILED && !may_lack_value(threshold)
+        result.status == ThresholdStatus::NoSamples && !may_lack_value(threshold)
     });
-    let describe = |(threshold, result): (&String, &run::Judged)| {
+    let describe = |(threshold, result): (&String, &run::Evaluation)| {
         describe_failure(threshold, result, error_ratio)
     };
-    let is_on_latency = |(threshold, result): (&String, &run::Judged)| {
-        result.unit == "seconds" && !is_within_limit(threshold, result)
+    let is_on_latency = |(threshold, result): (&String, &run::Evaluation)| {
+        result.status == ThresholdStatus::Failed
+            && result.measured.is_some()
+            && result.unit == "seconds"
+            && !is_within_limit(threshold, result)
     };
     let has_latency_failure =
         error_ratio <= MAX_ERROR_RATIO_FOR_LATENCY && failures.clone().any(is_on_latency);
@@ -206,13 +205,6 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
         failed_thresholds: failures
             .clone()
             .map(|(threshold, _)| threshold.clone())
-            .collect(),
-        passed_thresholds: passes
-            .filter_map(|(threshold, result)| {
-                let value =
-                    Amount::distinct_from(result.measured?, parse_bound(threshold), &result.unit);
-                Some((threshold.clone(), value.to_string()))
-            })
             .collect(),
         failures: failures.map(describe).collect(),
         inconclusive: inconclusive.into_iter().map(describe).collect(),
@@ -229,7 +221,7 @@ const MAX_ERROR_RATIO_FOR_LATENCY: f64 = 0.5;
 const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
 
 /// True if the measured value alone would have passed an upper bound.
-fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
+fn is_within_limit(threshold: &str, result: &run::Evaluation) -> bool {
     is_upper_bound(threshold)
         && result
             .measured
@@ -237,9 +229,11 @@ fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
 }
 
 /// Describes a failed threshold, for example: threshold `response p99 < 1s` failed (measured 1.27s).
-fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> String {
+pub fn describe_failure(threshold: &str, result: &run::Evaluation, error_ratio: f64) -> String {
     match (result.measured, &*result.unit) {
-        (_, INCONCLUSIVE) => format!("threshold `{threshold}` is inconclusive"),
+        _ if result.status == ThresholdStatus::Inconclusive => {
+            format!("threshold `{threshold}` is inconclusive")
+        }
         // Only successful requests have a latency, and few succeeded.
         (Some(_), "seconds")
             if error_ratio > MAX_ERROR_RATIO_FOR_LATENCY && !is_on_components(threshold) =>
@@ -254,7 +248,9 @@ fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> 
                 "threshold `{threshold}` failed (too much of the work failed or did not finish)"
             )
         }
-        (None, FAILED) => format!("threshold `{threshold}` failed (all of its work failed)"),
+        (None, _) if result.status == ThresholdStatus::Failed => {
+            format!("threshold `{threshold}` failed (all of its work failed)")
+        }
         (None, _) => format!("threshold `{threshold}` failed (no samples)"),
         (Some(value), unit) => format!(
             "threshold `{threshold}` failed (measured {})",
@@ -295,10 +291,11 @@ mod tests {
             ("kubernetes-api-slos abort", 1.004, "seconds", "1.004s"),
             ("achieved_rate >= 950", 949.99, "", "949.99"),
         ] {
-            let result = run::Judged {
+            let result = run::Evaluation {
                 measured: Some(value),
                 unit: unit.to_owned(),
-                passed: false,
+                status: ThresholdStatus::Failed,
+                explanation: None,
             };
             let expected = format!("threshold `{threshold}` failed (measured {formatted})");
             assert_eq!(describe_failure(threshold, &result, 0.0), expected);

@@ -43,10 +43,10 @@ fn wait_in_slices<T>(timeout_ms: u64, mut wait: impl FnMut(u64) -> (T, bool)) ->
     }
 }
 
-/// Like [`run::sleep`], but runs the background task.
+/// Like [`run::sleep_unless_stalled`], but runs the background task.
 pub fn sleep(ms: u64) -> Result<(), Failure> {
     wait_in_slices(ms, |ms| {
-        let result = run::sleep(ms);
+        let result = run::sleep_unless_stalled(ms);
         let is_stopped = result.is_err();
         (result, is_stopped)
     })

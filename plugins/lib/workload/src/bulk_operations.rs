@@ -1,10 +1,10 @@
 //! Rate-limited bulk operations on objects.
 
-use kperf_formats::report_names::{MEASUREMENT_START_DOCUMENT, UNMEASURED_BULK_DOCUMENT};
 use kperf_sdk::benchmark::prelude::*;
 
-/// Number of operations passed to the host in one call.
+/// The maximum number of operations, and of their bytes, passed to the host in one call.
 const BATCH_SIZE: usize = 64;
+const MAX_BATCH_BYTES: usize = 4 << 20;
 /// Maximum number of concurrent operations in a bulk without a rate limit.
 const MAX_IN_FLIGHT: u32 = 50;
 
@@ -17,54 +17,34 @@ pub struct RateLimit {
     pub burst: u64,
 }
 
-/// Marks the next bulk with this name as set-up or cleanup. Its phase is reported, but counts towards no total and no
-/// threshold.
-pub fn exclude_from_totals(name: &str) {
-    run::report_document(UNMEASURED_BULK_DOCUMENT, &[], name);
-}
-
-/// Marks the plugin's activity until its next load or bulk as set-up or cleanup.
-pub fn start_unmeasured_work() {
-    exclude_from_totals("");
-}
-
-/// Ends the set-up. The host may scrape its baselines now, which would otherwise delay the first bulk.
-pub fn start_measurement() {
-    run::report_document(MEASUREMENT_START_DOCUMENT, &[], "");
-}
-
-/// Creates a bulk operation with a rate limit. Without a limit, it runs as fast as the server allows.
-pub fn bulk(name: impl Into<String>, rate_limit: Option<RateLimit>) -> Bulk {
+/// Returns the options of a bulk operation. Without a rate limit, it runs as fast as the server allows.
+pub fn options(name: &str, rate_limit: Option<RateLimit>) -> BulkOptions {
     match rate_limit {
-        Some(rate_limit) => Bulk::new(
-            &BulkOptions::rate(name, rate_limit.per_sec)
-                .burst(u32::try_from(rate_limit.burst).unwrap_or(u32::MAX)),
-        ),
-        None => Bulk::new(&BulkOptions::unpaced(name, MAX_IN_FLIGHT)),
+        Some(rate_limit) => BulkOptions::rate(name, rate_limit.per_sec)
+            .burst(u32::try_from(rate_limit.burst).unwrap_or(u32::MAX)),
+        None => BulkOptions::unpaced(name, MAX_IN_FLIGHT),
     }
 }
 
-/// Runs all operations at the given rate. `total` is only used to report progress.
+/// Pushes all operations, and waits for them. `name` and `total` are only used to report progress.
 pub fn run_all(
+    bulk: &Bulk,
     name: &str,
-    rate_limit: Option<RateLimit>,
     total: u64,
     operations: impl IntoIterator<Item = Result<Operation, Failure>>,
 ) -> Result<BulkOutcome, Failure> {
-    let bulk = bulk(name, rate_limit);
-    let mut batch = Vec::with_capacity(BATCH_SIZE);
-    let mut pushed = 0;
-    for operation in operations {
-        batch.push(Action::of(operation?));
-        pushed += 1;
-        if batch.len() == BATCH_SIZE {
-            bulk.push(&std::mem::take(&mut batch))?;
+    let (mut batch, mut batch_bytes, mut pushed) = (Vec::new(), 0, 0);
+    let mut operations = operations.into_iter().peekable();
+    while let Some(operation) = operations.next().transpose()? {
+        batch_bytes += operation.body.len();
+        batch.push(Action::of(operation));
+        if batch.len() == BATCH_SIZE || batch_bytes > MAX_BATCH_BYTES || operations.peek().is_none()
+        {
+            bulk.push(&batch)?;
+            pushed += batch.len() as u64;
+            (batch, batch_bytes) = (Vec::new(), 0);
             run::progress(name, pushed, total);
         }
-    }
-    if !batch.is_empty() {
-        bulk.push(&batch)?;
-        run::progress(name, pushed, total);
     }
     bulk.finish()
 }

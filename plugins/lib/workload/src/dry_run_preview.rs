@@ -1,7 +1,5 @@
-//! Declares changes in a dry run. The host denies each change, and records it for its preview of the affected objects and
-//! the required permissions.
+//! Declares requests, for the host's preview of the affected objects and the required permissions.
 
-use kperf_formats::report_names::{COUNT_ANNOTATION, DECLARATION, OPTIONAL_DECLARATION};
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{manifest, names::code};
@@ -61,16 +59,13 @@ impl Need {
     }
 
     fn push(self, operations: impl IntoIterator<Item = Operation>) {
-        let name = match self {
-            Self::Required => DECLARATION,
-            Self::Optional => OPTIONAL_DECLARATION,
+        let need = match self {
+            Self::Required => cluster::Need::Required,
+            Self::Optional => cluster::Need::Optional,
         };
-        let bulk = Bulk::new(&BulkOptions::unpaced(name, 1));
-        let mut actions = operations.into_iter().map(Action::of).peekable();
-        while actions.peek().is_some() {
-            let chunk: Vec<Action> = actions.by_ref().take(BATCH_SIZE).collect();
-            // The denial is expected.
-            bulk.push(&chunk).ok();
+        let mut operations = operations.into_iter().peekable();
+        while operations.peek().is_some() {
+            cluster::declare(&Vec::from_iter(operations.by_ref().take(BATCH_SIZE)), need);
         }
     }
 }
@@ -89,16 +84,16 @@ pub fn creation(kind: &Kind, namespace: &str) -> Operation {
     }))
 }
 
-/// Like [`creation`], for `count` objects with the kind and the `spec` of a manifest. The host compares them with the
-/// quotas of the namespace.
-pub fn creations(manifest: &Value, namespace: &str, count: u64) -> Operation {
-    let annotations = json!({COUNT_ANNOTATION: count.to_string()});
-    Operation::create(&json!({
+/// Declares `count` new objects with the kind and the `spec` of a manifest. The host compares them with the quotas of the
+/// namespace.
+pub fn declare_creations(manifest: &Value, namespace: &str, count: u64) {
+    let object = json!({
         "apiVersion": manifest["apiVersion"],
         "kind": manifest["kind"],
-        "metadata": {"generateName": "dry-run-", "namespace": namespace, "annotations": annotations},
+        "metadata": {"generateName": "dry-run-", "namespace": namespace},
         "spec": manifest["spec"],
-    }))
+    });
+    cluster::declare_creations(&object.to_string(), count);
 }
 
 pub fn namespace_creation() -> Operation {

@@ -81,7 +81,7 @@ pub fn wait_for_running_pods(
         }
         let activity = format!("wait for pods in {namespace}");
         run::progress(&activity, pods.len() as u64, count as u64);
-        run::sleep(POLL_INTERVAL_MS)?;
+        run::sleep_unless_stalled(POLL_INTERVAL_MS)?;
     }
 }
 
@@ -117,7 +117,7 @@ pub fn report_packed(
                 }
             };
             let message = format!("{name} of {} was omitted: {reason}", source_label.value);
-            crate::finding_subjects::warn_not_measured(name, &message);
+            crate::warn_not_measured(name, &message);
         }
     }
 }

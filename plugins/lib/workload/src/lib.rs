@@ -13,7 +13,6 @@ mod duration;
 mod exec_and_http;
 pub mod exposition_parser;
 pub mod file_paths;
-pub mod finding_subjects;
 pub mod manifest;
 pub mod names;
 pub mod namespaces;
@@ -21,29 +20,28 @@ mod object_group;
 pub mod planned_objects;
 pub mod pod_security;
 pub mod readiness;
-pub mod receive_time;
 pub mod tracked_objects;
 
 pub use bulk_operations::RateLimit;
 pub use duration::GoDuration;
 pub use exec_and_http::{IMMEDIATELY, fetch, report_packed, wait_for_reply, wait_for_running_pods};
-pub use kperf_formats::missing_samples::MissingSamples;
 pub use object_group::{Group, GroupOptions};
 pub use yaml::find_duplicate_key;
 
 use std::collections::BTreeSet;
 
-use kperf_formats::{missing_samples, report_names::FindingCode};
+use kperf_formats::report_names::FindingCode;
 use kperf_sdk::{
     Failure,
     benchmark::{
         findings,
-        prelude::{Label, Tracker},
+        prelude::{Label, ThresholdStatus, Tracker},
         run,
     },
+    report::Severity,
 };
 
-use crate::names::metric;
+use crate::names::code;
 
 /// The failure code with which the host ends a wait whose pods cannot start.
 pub const PODS_CANNOT_START: &str = "pods-cannot-start";
@@ -61,9 +59,23 @@ impl Problems {
 
     /// Like [`Self::add`], and records the step or measurement that failed as the subject of the finding.
     pub fn add_with_subject(&mut self, subject: &str, code: &FindingCode, message: String) {
-        finding_subjects::set_next(subject);
-        self.add(code, message);
+        findings::report_about(subject, Severity::Error, code, &message);
+        self.0.push(message);
     }
+
+    /// Reports the result of a threshold, which is a problem if it has failed. `subject` names a JUnit test case, so it must not
+    /// change.
+    pub fn add_threshold(&mut self, subject: &str, status: ThresholdStatus, message: &str) {
+        let message = format!("{subject}: {message}");
+        run::report_threshold(subject, status, &message);
+        self.0
+            .extend((status == ThresholdStatus::Failed).then_some(message));
+    }
+}
+
+/// Reports a skipped measurement. `subject` is the name of its JUnit test case, so it must not change.
+pub fn warn_not_measured(subject: &str, message: &str) {
+    findings::report_about(subject, Severity::Warning, code::NOT_MEASURED, message);
 }
 
 /// Timeout of [`catch_up`].
@@ -99,27 +111,6 @@ pub fn wait_for_milestones<'t>(
         }
     }
     Ok(())
-}
-
-/// Explains the missing samples of the next distribution. Without this call, they all count as unfinished.
-pub fn describe_missing_samples(missing: &MissingSamples) {
-    let text = serde_json::to_string(missing).unwrap_or_default();
-    run::report_document(missing_samples::NEXT_DISTRIBUTION, &[], &text);
-}
-
-/// Reports a latency distribution, preceded by the number of objects without a sample, which the host counts as
-/// missing.
-pub fn report_latencies(name: &str, labels: &[Label], latencies_ns: &[u64], missing: usize) {
-    if missing > 0 {
-        let labels = [labels, &[label("transition", name)]].concat();
-        run::report_metric(
-            metric::OBJECTS_WITHOUT_TIMES,
-            missing as f64,
-            "objects",
-            &labels,
-        );
-    }
-    run::report_distribution(name, labels, latencies_ns);
 }
 
 /// Maximum number of variables listed in a message.

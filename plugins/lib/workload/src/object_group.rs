@@ -110,9 +110,11 @@ impl Group {
 
     fn for_each_object(
         &self,
-        mut visit: impl FnMut(&Tracked) -> Result<(), Failure>,
+        mut visit: impl FnMut(&ObjectRecord) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        crate::tracked_objects::objects(&self.tracker).try_for_each(|object| visit(&object))
+        self.tracker
+            .all_records()
+            .try_for_each(|object| visit(&object))
     }
 
     /// Returns the number of objects that have reached a milestone.
@@ -195,13 +197,11 @@ impl Group {
                 result => return result,
             }
             // All later milestones are final.
-            let is_pending = |object: &Tracked| {
+            let is_pending = |object: &ObjectRecord| {
                 let mut stamps = object.stamps.iter().skip(index);
                 stamps.all(|stamp| stamp.received_ns == 0)
             };
-            let pending = crate::tracked_objects::objects(&self.tracker)
-                .filter(is_pending)
-                .count();
+            let pending = self.tracker.all_records().filter(is_pending).count();
             if pending == 0 {
                 break;
             }
@@ -276,7 +276,7 @@ impl Group {
         let Some(running) = self.readiness.position(&self.readiness.running) else {
             return;
         };
-        let describe = |object: Tracked| {
+        let describe = |object: ObjectRecord| {
             let has_reached =
                 |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
             let last = (0..milestones.len())
@@ -286,7 +286,9 @@ impl Group {
                 .map_or("none", |milestone| milestone.name.as_str());
             (!has_reached(running)).then(|| format!("{} ({last})", object.name))
         };
-        let descriptions: Vec<String> = crate::tracked_objects::objects(&self.tracker)
+        let descriptions: Vec<String> = self
+            .tracker
+            .all_records()
             .filter_map(describe)
             .take(MAX_LISTED_OBJECTS)
             .collect();
@@ -393,10 +395,7 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
     };
     let scope = Scope::namespace(namespace).labels(options.selector);
     let tracker_options = TrackerOptions::new(options.name, kind.clone(), scope);
-    let tracker_options = options
-        .readiness
-        .add_to_tracker(tracker_options)
-        .capture(crate::receive_time::CAPTURE_PATH);
+    let tracker_options = options.readiness.add_to_tracker(tracker_options);
     match Tracker::start(&tracker_options) {
         Ok(tracker) => Ok((tracker, namespace.to_owned())),
         // The host names only the verb of the first request.

@@ -137,5 +137,5 @@ pub fn report_owners_without_pods(subject: &str) {
         "{subject}: no pod was measured, although the run created custom resources that may own pods; \
          check their controller, or remove the measurement if they have no pods"
     );
-    crate::finding_subjects::report_unevaluated_threshold(subject, &message);
+    run::report_threshold(subject, ThresholdStatus::NoSamples, &message);
 }

@@ -18,7 +18,7 @@ use kperf_runtime::{
     failure,
 };
 
-use super::{bulk_intervals::BulkIntervals, parse_patch_type};
+use super::{bulk_intervals::BulkIntervals, dry_run_bulk::DryRunBulk, parse_patch_type};
 use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
     run::{LiveThresholds, Observation, count_work},
@@ -37,7 +37,25 @@ const DEGRADED_LATE_RATIO: f64 = 0.01;
 const MIN_LAG_SECONDS: f64 = 0.5;
 const MIN_LAG_RATIO: f64 = 0.1;
 
-pub(super) struct RunningBulk {
+/// Whether the requests of a bulk operation count towards the totals and the thresholds of the run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Accounting {
+    Measured,
+    Unmeasured,
+}
+
+pub(super) async fn start(
+    host: &Host,
+    options: BulkOptions,
+    accounting: Accounting,
+) -> Result<Box<dyn BulkHandle>, Failure> {
+    Ok(match host.check_can_modify() {
+        Ok(()) => Box::new(RunningBulk::start(host, options, accounting).await?),
+        Err(_) => Box::new(DryRunBulk(Arc::clone(&host.declared))),
+    })
+}
+
+struct RunningBulk {
     bulk: Bulk,
     options: bulk::BulkOptions,
     recorder: Arc<Recorder>,
@@ -52,12 +70,17 @@ pub(super) struct RunningBulk {
 }
 
 impl RunningBulk {
-    pub(super) async fn start(host: &Host, options: BulkOptions) -> Result<Self, Failure> {
-        let is_unmeasured = host.recorder.take_unmeasured_bulk(&options.name);
+    async fn start(
+        host: &Host,
+        options: BulkOptions,
+        accounting: Accounting,
+    ) -> Result<Self, Failure> {
+        let is_unmeasured = accounting == Accounting::Unmeasured;
         let work = if is_unmeasured {
+            host.enter_setup().await;
             None
         } else {
-            Some(host.start_measurement().await)
+            Some(host.start_work_without_warm_up().await)
         };
         let session_options = bulk::BulkOptions {
             name: options.name.clone(),

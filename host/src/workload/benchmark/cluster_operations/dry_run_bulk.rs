@@ -1,34 +1,26 @@
-//! A bulk operation in a dry run: records the operations for the preview and denies them.
+//! Records the operations that a plugin declares, or that it pushes to a bulk operation in a dry run.
 
 use std::sync::Arc;
 
-use kperf_cluster::access::grant::Verb;
+use kperf_cluster::{OperationType, access::grant::Verb};
 use kperf_runtime::{
     Failure, async_trait,
-    benchmark::{Action, BulkHandle, BulkOutcome},
+    benchmark::{Action, BulkHandle, BulkOutcome, Need, Operation},
     failure,
 };
 use parking_lot::Mutex;
+use serde_json::Value;
 
 use super::bulk_operation::to_api_operation;
 use crate::workload::benchmark::dry_run::{Declarations, WRITE_DENIED};
 
-pub(super) struct DryRunBulk {
-    pub(super) declared: Arc<Mutex<Declarations>>,
-    /// Whether the run can do without the operations.
-    pub(super) is_optional: bool,
-}
-
-#[async_trait]
-impl BulkHandle for DryRunBulk {
-    async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure> {
-        let mut declared = self.declared.lock();
-        let intents = if self.is_optional {
-            declared.intents.optional_mut()
-        } else {
-            &mut declared.intents
+impl Declarations {
+    pub(super) fn add_operations(&mut self, operations: Vec<Operation>, need: Need) {
+        let intents = match need {
+            Need::Required => &mut self.intents,
+            Need::Optional => self.intents.optional_mut(),
         };
-        for operation in actions.into_iter().flat_map(|action| action.operations) {
+        for operation in operations {
             // A declaration may also have the verbs of collections, which no real bulk sends.
             let verbs = [Verb::List, Verb::Watch, Verb::DeleteCollection];
             if let Some(verb) = verbs
@@ -41,6 +33,32 @@ impl BulkHandle for DryRunBulk {
                 intents.add_operation(&operation);
             }
         }
+    }
+
+    /// Ignores a malformed manifest, which the run could not send.
+    pub(super) fn add_creations(&mut self, manifest: &str, count: u64) {
+        if let Ok(object) = serde_json::from_str::<Value>(manifest) {
+            let namespace = object["metadata"]["namespace"].as_str();
+            self.intents
+                .count_objects(namespace.unwrap_or_default(), &object, count);
+            self.intents
+                .add_operation(&kperf_cluster::Operation::from_manifest(
+                    OperationType::Create,
+                    manifest,
+                ));
+        }
+    }
+}
+
+pub(super) struct DryRunBulk(pub(super) Arc<Mutex<Declarations>>);
+
+#[async_trait]
+impl BulkHandle for DryRunBulk {
+    async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure> {
+        let operations = actions.into_iter().flat_map(|action| action.operations);
+        self.0
+            .lock()
+            .add_operations(operations.collect(), Need::Required);
         Err(failure("denied", WRITE_DENIED))
     }
 

@@ -3,19 +3,17 @@
 use std::time::Duration;
 
 use kperf_cluster::object_tracking;
-use kperf_formats::host_captures;
 use kperf_report as report;
-use kperf_results::names::metric;
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
-        Latency, MilestoneCount, ObjectWrites, Stamp, Tracked, TrackerCounts, TrackerHandle,
-        WriteTiming,
+        Latency, LatencySamples, MilestoneCount, ObjectRecord, ObjectWrites, Stamp, Timestamp,
+        Tracked, TrackerCounts, TrackerHandle, WriteTiming,
     },
 };
 
-use super::{PluginTracker, latency};
-use crate::workload::benchmark::host_state::unless_stopped;
+use super::PluginTracker;
+use crate::workload::benchmark::{host_state::unless_stopped, object_latencies::ObjectLatencies};
 
 #[async_trait]
 impl TrackerHandle for PluginTracker {
@@ -77,42 +75,51 @@ impl TrackerHandle for PluginTracker {
     fn objects(&self, offset: u64) -> Vec<Tracked> {
         self.record_read();
         let objects = self.named.page(offset);
-        let captures_bursts = self
-            .capture_paths
-            .iter()
-            .any(|path| path == host_captures::BURSTS);
         let tracked = objects.iter().map(|object| {
-            let timestamps = match captures_bursts {
-                true => &object.timestamps,
-                false => &object.timestamps_by_burst(),
-            };
             let created = self.creation_timestamps(object);
-            let captures = self
-                .capture_paths
-                .iter()
-                .zip(&object.captures)
-                .map(|(path, value)| match path.as_str() {
-                    host_captures::EARLIEST_START => {
-                        self.requested_ns(object).map(|ns| ns.to_string())
-                    }
-                    host_captures::BURSTS => bursts(object),
-                    _ => value.as_deref().map(str::to_owned),
-                });
+            let stamps = object.timestamps_by_burst();
             Tracked {
                 namespace: object.namespace.to_string(),
                 name: object.name.clone(),
                 uid: object.uid.clone(),
                 sent_ns: created.map_or(0, |stamp| stamp.sent_ns),
                 answered_ns: created.map_or(0, |stamp| stamp.response_ns),
-                stamps: timestamps
+                stamps: stamps
                     .iter()
                     .map(Option::as_ref)
                     .map(to_plugin_stamp)
                     .collect(),
-                captures: captures.map(Option::unwrap_or_default).collect(),
+                captures: captures(object),
             }
         });
         tracked.collect()
+    }
+
+    fn records(&self, offset: u64) -> Vec<ObjectRecord> {
+        self.record_read();
+        let records = self.named.page(offset).into_iter().map(|object| {
+            let created = self.creation_timestamps(&object);
+            ObjectRecord {
+                earliest_start_ns: self.requested_ns(&object).unwrap_or(0),
+                sent_ns: created.map_or(0, |stamp| stamp.sent_ns),
+                answered_ns: created.map_or(0, |stamp| stamp.response_ns),
+                stamps: object
+                    .timestamps
+                    .iter()
+                    .map(Option::as_ref)
+                    .map(to_plugin_timestamp)
+                    .collect(),
+                captures: captures(&object),
+                namespace: object.namespace.to_string(),
+                name: object.name,
+                uid: object.uid,
+            }
+        });
+        records.collect()
+    }
+
+    fn samples(&self, from: &str, to: &str, clock: &str) -> Result<LatencySamples, Failure> {
+        Ok(self.latency_samples(from, to, clock)?.0)
     }
 
     fn writes(&self, offset: u64) -> Vec<ObjectWrites> {
@@ -137,42 +144,11 @@ impl TrackerHandle for PluginTracker {
         to: &str,
         clock: &str,
     ) -> Result<Latency, Failure> {
-        let latency::Latencies {
-            values_ns,
-            missing,
-            preexisting,
-            has_unfinished,
-            description,
-        } = self.latencies(from, to, clock)?;
-        let labels = labels.into_iter().map(Into::into);
-        if has_unfinished {
-            let labels = labels
-                .clone()
-                .chain([("transition".to_owned(), name.clone())]);
-            self.recorder.add_metric(
-                metric::OBJECTS_WITHOUT_TIMES.to_string(),
-                missing as f64,
-                "objects".to_owned(),
-                labels,
-            );
-        }
-        self.recorder.describe_missing_samples(description);
-        let distribution = self
-            .recorder
-            .add_distribution(name, labels, values_ns, missing);
-        let times = distribution.times;
-        let quantile = |q| times.quantile_ns(q).unwrap_or(0);
-        Ok(Latency {
-            count: times.count,
-            missing: missing + preexisting,
-            min_ns: times.min_ns,
-            p50_ns: quantile(0.5),
-            p90_ns: quantile(0.9),
-            p95_ns: quantile(0.95),
-            p99_ns: quantile(0.99),
-            max_ns: times.max_ns,
-            mean_ns: times.mean_ns,
-        })
+        let (samples, preexisting) = self.latency_samples(from, to, clock)?;
+        let latencies = ObjectLatencies::new(samples, &self.recorder, self.period.epoch);
+        let mut latency = latencies.report(&self.recorder, name, labels);
+        latency.missing += preexisting;
+        Ok(latency)
     }
 
     fn monitor_latency(
@@ -231,18 +207,21 @@ fn to_plugin_write(write: kperf_cluster::Write) -> WriteTiming {
     }
 }
 
-/// The value of [`host_captures::BURSTS`].
-fn bursts(object: &object_tracking::ObjectRecord) -> Option<String> {
-    let has_burst = object
-        .timestamps
-        .iter()
-        .flatten()
-        .any(|stamp| stamp.same_burst);
-    let starts_ns = object
-        .timestamps
-        .iter()
-        .map(|stamp| stamp.map_or(0, |stamp| stamp.burst_ns));
-    has_burst.then(|| serde_json::Value::from_iter(starts_ns).to_string())
+fn captures(object: &object_tracking::ObjectRecord) -> Vec<String> {
+    let values = object.captures.iter().map(Option::as_deref);
+    values
+        .map(|json| json.unwrap_or_default().to_owned())
+        .collect()
+}
+
+fn to_plugin_timestamp(reached: Option<&object_tracking::MilestoneTimestamp>) -> Timestamp {
+    let stamp = to_plugin_stamp(reached);
+    Timestamp {
+        received_ns: stamp.received_ns,
+        burst_ns: reached.map_or(0, |stamp| stamp.burst_ns.max(1)),
+        api_unix_us: stamp.api_unix_us,
+        exact: stamp.exact,
+    }
 }
 
 fn to_plugin_stamp(reached: Option<&object_tracking::MilestoneTimestamp>) -> Stamp {

@@ -1,17 +1,14 @@
 //! Computes the latency of tracked objects from a request or a milestone to another milestone.
 
-use std::{
-    collections::BTreeMap,
-    sync::OnceLock,
-    time::{Instant, SystemTime, UNIX_EPOCH},
-};
+use std::{collections::BTreeMap, sync::OnceLock, time::Instant};
 
 use kperf_cluster::object_tracking::ObjectRecord;
-use kperf_formats::{
-    missing_samples::MissingSamples,
-    start_delay::{self, StartDelay},
+use kperf_formats::start_delay;
+use kperf_runtime::{
+    Failure,
+    benchmark::{BoundedLatency, Creations, LatencySample, LatencySamples},
+    failure,
 };
-use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 
 use super::PluginTracker;
@@ -30,22 +27,11 @@ enum Clock {
     Api,
 }
 
-#[derive(Default)]
-pub(super) struct Latencies {
-    pub(super) values_ns: Vec<u64>,
-    pub(super) missing: u64,
-    /// The objects without a latency that predate the measurement, so that no sample was due.
-    pub(super) preexisting: u64,
-    /// True if an object is missing because its end was not observed in time, so that it may have been arbitrarily slow.
-    pub(super) has_unfinished: bool,
-    pub(super) description: MissingSamples,
-}
-
 /// For how long a plugin has observed and awaited the objects of a tracker.
 pub(super) struct TrackingPeriod {
     /// The origin of the timestamps.
-    epoch: Instant,
-    start_unix_us: u64,
+    pub(super) epoch: Instant,
+    start_ns: u64,
     end: OnceLock<Instant>,
     /// For each milestone, the number of objects that had been seen when a wait last failed.
     failed_waits: Mutex<BTreeMap<usize, u64>>,
@@ -53,10 +39,9 @@ pub(super) struct TrackingPeriod {
 
 impl TrackingPeriod {
     pub(super) fn start(epoch: Instant) -> Self {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
         Self {
             epoch,
-            start_unix_us: now.map_or(0, |now| now.as_micros() as u64),
+            start_ns: epoch.elapsed().as_nanos() as u64,
             end: OnceLock::new(),
             failed_waits: Mutex::default(),
         }
@@ -90,12 +75,13 @@ impl PluginTracker {
         }
     }
 
-    pub(super) fn latencies(
+    /// Also returns the number of objects that predate the measurement, so that no sample was due.
+    pub(super) fn latency_samples(
         &self,
         from: &str,
         to: &str,
         clock: &str,
-    ) -> Result<Latencies, Failure> {
+    ) -> Result<(LatencySamples, u64), Failure> {
         let to = self.named.milestone_index(to)?;
         let from = match from {
             "sent" => StartPoint::RequestSent,
@@ -122,59 +108,58 @@ impl PluginTracker {
             &scope.label_selector,
             &scope.field_selector,
         ];
-        let mut latencies = Latencies {
-            description: MissingSamples::for_resource(
-                &self.resource.plural,
-                self.period.start_unix_us,
-                filters.iter().any(|filter| !filter.is_empty()),
-            ),
-            ..Latencies::default()
-        };
-        let (mut position, mut max_untimed_ns) = (0, Some(0));
-        let first_event = self.named.creation_milestone.filter(|creation| {
-            clock == Clock::Received
-                && matches!(from, StartPoint::Milestone(from) if from == *creation)
-        });
-        let mut upper_bounds_ns = Vec::new();
+        let (mut objects, mut preexisting) = (Vec::new(), 0);
         self.named.for_each(|object| {
-            match self.latency_ns(object, &from, to, clock) {
-                Some(latency_ns) => {
-                    latencies.values_ns.push(latency_ns);
-                    if first_event.is_some() {
-                        let api_ns = self.latency_ns(object, &from, to, Clock::Api);
-                        let since_request_ns = self.upper_bound_ns(object, to);
-                        upper_bounds_ns.push(start_delay::upper_bound_ns(
-                            latency_ns,
-                            since_request_ns,
-                            api_ns,
-                        ));
-                    }
-                }
-                None if self.is_preexisting(object, &from) => latencies.preexisting += 1,
-                None => {
-                    latencies.missing += 1;
-                    let is_unfinished = self.is_unfinished(object, &from, to, clock);
-                    latencies.has_unfinished |= is_unfinished;
-                    if is_unfinished && received_ns(object, to).is_none() {
-                        let description = &mut latencies.description;
-                        match self.period.has_given_up(object, position) {
-                            true => description.unfinished += 1,
-                            false => description.add_pending(self.age_ns(object, &from)),
-                        }
-                    } else {
-                        let bound_ns = self
-                            .upper_bound_ns(object, to)
-                            .filter(|_| clock == Clock::Received);
-                        max_untimed_ns = max_untimed_ns.zip(bound_ns).map(|(max, ns)| ns.max(max));
-                    }
-                }
+            let position = objects.len() as u64 + preexisting;
+            match self.sample(object, position, &from, to, clock) {
+                Some(sample) => objects.push(sample),
+                None => preexisting += 1,
             }
-            position += 1;
         });
-        latencies.description.max_untimed_ns = max_untimed_ns.filter(|ns| *ns > 0);
-        latencies.description.start_delay = first_event
-            .and_then(|_| StartDelay::from_bounds(latencies.values_ns.clone(), upper_bounds_ns));
-        Ok(latencies)
+        let samples = LatencySamples {
+            objects,
+            uncreated: 0,
+            failed: 0,
+            creations: Some(Creations {
+                plural: self.resource.plural.clone(),
+                since_ns: self.period.start_ns,
+                is_filtered: filters.iter().any(|filter| !filter.is_empty()),
+            }),
+        };
+        Ok((samples, preexisting))
+    }
+
+    /// Returns `None` if the object predates the measurement. `position` is its position in the tracker.
+    fn sample(
+        &self,
+        object: &ObjectRecord,
+        position: u64,
+        from: &StartPoint,
+        to: usize,
+        clock: Clock,
+    ) -> Option<LatencySample> {
+        let is_received = clock == Clock::Received;
+        let starts_at_first_event = is_received
+            && matches!(from, StartPoint::Milestone(from) if Some(*from) == self.named.creation_milestone);
+        let has_start = matches!(from, StartPoint::Milestone(_)) || self.has_request(object, from);
+        Some(match self.latency_ns(object, from, to, clock) {
+            Some(value_ns) if starts_at_first_event => LatencySample::Bounded(BoundedLatency {
+                value_ns,
+                lower_ns: value_ns,
+                upper_ns: start_delay::upper_bound_ns(
+                    value_ns,
+                    self.upper_bound_ns(object, to),
+                    self.latency_ns(object, from, to, Clock::Api),
+                ),
+            }),
+            Some(value_ns) => LatencySample::Exact(value_ns),
+            None if self.is_preexisting(object, from) => return None,
+            None if !has_start || received_ns(object, to).is_some() => {
+                LatencySample::Untimed(self.upper_bound_ns(object, to).filter(|_| is_received))
+            }
+            None if self.period.has_given_up(object, position) => LatencySample::Unfinished,
+            None => LatencySample::Pending(self.age_ns(object, from)),
+        })
     }
 
     /// No latency of an object starts before the request that created the object or its owner.
@@ -220,18 +205,6 @@ impl PluginTracker {
 
     fn has_request(&self, object: &ObjectRecord, from: &StartPoint) -> bool {
         !matches!(from, StartPoint::Milestone(_)) && self.creation_timestamps(object).is_some()
-    }
-
-    fn is_unfinished(
-        &self,
-        object: &ObjectRecord,
-        from: &StartPoint,
-        to: usize,
-        clock: Clock,
-    ) -> bool {
-        let has_start = matches!(from, StartPoint::Milestone(_)) || self.has_request(object, from);
-        let end = object.timestamps.get(to).and_then(Option::as_ref);
-        has_start && end.is_none_or(|end| clock == Clock::Received && !end.is_exact())
     }
 
     fn latency_ns(

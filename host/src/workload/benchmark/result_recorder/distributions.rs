@@ -1,17 +1,13 @@
 //! Records the latency distributions of a benchmark, and the objects that have no sample in them.
 
-use kperf_formats::missing_samples::{
-    self, Creations, MissingSamples, RelatedCreations, TrackedResource,
-};
+use kperf_formats::missing_samples::{self, MissingSamples};
 use kperf_report as report;
-use kperf_results::report_builder::{self, MeasuredPhase};
+use kperf_results::report_builder;
 
 use super::{MAX_ENTRIES, MAX_NAME_BYTES, Recorder, RecorderState, truncate, truncate_labels};
 
 /// Across all distributions.
 const MAX_VALUES: usize = 20_000_000;
-/// Benchmarks tolerate objects that already exist.
-const ALREADY_EXISTS: &str = "http/409";
 
 impl Recorder {
     /// Returns the number of objects that have no latency in a distribution. The benchmark reports this number
@@ -27,26 +23,13 @@ impl Recorder {
         latest.map_or(0, |metric| metric.value as u64)
     }
 
-    /// Completes the plugin's description of the next distribution with that of a tracker.
-    pub(crate) fn describe_missing_samples(&self, observed: MissingSamples) {
-        let next = &mut self.state.lock().next_missing_samples;
-        let Some(missing) = next else {
-            *next = Some(observed);
-            return;
-        };
-        missing.max_untimed_ns = observed.max_untimed_ns;
-        missing.start_delay = observed.start_delay;
-        if missing.unfinished == 0 && missing.pending.is_empty() {
-            (missing.unfinished, missing.pending) = (observed.unfinished, observed.pending);
-        }
-    }
-
     pub(crate) fn add_distribution(
         &self,
         name: String,
         labels: impl IntoIterator<Item = (String, String)>,
         values_ns: Vec<u64>,
         missing: u64,
+        description: Option<MissingSamples>,
     ) -> report::Distribution {
         let count = values_ns.len();
         let (name, labels) = (truncate(name, MAX_NAME_BYTES), truncate_labels(labels));
@@ -54,7 +37,6 @@ impl Recorder {
         let mut state = self.state.lock();
         let fits =
             state.values + count <= MAX_VALUES && state.results.distributions.len() < MAX_ENTRIES;
-        let description = state.next_missing_samples.take();
         if state.admit(fits) {
             if let Some(description) = description {
                 state.add_missing_samples(description, &distribution);
@@ -69,16 +51,6 @@ impl Recorder {
 impl RecorderState {
     /// Stores the description of a new distribution, unless the distribution is complete and exact.
     fn add_missing_samples(&mut self, mut missing: MissingSamples, latency: &report::Distribution) {
-        if let Some(tracked) = missing.tracked.take() {
-            let existing = latency.times.count.saturating_add(latency.missing);
-            let RelatedCreations { known, possible } = count_creations(&self.phases, &tracked);
-            missing.possibly_failed = possible.possibly_absent_objects(existing);
-            if tracked.is_filtered {
-                missing.possibly_failed += known.possibly_absent_objects(existing);
-            } else {
-                missing.failed = known.absent_objects(existing);
-            }
-        }
         if latency.missing == 0 {
             // Without a bound, this description would void those of the other runs of a merged report.
             missing.max_untimed_ns = Some(0);
@@ -99,30 +71,4 @@ impl RecorderState {
             text: serde_json::to_string(descriptions).ok()?,
         })
     }
-}
-
-/// Counts the creations of the objects of a distribution, and of their owners.
-fn count_creations(phases: &[MeasuredPhase], tracked: &TrackedResource) -> RelatedCreations {
-    let requests = phases
-        .iter()
-        .map(|phase| &phase.report)
-        .filter(|phase| phase.is_bulk() && phase.start_unix_us >= tracked.since_unix_us)
-        .flat_map(|phase| &phase.series);
-    let mut related = RelatedCreations::default();
-    for series in requests {
-        let (group, plural) = match Vec::from_iter(series.name.split('/'))[..] {
-            ["POST ", "api", .., plural] => ("", plural),
-            ["POST ", "apis", group, .., plural] => (group, plural),
-            _ => continue,
-        };
-        let tolerated = series.errors.get(ALREADY_EXISTS).copied().unwrap_or(0);
-        let (succeeded, failed) = (series.succeeded, series.failed.saturating_sub(tolerated));
-        related.add(
-            group,
-            plural,
-            &tracked.plural,
-            Creations { succeeded, failed },
-        );
-    }
-    related
 }

@@ -30,15 +30,6 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn set_unmeasured_bulk(&self, name: String) {
-        self.state.lock().unmeasured_bulk = Some(name);
-    }
-
-    /// Returns whether the plugin has marked the bulk that is starting as set-up or cleanup.
-    pub(crate) fn take_unmeasured_bulk(&self, name: &str) -> bool {
-        self.state.lock().unmeasured_bulk.take().as_deref() == Some(name)
-    }
-
     /// Reads the phases in the order in which they ended.
     pub(crate) fn with_phases<T>(&self, read: impl FnOnce(&[MeasuredPhase]) -> T) -> T {
         read(&self.state.lock().phases)

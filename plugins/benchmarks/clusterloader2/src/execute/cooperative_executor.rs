@@ -70,7 +70,7 @@ impl Executor {
             }
             on_idle();
             let remaining_ms = ms(self.next_wake_ns.get().saturating_sub(run::now_ns()));
-            match run::sleep(remaining_ms.min(MAX_SLEEP_MS)) {
+            match run::sleep_unless_stalled(remaining_ms.min(MAX_SLEEP_MS)) {
                 Ok(()) => {}
                 Err(failure) if failure.code == workload::PODS_CANNOT_START => {
                     *self.stall.borrow_mut() = Some(failure);

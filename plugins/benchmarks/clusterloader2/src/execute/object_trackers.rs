@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::MissingSamples;
 
 use crate::{measurements::Selector, names::code};
 
@@ -123,14 +122,14 @@ impl TrackerSet {
     }
 
     /// True if an object tracked with [`Self::options_with_deletion`] has been deleted.
-    pub(crate) fn is_deleted(object: &Tracked) -> bool {
+    pub(crate) fn is_deleted(object: &ObjectRecord) -> bool {
         object
             .stamps
             .first()
             .is_some_and(|stamp| stamp.received_ns > 0)
     }
 
-    pub(crate) fn for_each_present(&self, mut visit: impl FnMut(&Tracked)) {
+    pub(crate) fn for_each_present(&self, mut visit: impl FnMut(&ObjectRecord)) {
         self.for_each(|object| {
             if !Self::is_deleted(object) {
                 visit(object);
@@ -138,14 +137,14 @@ impl TrackerSet {
         });
     }
 
-    /// Calls `visit` for every object, including deleted objects.
-    pub(crate) fn for_each(&self, mut visit: impl FnMut(&Tracked)) {
-        let objects = self
-            .trackers
-            .iter()
-            .flat_map(workload::tracked_objects::objects);
-        let included = objects.filter(|object| self.includes(&object.namespace));
-        included.for_each(|object| visit(&object));
+    /// Returns every object, including deleted objects.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = ObjectRecord> {
+        let objects = self.trackers.iter().flat_map(Tracker::all_records);
+        objects.filter(|object| self.includes(&object.namespace))
+    }
+
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&ObjectRecord)) {
+        self.objects().for_each(|object| visit(&object));
     }
 
     /// Returns an upper bound on the number of objects that reached a milestone. The count includes objects outside the
@@ -175,10 +174,19 @@ impl TrackerSet {
         workload::wait_for_milestones(trackers, timeout_ns)
     }
 
-    /// Starts the description of a distribution of these objects. `plural` is their resource.
-    pub(crate) fn missing_samples(&self, plural: &str, context: &RunContext) -> MissingSamples {
-        let since_unix_us = context.start_unix_us + self.start_ns / 1000;
-        MissingSamples::for_resource(plural, since_unix_us, self.has_selector)
+    /// Collects the samples of these objects. `plural` is their resource.
+    pub(crate) fn samples(
+        &self,
+        plural: &str,
+        objects: impl IntoIterator<Item = LatencySample>,
+    ) -> LatencySamples {
+        let mut samples = LatencySamples::from_iter(objects);
+        samples.creations = Some(tracking::Creations {
+            plural: plural.to_owned(),
+            since_ns: self.start_ns,
+            is_filtered: self.has_selector,
+        });
+        samples
     }
 
     pub(crate) fn report_objects(&self) {

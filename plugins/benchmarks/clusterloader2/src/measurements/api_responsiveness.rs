@@ -131,7 +131,7 @@ impl Execution<'_> {
             }
             Err(failure) => {
                 let message = format!("{identifier} is not measured: {}", failure.message);
-                workload::finding_subjects::warn_not_measured(identifier, &message);
+                workload::warn_not_measured(identifier, &message);
                 self.is_skipped = true;
                 return Ok(());
             }

@@ -77,7 +77,7 @@ pub(crate) fn warn_about_ssh_measurements(test: &Test) {
         let message = "TestMetrics skips CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, which ClusterLoader2 collects \
                        from the control plane over SSH if the provider supports it; the report contains the API servers' \
                        own metrics, including their etcd metrics";
-        workload::finding_subjects::warn_not_measured("TestMetrics", message);
+        workload::warn_not_measured("TestMetrics", message);
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) fn warn_not_measured(subject: &str, failure: Failure) -> Result<(), F
         return Err(failure);
     }
     let message = format!("{subject} is not measured: {}", failure.message);
-    workload::finding_subjects::warn_not_measured(subject, &message);
+    workload::warn_not_measured(subject, &message);
     Ok(())
 }
 

@@ -1,9 +1,9 @@
 //! `JobLifecycleLatency`: how long jobs take to start and to complete.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::receive_time::{self, receive_times};
+use workload::tracked_objects::stamp;
 
-use super::{MINUTE, Selector, milestone_latencies, pod_startup::transition_latencies::Definition};
+use super::{MINUTE, Selector, pod_startup::transition_latencies::Definition};
 use crate::test_config::decode::Fields;
 use crate::{
     execute::{Execution, StepError, TrackerSet, WaitProgress},
@@ -69,7 +69,6 @@ fn tracker_options(identifier: &str, scope: Scope) -> TrackerOptions {
                 .when(Check::condition("Complete"))
                 .api_time("/status/completionTime"),
         )
-        .capture(receive_time::CAPTURE_PATH)
 }
 
 async fn gather(
@@ -97,34 +96,27 @@ async fn gather(
     jobs.stop();
     let definition = execution.shared.config.definition;
     let definition = definition.unwrap_or(Definition::Api2024);
-    let uses_api_timestamps = definition == Definition::Api2024;
-    let (mut stamps, mut received) = (Vec::new(), Vec::new());
-    jobs.for_each(|job| {
-        stamps.push(
-            job.stamps
-                .iter()
-                .map(|stamp| stamp.api_unix_us * 1_000)
-                .collect(),
-        );
-        received.push(receive_times(job));
-    });
+    let records = Vec::from_iter(jobs.objects());
     let labels = execution.distribution_labels("JobLifecycleLatency", identifier);
     let labels = [&labels[..], &[definition.report_label()]].concat();
     for (name, from, to) in TRANSITIONS {
-        let times = match uses_api_timestamps {
-            true => milestone_latencies::from_api_timestamps(&stamps, from, to),
-            false => milestone_latencies::from_receive_times(&received, from, to),
-        };
-        let mut description = jobs.missing_samples("jobs", execution.shared.context);
-        jobs.for_each(|job| {
-            let is_reached = job
-                .stamps
-                .get(to)
-                .is_some_and(|stamp| stamp.received_ns > 0);
-            description.unfinished += u64::from(!is_reached);
-        });
-        workload::describe_missing_samples(&description);
-        workload::report_latencies(name, &labels, &times, stamps.len() - times.len());
+        let samples = records
+            .iter()
+            .map(|job| sample(definition, &stamp(job, from), &stamp(job, to)));
+        tracking::report_latencies(name, &labels, &jobs.samples("jobs", samples));
     }
     Ok(())
+}
+
+fn sample(definition: Definition, start: &Timestamp, end: &Timestamp) -> LatencySample {
+    let latency_ns = match definition {
+        Definition::Watch2026 => end.elapsed_since(start),
+        Definition::Api2024 => (start.api_unix_us > 0 && end.api_unix_us > 0)
+            .then(|| end.api_unix_us.saturating_sub(start.api_unix_us) * 1_000),
+    };
+    match latency_ns {
+        Some(ns) => LatencySample::Exact(ns),
+        None if end.is_reached() => LatencySample::Untimed(None),
+        None => LatencySample::Unfinished,
+    }
 }

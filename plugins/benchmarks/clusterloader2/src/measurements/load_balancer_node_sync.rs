@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::tracked_objects::{capture, objects};
+use workload::tracked_objects::capture;
 
-use super::{MINUTE, Selector, milestone_latencies};
+use super::{MINUTE, Selector};
 use crate::test_config::decode::Fields;
 use crate::{
     execute::{Execution, StepError, WaitProgress},
@@ -58,15 +58,10 @@ impl Task {
             return measure(selector, *timeout_ns, execution).await;
         }
         let latencies = execution.state.node_sync.take()?;
-        let measured: Vec<u64> = latencies.values().flatten().copied().collect();
+        let measured = LatencySamples::from_iter(latencies.values().flatten().copied());
         let labels = execution.distribution_labels("LoadBalancerNodeSyncLatency", identifier);
-        let missing = latencies.len() - measured.len();
-        workload::report_latencies(
-            metric::NODESYNC_START_TO_COMPLETE,
-            &labels,
-            &measured,
-            missing,
-        );
+        let samples = measured.padded_to(latencies.len() as u64);
+        tracking::report_latencies(metric::NODESYNC_START_TO_COMPLETE, &labels, &samples);
         Ok(())
     }
 }
@@ -144,7 +139,10 @@ impl UpdateEvents {
         let events = TrackerOptions::new("updated load balancers", Kind::new("v1", "Event"), scope);
         let events = events.milestone(Milestone::new("seen"));
         let events = Tracker::start(&events.capture("/involvedObject").capture("/count"))?;
-        let initial_counts = objects(&events).map(|event| capture(&event, 1)).collect();
+        let initial_counts = events
+            .all_records()
+            .map(|event| capture(&event, 1))
+            .collect();
         Ok(Self {
             events,
             initial_counts,
@@ -153,14 +151,16 @@ impl UpdateEvents {
 
     /// Returns the namespace, name and update time of each Service updated since the start. The time is 0 if unknown.
     fn updated_services(&self) -> impl Iterator<Item = ((String, String), u64)> {
-        objects(&self.events)
+        self.events
+            .all_records()
             .enumerate()
             .filter_map(|(index, event)| {
                 let seen_ns = match self.initial_counts.get(index) {
                     None => event
                         .stamps
                         .first()
-                        .map_or(0, milestone_latencies::exact_receive_ns),
+                        .filter(|stamp| stamp.exact)
+                        .map_or(0, |stamp| stamp.received_ns),
                     Some(count) if *count != capture(&event, 1) => run::now_ns(),
                     Some(_) => return None,
                 };
@@ -177,7 +177,9 @@ fn load_balancers(selector: &Selector) -> Result<SyncLatencies, Failure> {
     let services = TrackerOptions::new("load balancers", Kind::new("v1", "Service"), scope);
     let services = services.milestone(Milestone::new("seen"));
     let services = Tracker::start(&services.capture("/spec/type"))?;
-    let load_balancers = objects(&services).filter(|service| capture(service, 0) == "LoadBalancer");
+    let load_balancers = services
+        .all_records()
+        .filter(|service| capture(service, 0) == "LoadBalancer");
     Ok(load_balancers
         .map(|service| ((service.namespace, service.name), None))
         .collect())
@@ -189,7 +191,9 @@ fn select_node() -> Result<String, StepError> {
     let nodes = TrackerOptions::new("nodes", Kind::new("v1", "Node"), included);
     let nodes = nodes.milestone(Milestone::new("seen"));
     let nodes = Tracker::start(&nodes.capture("/status/conditions/[type=Ready]/status"))?;
-    let ready = objects(&nodes).filter(|node| capture(node, 0) == "True");
+    let ready = nodes
+        .all_records()
+        .filter(|node| capture(node, 0) == "True");
     let first = ready.map(|node| node.name).min();
     first.ok_or_else(|| {
         StepError::Failed(format!(

@@ -1,5 +1,7 @@
 //! Announces thresholds to the host, which lists them as not evaluated if the run ends early.
 
+use kperf_sdk::benchmark::run;
+
 use super::{
     Call, Task, api_availability, api_responsiveness, network_probes, pod_startup, prometheus,
     resource_claim_latency, scheduling_throughput,
@@ -39,7 +41,7 @@ pub(crate) fn announce(test: &Test) -> Vec<String> {
             _ => false,
         };
         if is_enforced {
-            workload::finding_subjects::set_pending(&call.location(step));
+            run::announce_threshold(&call.location(step));
             locations.push(call.location(step));
         }
     }

@@ -6,7 +6,7 @@ use kperf_formats::{go_duration, missing_samples::is_built_in_group};
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
 use workload::{
-    MissingSamples, label, manifest,
+    label, manifest,
     planned_objects::{self, PlannedObjects},
     tracked_objects::pending_age_ns,
 };
@@ -166,9 +166,7 @@ fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> Tr
         .capture("/spec/volumes");
     match definition {
         Definition::Api2024 => options.capture("/status/containerStatuses"),
-        Definition::Watch2026 => options
-            .capture("/status/conditions/[type=ContainersReady]")
-            .capture(workload::receive_time::CAPTURE_PATH),
+        Definition::Watch2026 => options.capture("/status/conditions/[type=ContainersReady]"),
     }
 }
 
@@ -304,15 +302,10 @@ impl Execution<'_> {
                 run::report_metric(count.name, count.pods as f64, "objects", &labels);
             }
             for transition in definition.transitions() {
-                let mut latencies = startups.latencies(transition, set);
-                let unfinished = startups.count_unfinished(transition, set);
-                let values: Vec<u64> = latencies.sorted.iter().map(|(ns, _)| *ns).collect();
-                workload::describe_missing_samples(&MissingSamples {
-                    unfinished: unfinished as u64,
-                    uncreated,
-                    ..state.pods.missing_samples("pods", self.shared.context)
-                });
-                run::report_distribution(transition.name, &set_labels, &values);
+                let latencies = startups.latencies(transition, set);
+                let mut samples = state.pods.samples("pods", latencies.samples());
+                samples.uncreated = uncreated;
+                tracking::report_latencies(transition.name, &set_labels, &samples);
                 if let Some(ns) = latencies.untimed_upper_bound_ns() {
                     let labels =
                         [&set_labels[..], &[label("transition", transition.name)]].concat();
@@ -324,13 +317,19 @@ impl Execution<'_> {
                     );
                 }
                 log_latencies(set, startups, &latencies, thresholds);
-                let untimed = latencies.missing - unfinished;
+                let untimed = latencies.count_untimed();
                 if untimed > 0 && set == PodSet::All {
                     incomplete.push(format!("{} ({untimed})", transition.name));
                 }
-                latencies.missing += uncreated as usize;
                 if transition.name == metric::POD_STARTUP && evaluate_thresholds {
-                    self.evaluate_startup(identifier, set, startups, &latencies, state);
+                    if set == PodSet::All {
+                        self.describe_startup(identifier, startups, &latencies, state);
+                    }
+                    let subset = match set {
+                        PodSet::All => String::new(),
+                        set => format!("{} pods: ", set.prefix()),
+                    };
+                    thresholds.evaluate(transition.name, &samples, &subset, self);
                 }
             }
         }
@@ -375,48 +374,37 @@ impl Execution<'_> {
         }
     }
 
-    /// Evaluates the `pod_startup` thresholds and reports the slowest pods.
-    fn evaluate_startup(
+    /// Summarises the `pod_startup` latency of all pods, and lists the slowest pods.
+    fn describe_startup(
         &mut self,
         identifier: &str,
-        set: PodSet,
         startups: &PodStartups,
         latencies: &Latencies,
         state: &State,
     ) {
-        let name = format!("{}{identifier}", set.prefix());
-        if set == PodSet::All {
-            findings::info(
-                code::WORST_PODS,
-                &format!("{name}: {}", format_slowest_pods(startups, latencies)),
+        let slowest = format_slowest_pods(startups, latencies);
+        findings::info(code::WORST_PODS, &format!("{identifier}: {slowest}"));
+        let missing = latencies.missing.len() + state.count_uncreated() as usize;
+        self.results.push(format!(
+            "{identifier}: {} ({})",
+            summarise(latencies, missing),
+            self.shared.config.definition().name()
+        ));
+        if latencies.sorted.is_empty() && missing == 0 {
+            let message = format!(
+                "{identifier} matched no pod, so its thresholds were not evaluated; check its selectors"
             );
-            self.results.push(format!(
-                "{identifier}: {} ({})",
-                summarise(latencies),
-                self.shared.config.definition().name()
-            ));
-            // As in ClusterLoader2, this does not fail the run.
-            if latencies.sorted.is_empty() && latencies.missing == 0 {
-                let message = format!(
-                    "{name} matched no pod, so its thresholds were not evaluated; check its selectors"
-                );
-                workload::finding_subjects::warn_not_measured(&name, &message);
-                if state.has_custom_resources {
-                    planned_objects::report_owners_without_pods(&self.location);
-                }
+            workload::warn_not_measured(identifier, &message);
+            if state.has_custom_resources {
+                planned_objects::report_owners_without_pods(&self.location);
             }
         }
-        let set_prefix = match set {
-            PodSet::All => String::new(),
-            set => format!("{} pods: ", set.prefix()),
-        };
-        state.thresholds.evaluate(latencies, &set_prefix, self);
     }
 }
 
 /// Formats a summary such as `98 pods, startup latency p50 1.20s, p99 2.50s, 2 more not measured`.
-fn summarise(latencies: &Latencies) -> String {
-    let (measured, missing) = (latencies.sorted.len(), latencies.missing);
+fn summarise(latencies: &Latencies, missing: usize) -> String {
+    let measured = latencies.sorted.len();
     match (measured, missing) {
         (0, 0) => return "no pods".to_owned(),
         (0, _) => {

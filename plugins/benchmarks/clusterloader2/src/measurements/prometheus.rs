@@ -236,7 +236,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
         for (method, identifier) in dependent {
             let message =
                 format!("{method} {identifier} requires Prometheus; set --prometheus URL");
-            workload::finding_subjects::warn_not_measured(method, &message);
+            workload::warn_not_measured(method, &message);
         }
     }
     Ok(())
@@ -245,7 +245,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
 /// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_no_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data for it");
-    workload::finding_subjects::warn_not_measured(summary, &message);
+    workload::warn_not_measured(summary, &message);
 }
 
 /// Runs an instant query. A Prometheus error fails the step, but the run continues.

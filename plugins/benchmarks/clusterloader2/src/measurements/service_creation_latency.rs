@@ -3,14 +3,11 @@
 mod prober;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{
-    receive_time::{self, ReceiveTime},
-    tracked_objects::capture,
-};
+use workload::tracked_objects::capture;
 
 use self::prober::ServiceProber;
 pub(super) use self::prober::declare_prober;
-use super::{MINUTE, Selector, milestone_latencies};
+use super::{MINUTE, Selector};
 use crate::test_config::decode::Fields;
 use crate::{
     execute::{self, Execution, StepError, WaitProgress},
@@ -125,7 +122,7 @@ fn start_prober(registry: &str) -> Result<Option<ServiceProber>, Failure> {
                 "ServiceCreationLatency is not measured in full: load balancer address assignment is timed, but reachability is not, because exec in the probe pods failed: {}",
                 failure.message
             );
-            workload::finding_subjects::warn_not_measured("ServiceCreationLatency", &message);
+            workload::warn_not_measured("ServiceCreationLatency", &message);
             Ok(None)
         }
         started => started.map(Some),
@@ -134,7 +131,7 @@ fn start_prober(registry: &str) -> Result<Option<ServiceProber>, Failure> {
 
 impl ServiceTracker {
     /// Calls `visit` with each object and ClusterLoader2's name for its type.
-    fn for_each(&self, mut visit: impl FnMut(&'static str, &Tracked)) {
+    fn for_each(&self, mut visit: impl FnMut(&'static str, &ObjectRecord)) {
         self.services.for_each(|service| {
             let spec_type = capture(service, TYPE);
             let spec_type = spec_type.as_str().unwrap_or_default();
@@ -179,7 +176,11 @@ impl ServiceTracker {
     }
 
     /// Converts each measured object of a type, together with the time at which it became reachable.
-    fn map_objects<T>(&self, wanted_type: &str, convert: fn(&Tracked, Option<u64>) -> T) -> Vec<T> {
+    fn map_objects<T>(
+        &self,
+        wanted_type: &str,
+        convert: fn(&ObjectRecord, Option<u64>) -> T,
+    ) -> Vec<T> {
         let mut converted = Vec::new();
         self.for_each(|service_type, object| {
             if service_type == wanted_type
@@ -193,19 +194,14 @@ impl ServiceTracker {
         converted
     }
 
-    /// Returns the timestamps of each object of a type. A timestamp is 0 if the milestone was not reached.
-    fn timestamps(&self, service_type: &str) -> Vec<Vec<u64>> {
+    /// Returns the timestamps of each object of a type.
+    fn timestamps(&self, service_type: &str) -> Vec<Vec<Timestamp>> {
         self.map_objects(service_type, |object, available_ns| {
-            let stamps = object.stamps.iter().map(|stamp| stamp.received_ns);
-            stamps.chain([available_ns.unwrap_or(0)]).collect()
-        })
-    }
-
-    fn receive_times(&self, service_type: &str) -> Vec<Vec<Option<ReceiveTime>>> {
-        self.map_objects(service_type, |object, available_ns| {
-            let mut times = receive_time::receive_times(object);
-            times.push(available_ns.map(ReceiveTime::new));
-            times
+            [
+                &object.stamps[..],
+                &[Timestamp::at(available_ns.unwrap_or(0))],
+            ]
+            .concat()
         })
     }
 
@@ -242,7 +238,6 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         .for_each(ServiceProber::collect_results);
     let mut has_services = false;
     for service_type in TYPES {
-        let exact = tracker.receive_times(service_type);
         let received = tracker.timestamps(service_type);
         has_services |= !received.is_empty();
         let count = if is_assigned_later(service_type) {
@@ -256,19 +251,18 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
                 continue;
             }
             let labels = execution.distribution_labels("ServiceCreationLatency", identifier);
-            let times = milestone_latencies::from_receive_times(&exact, from, to);
             // Objects that never reached the first milestone, such as objects that are never deleted, do not count as
             // missing.
-            let started = received.iter().filter(|stamps| is_reached(stamps, from));
-            let missing = started.clone().count() - times.len();
-            let context = execution.shared.context;
-            let mut description = tracker.services.missing_samples("services", context);
-            let pending = started.filter(|stamps| !is_reached(stamps, to));
-            for start_ns in pending.filter_map(|stamps| stamps.get(from)) {
-                description.add_pending(run::now_ns().saturating_sub(*start_ns));
-            }
-            workload::describe_missing_samples(&description);
-            workload::report_latencies(&format!("{name}_{service_type}"), &labels, &times, missing);
+            let samples = received.iter().filter_map(|stamps| {
+                let start = stamps.get(from).filter(|stamp| stamp.is_reached())?;
+                Some(LatencySample::between(
+                    start,
+                    stamps.get(to)?,
+                    run::now_ns(),
+                ))
+            });
+            let samples = tracker.services.samples("services", samples);
+            tracking::report_latencies(&format!("{name}_{service_type}"), &labels, &samples);
         }
     }
     if !has_services {
@@ -289,11 +283,10 @@ fn tracker_options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions
         .capture("/spec/clusterIPs")
         .capture("/spec/ports/0")
         .capture("/status/loadBalancer/ingress")
-        .capture(receive_time::CAPTURE_PATH)
 }
 
 /// Returns the `host:port` addresses to probe, using the first port. `node` is the host for a NodePort.
-fn addresses(service_type: &str, object: &Tracked, node: &str) -> Vec<String> {
+fn addresses(service_type: &str, object: &ObjectRecord, node: &str) -> Vec<String> {
     let list = |index| {
         capture(object, index)
             .as_array()
@@ -328,6 +321,6 @@ fn is_assigned_later(service_type: &str) -> bool {
     matches!(service_type, "loadbalancer" | "ingress")
 }
 
-fn is_reached(stamps: &[u64], index: usize) -> bool {
-    stamps.get(index).is_some_and(|ns| *ns > 0)
+fn is_reached(stamps: &[Timestamp], index: usize) -> bool {
+    stamps.get(index).is_some_and(Timestamp::is_reached)
 }

@@ -1,12 +1,9 @@
 //! Thresholds on latency percentiles.
 
-use kperf_formats::go_duration;
-use kperf_sdk::Failure;
-use kperf_text::Amount;
-use workload::{finding_subjects, planned_objects};
+use kperf_sdk::benchmark::prelude::*;
+use workload::planned_objects;
 
-use super::pod_startup::transition_latencies::Latencies;
-use crate::{execute::Execution, names::code, test_config::decode::Fields};
+use crate::{execute::Execution, test_config::decode::Fields};
 
 /// Thresholds as written in the test config, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -74,76 +71,33 @@ impl ResolvedThresholds {
     /// listed only if they have not passed.
     pub(super) fn evaluate(
         &self,
-        latencies: &Latencies,
+        transition: &str,
+        samples: &LatencySamples,
         subset: &str,
         execution: &mut Execution<'_>,
     ) {
         execution.has_threshold_results = true;
-        for (percent, threshold_ns) in self.by_percentile() {
-            let subject = format!("{} ({subset}p{percent})", execution.location);
-            let Some(message) = violation(latencies, percent, threshold_ns) else {
-                if subset.is_empty() && latencies.sorted.len() + latencies.missing > 0 {
-                    let threshold = go_duration::format(threshold_ns);
-                    let message = format!("{subject}: within the threshold of {threshold}");
-                    finding_subjects::report_passed_threshold(&subject, &message);
+        let percentiles = self.by_percentile();
+        let thresholds = percentiles.map(|(percent, limit_ns)| {
+            LatencyThreshold::percentile(
+                format!("p{percent} of {transition}"),
+                percent as f64,
+                limit_ns,
+            )
+        });
+        let results = tracking::evaluate_latencies(samples, &thresholds);
+        for ((percent, _), result) in percentiles.iter().zip(results) {
+            match result.status {
+                // As in ClusterLoader2, a measurement without objects does not fail the run.
+                ThresholdStatus::NoSamples => {}
+                ThresholdStatus::Passed if !subset.is_empty() => {}
+                status => {
+                    let subject = format!("{} ({subset}p{percent})", execution.location);
+                    execution
+                        .problems
+                        .add_threshold(&subject, status, &result.message);
                 }
-                continue;
-            };
-            let bounded = latencies.sorted.len() + latencies.missing_upper_bounds_ns.len();
-            // Objects without an upper bound count as the slowest.
-            let rank = ((latencies.sorted.len() + latencies.missing) * percent).div_ceil(100);
-            let latency_ns = (rank <= bounded).then(|| latencies.percentile_ns(percent));
-            let message = format!("{subject}: {message}");
-            // An upper bound above the threshold does not show that an object was slow.
-            if latency_ns.is_some_and(|ns| ns <= threshold_ns) {
-                finding_subjects::report_unevaluated_threshold(
-                    &subject,
-                    &format!("{message}, because {}", finding_subjects::UNTIMED_REASON),
-                );
-            } else if let Some(message) =
-                finding_subjects::confirm_violation(&subject, message, latency_ns, threshold_ns)
-            {
-                execution
-                    .problems
-                    .add_with_subject(&subject, code::THRESHOLD_EXCEEDED, message);
             }
         }
     }
-
-    #[cfg(test)]
-    pub(super) fn violations(&self, latencies: &Latencies) -> Vec<String> {
-        let thresholds = self.by_percentile().into_iter();
-        thresholds
-            .filter_map(|(percent, ns)| violation(latencies, percent, ns))
-            .collect()
-    }
-}
-
-/// Returns a message if a percentile threshold has failed. If some objects have no measured latency, a threshold passes
-/// only if it would pass however long those objects took.
-fn violation(latencies: &Latencies, percent: usize, threshold_ns: u64) -> Option<String> {
-    let (ns, threshold) = (
-        latencies.percentile_ns(percent),
-        go_duration::format(threshold_ns),
-    );
-    let transition = latencies.transition;
-    if ns > threshold_ns {
-        let ns = Amount::distinct_from(ns as f64 / 1e9, threshold_ns as f64 / 1e9, "seconds");
-        return Some(format!(
-            "p{percent} of {transition} is {ns}, which exceeds the threshold of {threshold}"
-        ));
-    }
-    let upper_bounds = latencies.missing_upper_bounds_ns.iter();
-    let within = latencies
-        .sorted
-        .partition_point(|(ns, _)| *ns <= threshold_ns)
-        + upper_bounds.filter(|ns| **ns <= threshold_ns).count();
-    let total = latencies.sorted.len() + latencies.missing;
-    (within < (total * percent).div_ceil(100)).then(|| {
-                format!(
-                    "cannot confirm that p{percent} of {transition} meets the threshold of {threshold}: the latency is unknown \
-             for {} of {total} objects",
-                    latencies.missing
-                )
-            })
 }

@@ -166,7 +166,7 @@ impl WaitParams {
 }
 
 /// Returns the conditions in a tracked object's first capture, formatted as `Ready=True`.
-pub(super) fn captured(object: &Tracked) -> impl Iterator<Item = String> {
+pub(super) fn captured(object: &ObjectRecord) -> impl Iterator<Item = String> {
     let conditions: Vec<Value> = serde_json::from_value(capture(object, 0)).unwrap_or_default();
     conditions.into_iter().map(|condition| {
         let string_field = |key: &str| condition.get(key).and_then(Value::as_str).unwrap_or("");

@@ -18,7 +18,6 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
         is_delayed: false,
         has_failed_iterations: false,
         has_stalled_baseline: false,
-        passed_thresholds: Vec::new(),
         impact: LoadImpact {
             baseline: stats(0.009, 0.085),
             measured,
@@ -37,7 +36,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
         },
         recovery_seconds,
         unobserved_seconds: None,
-        unmet_thresholds: Vec::new(),
+        thresholds: Vec::new(),
     };
     result.describe()
 }

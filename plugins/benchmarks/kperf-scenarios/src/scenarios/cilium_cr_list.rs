@@ -141,8 +141,7 @@ impl CustomResource {
 
     fn create(&self, count: u32, manifest: fn(u32) -> Value) -> Result<(), Failure> {
         let operation_name = format!("create {}", self.plural);
-        workload::bulk_operations::exclude_from_totals(&operation_name);
-        let bulk = Bulk::new(
+        let bulk = Bulk::unmeasured(
             &BulkOptions::unpaced(operation_name.as_str(), MAX_IN_FLIGHT).stop_on_failure(),
         );
         for index in 0..count {

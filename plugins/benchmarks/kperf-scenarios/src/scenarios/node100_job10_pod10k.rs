@@ -113,8 +113,7 @@ impl Scenario for Node100Job10Pod10k {
 
 fn create_jobs(config: &Config) -> Result<(), Failure> {
     let options = BulkOptions::unpaced("create Jobs", 10).stop_on_failure();
-    workload::bulk_operations::exclude_from_totals(&options.name);
-    let bulk = Bulk::new(&options);
+    let bulk = Bulk::unmeasured(&options);
     for index in 0..config.jobs {
         let name = format!("benchmark-jobs-{index}");
         let job = JobParams {

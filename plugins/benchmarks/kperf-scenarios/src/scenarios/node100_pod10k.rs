@@ -238,7 +238,7 @@ fn wait_for_rollout(index: u32, phase: Option<&load::Phase>) -> Result<bool, Fai
                     available,
                     desired,
                 );
-                run::sleep(POLL_INTERVAL_MS)?;
+                run::sleep_unless_stalled(POLL_INTERVAL_MS)?;
             }
         }
     }

@@ -107,7 +107,6 @@ impl MeasurementDefinition {
             self.includes_changed_objects()
                 .then_some(RESOURCE_VERSION_PATH),
         );
-        captures.push(workload::receive_time::CAPTURE_PATH);
         let name = format!("{} of {}", self.name, job.name);
         let options = TrackerOptions::new(name, kind, scope)
             .milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH));
@@ -168,7 +167,7 @@ impl MeasurementDefinition {
     }
 
     /// Returns the name of the VM to which an object belongs.
-    pub(super) fn vm_name(&self, object: &Tracked) -> String {
+    pub(super) fn vm_name(&self, object: &ObjectRecord) -> String {
         match self.objects {
             ObjectFilter::Launchers => latency_documents::captured(object, CAPTURES.len()),
             _ => object.name.clone(),
@@ -188,7 +187,7 @@ impl MeasurementDefinition {
 }
 
 /// Returns an object's resource version. Requires [`MeasurementDefinition::includes_changed_objects`].
-pub(super) fn resource_version(object: &Tracked) -> String {
+pub(super) fn resource_version(object: &ObjectRecord) -> String {
     // Only the capture of the receive times follows.
     object
         .captures

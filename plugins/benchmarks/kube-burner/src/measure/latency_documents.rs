@@ -4,9 +4,7 @@ use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
-    JobMeasurements, MeasurementTracker,
-    latency_evaluation::{elapsed_ns, start_for},
-    vm_creation::VmCreationTimes,
+    JobMeasurements, MeasurementTracker, latency_samples::elapsed_ns, vm_creation::VmCreationTimes,
 };
 use crate::execute::Execution;
 
@@ -14,11 +12,10 @@ use crate::execute::Execution;
 pub(super) const MAX_DOCUMENTS_PER_BATCH: usize = 4000;
 
 /// Fields captured from each object, in this order.
-pub(super) const CAPTURES: [&str; 4] = [
+pub(super) const CAPTURES: [&str; 3] = [
     "/spec/nodeName",
     "/metadata/labels/kube-burner.io~1job-iteration",
     "/metadata/labels/kube-burner.io~1replica",
-    kperf_formats::host_captures::EARLIEST_START,
 ];
 
 /// kube-burner's names for a document and its fields.
@@ -35,14 +32,9 @@ pub(super) struct DocumentSchema {
 }
 
 /// Returns the captured field at `index`, or an empty string.
-pub(super) fn captured(object: &Tracked, index: usize) -> String {
+pub(super) fn captured(object: &ObjectRecord, index: usize) -> String {
     let text = object.captures.get(index);
     text.map_or("", |text| text.trim_matches('"')).to_owned()
-}
-
-/// Returns when the run requested the object or its owner, or 0.
-pub(super) fn earliest_start_ns(object: &Tracked) -> u64 {
-    captured(object, CAPTURES.len() - 1).parse().unwrap_or(0)
 }
 
 /// Reports a document for each measured object.
@@ -75,11 +67,7 @@ pub(super) fn report(
         let start = vms.start_time(object, definition.vm_name(object));
         let latency = |condition: &str| {
             let milestone = milestone_index(condition)?;
-            elapsed_ns(
-                &start_for(object, milestone, start?),
-                object.stamps.get(milestone)?,
-                is_preexisting,
-            )
+            elapsed_ns(&start?, object.stamps.get(milestone)?, is_preexisting)
         };
         if latency(schema.required).is_none() {
             return;
@@ -110,7 +98,11 @@ pub(super) fn report(
 }
 
 /// Returns the fields that all documents share.
-fn common_fields(execution: &Execution<'_>, object: &Tracked, created: Option<Stamp>) -> Value {
+fn common_fields(
+    execution: &Execution<'_>,
+    object: &ObjectRecord,
+    created: Option<Timestamp>,
+) -> Value {
     let number = |index: usize| captured(object, index).parse::<u64>().unwrap_or(0);
     let (created_ns, created_us) =
         created.map_or((0, 0), |stamp| (stamp.received_ns, stamp.api_unix_us));

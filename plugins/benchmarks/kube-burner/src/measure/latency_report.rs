@@ -1,185 +1,146 @@
-//! Reports the latency distributions of a job's measurements, and the results of their thresholds.
+//! Reports the latency distributions of a job's measurements, and evaluates their thresholds.
 
-use kperf_formats::{go_duration, missing_samples::RelatedCreations};
-use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, finding_subjects, label};
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::{
+    prelude::*,
+    tracking::{Statistic, ThresholdResult},
+};
+use workload::label;
 
 use super::{
-    JobMeasurements, MeasurementTracker, SERVICE_LATENCY,
-    latency_evaluation::{self, Samples, evaluate},
+    JobMeasurements, MeasurementTracker, SERVICE_LATENCY, latency_samples,
     vm_creation::VmCreationTimes,
 };
 use crate::config_file::Threshold;
+
+fn limit_ns(threshold: &Threshold) -> u64 {
+    u64::try_from(threshold.threshold.ns).unwrap_or(0)
+}
+
+/// A threshold without samples fails.
+pub(super) fn evaluate<'a>(
+    thresholds: impl IntoIterator<Item = &'a Threshold>,
+    samples: &LatencySamples,
+) -> Vec<ThresholdResult> {
+    let thresholds = thresholds.into_iter().map(|threshold| LatencyThreshold {
+        name: format!("{} of {}", threshold.metric, threshold.condition_type),
+        statistic: match threshold.metric.as_str() {
+            "Min" => Statistic::Percentile(0.0),
+            "P50" => Statistic::Percentile(50.0),
+            "P95" => Statistic::Percentile(95.0),
+            "P99" => Statistic::Percentile(99.0),
+            "Max" => Statistic::Percentile(100.0),
+            _ => Statistic::Mean,
+        },
+        limit_ns: limit_ns(threshold),
+    });
+    let mut results = tracking::evaluate_latencies(samples, &Vec::from_iter(thresholds));
+    for result in &mut results {
+        if result.status == ThresholdStatus::NoSamples {
+            result.status = ThresholdStatus::Failed;
+        }
+    }
+    results
+}
 
 impl JobMeasurements {
     /// Reports a condition that no object has reached, if the objects should reach it. Without a distribution, a
     /// threshold would evaluate only the other jobs.
     pub(super) fn report_without_samples(&self, tracked: &MeasurementTracker, condition: &str) {
         if !condition.is_empty() && condition == tracked.definition.ready_condition {
-            let labels = [self.labels(), vec![label("condition", condition)]].concat();
-            workload::describe_missing_samples(
-                &tracked.missing_samples(condition, self.has_given_up),
-            );
-            let missing = tracked.count() as usize;
-            workload::report_latencies(tracked.definition.distribution, &labels, &[], missing);
+            let samples = tracked.all_samples(Vec::new(), condition, self.has_given_up);
+            self.report_samples(tracked, condition, &samples);
         }
     }
 
-    /// Returns a message if the threshold has failed, and otherwise reports its result.
-    pub(super) fn evaluate(
+    fn report_samples(
         &self,
         tracked: &MeasurementTracker,
-        threshold: &Threshold,
-        latency: &Latency,
-        samples: &Samples,
-    ) -> Option<String> {
-        let samples_ns = &samples.lower_bounds_ns;
-        // A mean needs a value for every object, and an untimed object has only its bounds.
-        let latency = &match threshold.metric.as_str() {
-            "Avg" => latency_evaluation::summarise(samples_ns, latency.count + latency.missing),
-            _ => *latency,
-        };
-        let measurement = tracked.definition.name;
-        let subject = format!("{}: {measurement}", self.job);
-        let RelatedCreations { known, possible } = tracked.creations;
-        let mut planned = *latency;
-        let mut add_missing = |count: u64, reason: &str| {
-            planned.missing += count;
-            let message = evaluate(measurement, threshold, &planned, samples_ns)?;
-            Some(format!("{message}, because {reason}"))
-        };
-        let uncreated = tracked.count_uncreated();
-        let total = latency.count + latency.missing + uncreated;
-        let violation = evaluate(measurement, threshold, latency, samples_ns)
-            .or(add_missing(
-                uncreated,
-                "controllers did not create them in time",
-            ))
-            .or(add_missing(known.absent_objects(total), "creations failed"));
-        if let Some(violation) = violation {
-            return latency_evaluation::confirm(
-                &subject, violation, threshold, &planned, samples_ns,
-            );
-        }
-        let upper_bounds_ns = &samples.upper_bounds_ns;
-        let highest = latency_evaluation::summarise(
-            upper_bounds_ns,
-            total + known.absent_objects(total) + possible.possibly_absent_objects(total),
-        );
-        let reason = "custom resources that may own such objects could not be created";
-        if let Some(message) = add_missing(possible.possibly_absent_objects(total), reason) {
-            finding_subjects::report_unevaluated_threshold(&subject, &message);
-        } else if let Some(message) = evaluate(measurement, threshold, &highest, upper_bounds_ns) {
-            let message = format!(
-                "at worst, {message}; some objects were not timed exactly, because {}; if a controller creates them, leave a margin of 2 s to the limit",
-                finding_subjects::UNTIMED_REASON
-            );
-            finding_subjects::report_unevaluated_threshold(&subject, &message);
-        } else {
-            let (metric, condition) = (&threshold.metric, &threshold.condition_type);
-            let limit = go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0));
-            let message =
-                format!("{subject}: {metric} of {condition} is within its threshold of {limit}");
-            finding_subjects::report_passed_threshold(&subject, &message);
-        }
-        None
+        condition: &str,
+        samples: &LatencySamples,
+    ) {
+        let labels = [self.labels(), vec![label("condition", condition)]].concat();
+        tracking::report_latencies(tracked.definition.distribution, &labels, samples);
     }
 
-    /// Reports the latencies of each condition. Returns a message for each failed threshold.
+    /// Reports the latencies of each condition, and returns the results of the thresholds.
     pub(super) fn report_and_evaluate(
         &self,
         tracked: &MeasurementTracker,
         vms: &VmCreationTimes,
         is_complete: bool,
-    ) -> Result<Vec<String>, Failure> {
-        let MeasurementTracker {
-            definition,
-            tracker,
-            preexisting,
-            thresholds,
-            namespace_filter,
-            ..
-        } = tracked;
-        // The tracker's statistics cannot select objects, or measure from VM creation.
-        let uses_tracker_statistics = *preexisting == 0
+    ) -> Result<Vec<ThresholdResult>, Failure> {
+        let definition = tracked.definition;
+        // The host's samples save reading every object, but cannot select objects, or measure from VM creation.
+        let uses_host_samples = tracked.preexisting == 0
             && vms.is_empty()
-            && namespace_filter.is_none()
+            && tracked.namespace_filter.is_none()
             && !tracked.may_lose_objects;
-        let counts = tracker.counts();
-        let (distribution, total) = (definition.distribution, tracked.count());
-        let mut violations = Vec::new();
+        let counts = tracked.tracker.counts();
+        let mut results = Vec::new();
         for (name, condition) in definition.conditions {
             // An object without a VM is measured from its own creation.
             if *condition == "seen" && vms.is_empty() {
                 continue;
             }
-            let reached = counts.milestones.iter().find(|count| count.name == *name);
-            let applicable: Vec<&Threshold> = thresholds
-                .iter()
-                .filter(|_| is_complete)
-                .filter(|threshold| threshold.condition_type == *name)
-                .collect();
-            let mut labels = self.labels();
-            labels.push(label("condition", *name));
+            let thresholds = tracked.thresholds.iter();
+            let thresholds = Vec::from_iter(
+                thresholds.filter(|threshold| is_complete && threshold.condition_type == *name),
+            );
             let services = self.services.as_ref().filter(|_| is_complete);
             if let Some(services) =
                 services.filter(|_| (definition.name, *name) == (SERVICE_LATENCY, "Ready"))
             {
                 let (samples_ns, total) = services.finish()?;
-                let missing = total as usize - samples_ns.len();
-                workload::describe_missing_samples(&MissingSamples {
-                    unfinished: missing as u64,
-                    ..MissingSamples::for_resource("services", tracked.start_unix_us, false)
-                });
-                workload::report_latencies(distribution, &labels, &samples_ns, missing);
-                let latency = latency_evaluation::summarise(&samples_ns, total);
-                let samples = Samples::exact(samples_ns);
-                violations.extend(
-                    applicable.iter().filter_map(|threshold| {
-                        self.evaluate(tracked, threshold, &latency, &samples)
-                    }),
-                );
+                let mut samples = LatencySamples::from_iter(samples_ns).padded_to(total);
+                samples.creations = Some(tracked.measured_creations());
+                self.report_samples(tracked, name, &samples);
+                results.extend(evaluate(thresholds, &samples));
                 continue;
             }
+            let reached = counts.milestones.iter().find(|count| count.name == *name);
             if reached.is_none_or(|count| count.reached == 0) {
                 self.report_without_samples(tracked, name);
                 // A threshold on `Lost` passes if no PVC was lost.
-                let applicable = applicable.iter().filter(|_| *name != "Lost");
-                violations.extend(applicable.map(|threshold| {
-                    format!(
-                        "{}: no object reached condition {name}, so its threshold of {} failed",
-                        definition.name,
-                        go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0))
-                    )
+                let thresholds = thresholds.iter().filter(|_| *name != "Lost");
+                results.extend(thresholds.map(|threshold| ThresholdResult {
+                    status: ThresholdStatus::Failed,
+                    message: format!(
+                        "no object reached condition {name}, so its threshold of {} failed",
+                        go_duration::format(limit_ns(threshold))
+                    ),
                 }));
                 continue;
             }
-            let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
-            let samples = needs_samples.then(|| latency_evaluation::samples(tracked, name, vms));
-            let samples = samples.unwrap_or_default();
-            let samples_ns = &samples.values_ns;
-            let is_optional = applicable.is_empty() && *name != definition.ready_condition;
-            if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
-                continue;
+            let with_other_objects =
+                |finished| tracked.all_samples(finished, name, self.has_given_up);
+            if uses_host_samples {
+                let mut finished = tracked
+                    .tracker
+                    .samples("created", name, clock::RECEIVED)?
+                    .objects;
+                finished.retain(|sample| {
+                    !matches!(
+                        sample,
+                        LatencySample::Pending(_) | LatencySample::Unfinished
+                    )
+                });
+                self.report_samples(tracked, name, &with_other_objects(finished));
+                if thresholds.is_empty() {
+                    continue;
+                }
             }
-            workload::describe_missing_samples(&MissingSamples {
-                start_delay: samples.start_delay(),
-                ..tracked.missing_samples(name, self.has_given_up)
-            });
-            let latency = if uses_tracker_statistics {
-                let (from, clock) = ("created", clock::RECEIVED);
-                tracker.report_latency(distribution, &labels, from, name, clock)?
-            } else {
-                let missing = (total as usize).saturating_sub(samples_ns.len());
-                workload::report_latencies(distribution, &labels, samples_ns, missing);
-                latency_evaluation::summarise(samples_ns, total)
-            };
-            let to_evaluate = applicable.into_iter();
-            violations.extend(
-                to_evaluate
-                    .filter_map(|threshold| self.evaluate(tracked, threshold, &latency, &samples)),
-            );
+            let samples = with_other_objects(latency_samples::finished(tracked, name, vms));
+            let has_values = samples
+                .objects
+                .iter()
+                .any(|sample| sample.value_ns().is_some());
+            let is_required = !thresholds.is_empty() || *name == definition.ready_condition;
+            if !uses_host_samples && (has_values || is_required) {
+                self.report_samples(tracked, name, &samples);
+            }
+            results.extend(evaluate(thresholds, &samples));
         }
-        Ok(violations)
+        Ok(results)
     }
 }

@@ -2,7 +2,7 @@
 
 use kperf_formats::missing_samples::RelatedCreations;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{MissingSamples, planned_objects, tracked_objects};
+use workload::{planned_objects, tracked_objects};
 
 use super::definitions::{self, MeasurementDefinition};
 use crate::{
@@ -29,7 +29,7 @@ pub(super) struct MeasurementTracker {
     pub(super) thresholds: Vec<Threshold>,
     /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
     pub(super) namespace_filter: Option<Job>,
-    pub(super) start_unix_us: u64,
+    start_ns: u64,
     /// The length of [`Execution::creations`] when the measurement started.
     earlier_creations: usize,
     /// The creations of the measured objects and of their owners. Known once the job has ended.
@@ -58,7 +58,8 @@ impl MeasurementTracker {
         let mut initial_versions = Vec::new();
         if definition.includes_changed_objects() {
             initial_versions.extend(
-                tracked_objects::objects(&tracker)
+                tracker
+                    .all_records()
                     .map(|object| definitions::resource_version(&object)),
             );
         }
@@ -70,7 +71,7 @@ impl MeasurementTracker {
             vm_trackers,
             thresholds: thresholds.to_vec(),
             namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
-            start_unix_us: execution.start_unix_us + run::now_ns() / 1000,
+            start_ns: run::now_ns(),
             earlier_creations: execution.creations.len(),
             creations: RelatedCreations::default(),
             planned: 0,
@@ -109,11 +110,11 @@ impl MeasurementTracker {
     /// The replacements of the last churn cycle add to the objects that had appeared before that cycle.
     fn planned_after_churn(&self, execution: &Execution<'_>) -> u64 {
         let (start_ns, replacements) = &execution.last_churn_cycle;
-        let is_earlier_job = execution.start_unix_us + start_ns / 1000 < self.start_unix_us;
+        let is_earlier_job = *start_ns < self.start_ns;
         if replacements.is_empty() || is_earlier_job {
             return 0;
         }
-        let earlier = tracked_objects::objects(&self.tracker).filter(|object| {
+        let earlier = self.tracker.all_records().filter(|object| {
             let created = object.stamps.first();
             created.is_none_or(|stamp| stamp.received_ns < *start_ns)
         });
@@ -133,7 +134,7 @@ impl MeasurementTracker {
         self.end_ns = run::now_ns();
     }
 
-    fn milestone_index(&self, name: &str) -> Option<usize> {
+    pub(super) fn milestone_index(&self, name: &str) -> Option<usize> {
         let milestones = self.tracker.counts().milestones;
         milestones
             .iter()
@@ -141,7 +142,7 @@ impl MeasurementTracker {
     }
 
     /// Returns when churn deleted the object, if that is known.
-    fn deleted_ns(&self, object: &Tracked) -> Option<u64> {
+    fn deleted_ns(&self, object: &ObjectRecord) -> Option<u64> {
         let stamps = object
             .stamps
             .last_chunk::<2>()
@@ -172,7 +173,7 @@ impl MeasurementTracker {
     }
 
     /// Returns the age of an object that churn deleted before it was ready.
-    fn age_at_early_deletion_ns(&self, object: &Tracked, ready: Option<usize>) -> Option<u64> {
+    fn age_at_early_deletion_ns(&self, object: &ObjectRecord, ready: Option<usize>) -> Option<u64> {
         tracked_objects::pending_age_ns(object, ready?, self.deleted_ns(object)?)
     }
 
@@ -181,7 +182,7 @@ impl MeasurementTracker {
         let Some(ready) = ready.filter(|_| self.may_lose_objects) else {
             return 0;
         };
-        let latencies = tracked_objects::objects(&self.tracker).filter_map(|object| {
+        let latencies = self.tracker.all_records().filter_map(|object| {
             let (created, ready) = (object.stamps.first()?, object.stamps.get(ready)?);
             ready.received_ns.checked_sub(created.received_ns)
         });
@@ -192,18 +193,33 @@ impl MeasurementTracker {
             .map_or(0, |median| 2 * median)
     }
 
-    /// Explains the missing samples of the next distribution.
-    pub(super) fn missing_samples(&self, condition: &str, has_given_up: bool) -> MissingSamples {
-        let plural = plural(self.definition.kind);
-        let mut description = MissingSamples::for_resource(&plural, self.start_unix_us, false);
-        description.uncreated = self.count_uncreated();
-        for age_ns in self.pending_ages_ns(condition, self.end_ns) {
-            match has_given_up {
-                true => description.unfinished += 1,
-                false => description.add_pending(age_ns),
-            }
+    /// Completes the samples of the objects that have reached a condition with all other objects.
+    pub(super) fn all_samples(
+        &self,
+        mut objects: Vec<LatencySample>,
+        condition: &str,
+        has_given_up: bool,
+    ) -> LatencySamples {
+        let ages_ns = self.pending_ages_ns(condition, self.end_ns).into_iter();
+        objects.extend(ages_ns.map(|age_ns| match has_given_up {
+            true => LatencySample::Unfinished,
+            false => LatencySample::Pending(age_ns),
+        }));
+        LatencySamples {
+            objects,
+            uncreated: self.count_uncreated(),
+            failed: 0,
+            creations: Some(self.measured_creations()),
         }
-        description
+    }
+
+    /// Selects the requests whose failures count against the thresholds.
+    pub(super) fn measured_creations(&self) -> tracking::Creations {
+        tracking::Creations {
+            plural: plural(self.definition.kind),
+            since_ns: self.start_ns,
+            is_filtered: false,
+        }
     }
 
     /// Gives the youngest objects, for which the job may not have waited, as much time as the thresholds allow.
@@ -236,7 +252,9 @@ impl MeasurementTracker {
 
     fn wait_for_remaining_objects(&self, condition: &str, timeout_ns: u64) -> Result<(), Failure> {
         let ready = self.milestone_index(condition);
-        let remaining = tracked_objects::objects(&self.tracker)
+        let remaining = self
+            .tracker
+            .all_records()
             .filter(|object| self.age_at_early_deletion_ns(object, ready).is_none())
             .count() as u64;
         match self
@@ -250,13 +268,13 @@ impl MeasurementTracker {
 
     /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
     /// started, and true for older objects that have changed since.
-    pub(super) fn for_each(&self, mut visit: impl FnMut(&Tracked, bool)) {
+    pub(super) fn for_each(&self, mut visit: impl FnMut(&ObjectRecord, bool)) {
         // kube-burner omits objects that never became ready.
         let required = self.definition.document.map(|names| names.required);
         let required = required.and_then(|name| self.milestone_index(name));
         let ready = self.milestone_index(self.definition.ready_condition);
         let usual_ready_ns = self.usual_ready_ns(ready);
-        for (index, object) in tracked_objects::objects(&self.tracker).enumerate() {
+        for (index, object) in self.tracker.all_records().enumerate() {
             let is_new = index as u64 >= self.preexisting;
             let version = self.initial_versions.get(index);
             let has_changed =

@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 use workload::dry_run_preview::Need;
-use workload::{label, tracked_objects};
+use workload::label;
 
 use self::{
     connection_probes::{Pair, PolicyKey, Probes},
     proxy_client::Proxy,
 };
-use super::{JobMeasurements, latency_documents, latency_evaluation};
+use super::{JobMeasurements, latency_documents, latency_report};
 use crate::{
     config_file::{Threshold, label_text},
     execute::{Execution, JobPlan},
@@ -91,10 +91,10 @@ impl NetworkPolicyLatency {
         self,
         execution: &Execution<'_>,
         measurements: &JobMeasurements,
-    ) -> Result<Vec<String>, Failure> {
+    ) -> Result<Vec<tracking::ThresholdResult>, Failure> {
         let opened = self.probes.parse_results(&self.proxy.finish()?)?;
         let mut created = BTreeMap::<PolicyKey, u64>::new();
-        for policy in tracked_objects::objects(&self.tracker) {
+        for policy in self.tracker.all_records() {
             let created_ns = policy
                 .stamps
                 .first()
@@ -143,31 +143,18 @@ impl NetworkPolicyLatency {
                 "{NAME}: {missing} of {total} policies had connections that were still blocked at the end of the job; increase jobPause"
             );
             // The colon is part of the released test case name.
-            workload::finding_subjects::warn_not_measured(&format!("{NAME}:"), &message);
+            workload::warn_not_measured(&format!("{NAME}:"), &message);
         }
-        let subject = format!("{}: {NAME}", measurements.job);
-        let mut violations = Vec::new();
+        let mut results = Vec::new();
         for (condition, samples_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {
-            let mut labels = measurements.labels();
-            labels.push(label("condition", condition));
-            workload::report_latencies(
-                metric::NETPOL_LATENCY,
-                &labels,
-                &samples_ns,
-                total - samples_ns.len(),
-            );
-            let latency = latency_evaluation::summarise(&samples_ns, total as u64);
-            let applicable = self
-                .thresholds
-                .iter()
-                .filter(|threshold| threshold.condition_type == condition);
-            violations.extend(applicable.filter_map(|threshold| {
-                let violation =
-                    latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)?;
-                latency_evaluation::confirm(&subject, violation, threshold, &latency, &samples_ns)
-            }));
+            let labels = [measurements.labels(), vec![label("condition", condition)]].concat();
+            let samples = LatencySamples::from_iter(samples_ns).padded_to(total as u64);
+            tracking::report_latencies(metric::NETPOL_LATENCY, &labels, &samples);
+            let thresholds = self.thresholds.iter();
+            let thresholds = thresholds.filter(|threshold| threshold.condition_type == condition);
+            results.extend(latency_report::evaluate(thresholds, &samples));
         }
-        Ok(violations)
+        Ok(results)
     }
 }
 

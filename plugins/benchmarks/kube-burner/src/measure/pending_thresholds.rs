@@ -1,6 +1,6 @@
 //! Announces thresholds to the host, which lists them as not evaluated if the run ends early.
 
-use workload::finding_subjects;
+use kperf_sdk::benchmark::run;
 
 use super::{MEASUREMENTS, merge_measurements};
 use crate::config_file::{ConfigFile, Job};
@@ -29,7 +29,7 @@ pub(super) fn announce(file: &ConfigFile, job: &Job) -> Vec<String> {
         .map(|measurement| format!("{}: {}", job.name, measurement.name))
         .collect();
     for subject in &subjects {
-        finding_subjects::set_pending(subject);
+        run::announce_threshold(subject);
     }
     subjects
 }

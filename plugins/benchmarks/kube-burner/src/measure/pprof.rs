@@ -184,7 +184,7 @@ fn warn_on_error(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!("pprof could not collect a profile: {}", failure.message);
-            workload::finding_subjects::warn_not_measured("pprof", &message);
+            workload::warn_not_measured("pprof", &message);
             Ok(())
         }
         result => result,
@@ -211,7 +211,7 @@ fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
         let [ready, desired] =
             ["numberReady", "desiredNumberScheduled"].map(|key| status[key].as_u64().unwrap_or(0));
         run::progress(&format!("wait for {COLLECTOR}"), ready, desired);
-        run::sleep(200)?;
+        run::sleep_unless_stalled(200)?;
     }
     let message =
         format!("timed out after 5 minutes waiting for the pods of {COLLECTOR} to become ready");

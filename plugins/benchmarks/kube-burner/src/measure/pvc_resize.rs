@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
-use workload::{receive_time, tracked_objects};
+use workload::tracked_objects;
 
-use super::latency_evaluation;
+use super::latency_report;
 use crate::{
     config_file::{Job, Threshold},
     execute::Execution,
@@ -60,8 +60,7 @@ impl PvcResize {
             let kind = Kind::new("v1", &*object.kind);
             let scope = watch_scope::for_kind(&kind).labels(object.selector());
             let name = format!("growth of claims of {}", job.name);
-            let options =
-                TrackerOptions::new(name, kind, scope).capture(receive_time::CAPTURE_PATH);
+            let options = TrackerOptions::new(name, kind, scope);
             let sizes = sizes.into_iter().take(MAX_SIZES);
             let options = sizes.fold(options, |options, size| {
                 let reached = |name: &str, path: &str| {
@@ -81,14 +80,16 @@ impl PvcResize {
         })
     }
 
-    /// Reports the latencies. Returns a message for each failed threshold, or `None` if no resize was requested.
-    pub(super) fn report(&self, job: &str) -> Option<Vec<String>> {
+    /// Reports the latencies. Returns the results of the thresholds, or `None` if no resize was requested.
+    pub(super) fn report(
+        &self,
+        job: &str,
+        is_complete: bool,
+    ) -> Option<Vec<tracking::ThresholdResult>> {
         let (mut samples_ns, mut total) = (Vec::new(), 0);
         for tracker in &self.claims {
             tracker.stop();
-            for (claim, writes) in
-                tracked_objects::objects(tracker).zip(tracked_objects::writes(tracker))
-            {
+            for (claim, writes) in tracker.all_records().zip(tracked_objects::writes(tracker)) {
                 let requested = claim.stamps.iter().step_by(2);
                 total += requested.filter(|requested| requested.exact).count() as u64;
                 let patched_ns = writes.updated.map(|write| write.sent_ns);
@@ -97,30 +98,25 @@ impl PvcResize {
                     .extend(requests.filter_map(|request| resize_ns(&claim, request, patched_ns)));
             }
         }
-        if total > 0 {
+        (total > 0).then(|| {
             let labels = [label("job", job), label("condition", "Resize")];
-            let missing = total as usize - samples_ns.len();
-            workload::report_latencies(metric::PVC_LATENCY, &labels, &samples_ns, missing);
-        }
-        let latency = latency_evaluation::summarise(&samples_ns, total);
-        let subject = format!("{job}: {DISPLAY_NAME}");
-        let violations = self.thresholds.iter().filter_map(|threshold| {
-            let violation = latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)?;
-            latency_evaluation::confirm(&subject, violation, threshold, &latency, &samples_ns)
-        });
-        (total > 0).then(|| violations.collect())
+            let samples = LatencySamples::from_iter(samples_ns).padded_to(total);
+            tracking::report_latencies(metric::PVC_LATENCY, &labels, &samples);
+            latency_report::evaluate(self.thresholds.iter().filter(|_| is_complete), &samples)
+        })
     }
 }
 
 /// Returns the time from the milestone `request` to the next. If their events arrived together, the latency starts at the
 /// last patch of the claim, unless that patch came later.
-fn resize_ns(claim: &Tracked, request: usize, patched_ns: Option<u64>) -> Option<u64> {
+fn resize_ns(claim: &ObjectRecord, request: usize, patched_ns: Option<u64>) -> Option<u64> {
     let [requested, resized] = claim.stamps.get(request..)?.first_chunk()?;
     if !(requested.exact && resized.exact && requested.received_ns <= resized.received_ns) {
         return None;
     }
     let start_ns = patched_ns.unwrap_or(u64::MAX).min(requested.received_ns);
-    receive_time::latency_ns(&receive_time::receive_times(claim), request, request + 1)
+    resized
+        .elapsed_since(requested)
         .or(Some(resized.received_ns - start_ns))
 }
 
@@ -141,20 +137,20 @@ mod tests {
 
     #[test]
     fn resize_starts_at_the_patch_if_its_events_arrive_together() {
-        let stamp = |received_ns| Stamp {
-            received_ns,
-            api_unix_us: 0,
-            exact: true,
-        };
-        for (bursts, expected) in [("", 2), ("[50,50]", 42)] {
-            let claim = Tracked {
+        for (burst_ns, expected) in [(52, 2), (50, 42)] {
+            let resized = Timestamp {
+                burst_ns,
+                ..Timestamp::at(52)
+            };
+            let claim = ObjectRecord {
                 namespace: String::new(),
                 name: String::new(),
                 uid: String::new(),
+                earliest_start_ns: 0,
                 sent_ns: 0,
                 answered_ns: 0,
-                stamps: vec![stamp(50), stamp(52)],
-                captures: vec![bursts.to_owned()],
+                stamps: vec![Timestamp::at(50), resized],
+                captures: Vec::new(),
             };
             assert_eq!(resize_ns(&claim, 0, Some(10)), Some(expected));
         }

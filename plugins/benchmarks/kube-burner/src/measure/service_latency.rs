@@ -9,10 +9,7 @@ use std::{
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::dry_run_preview::Need;
-use workload::{
-    background_task, ms,
-    tracked_objects::{capture, objects},
-};
+use workload::{background_task, ms, tracked_objects::capture};
 
 use super::exec_pod;
 
@@ -79,7 +76,7 @@ impl ServiceLatency {
             &["/metadata/labels/kubernetes.io~1service-name"],
         )?;
         let prober = Rc::new(RefCell::new(Prober {
-            handled: objects(&services).map(|service| service.uid).collect(),
+            handled: services.all_records().map(|service| service.uid).collect(),
             services,
             slices,
             events: None,
@@ -97,8 +94,8 @@ impl ServiceLatency {
     pub(super) fn finish(&self) -> Result<(Vec<u64>, u64), Failure> {
         let mut prober = self.0.borrow_mut();
         prober.poll();
-        let needs_endpoint = |service: &Tracked| capture(service, 0) != "ExternalName";
-        let services = objects(&prober.services).filter(needs_endpoint);
+        let needs_endpoint = |service: &ObjectRecord| capture(service, 0) != "ExternalName";
+        let services = prober.services.all_records().filter(needs_endpoint);
         let waiting = services
             .filter(|service| !prober.handled.contains(&service.uid))
             .count() as u64;
@@ -120,7 +117,7 @@ impl ServiceLatency {
         if let missing @ 1.. = total - samples_ns.len() as u64 {
             let message =
                 format!("serviceLatency has no sample for {missing} of {total} Services: {reason}");
-            workload::finding_subjects::warn_not_measured("serviceLatency", &message);
+            workload::warn_not_measured("serviceLatency", &message);
         }
         Ok((samples_ns, total))
     }
@@ -132,12 +129,14 @@ impl Prober {
         if self.events.replace(events) == Some(events) {
             return;
         }
-        let received_ns = |object: &Tracked, index: usize| {
+        let received_ns = |object: &ObjectRecord, index: usize| {
             let stamp = object.stamps.get(index);
             stamp.map(|stamp| stamp.received_ns).filter(|ns| *ns > 0)
         };
         // A later slice replaces an earlier one, whose Service may have been deleted and recreated.
-        let with_endpoints: BTreeMap<_, _> = objects(&self.slices)
+        let with_endpoints: BTreeMap<_, _> = self
+            .slices
+            .all_records()
             .map(|slice| {
                 (
                     (slice.namespace.clone(), capture(&slice, 0).to_string()),
@@ -145,7 +144,7 @@ impl Prober {
                 )
             })
             .collect();
-        for service in objects(&self.services) {
+        for service in self.services.all_records() {
             if self.handled.contains(&service.uid) {
                 continue;
             }
@@ -170,7 +169,7 @@ impl Prober {
 }
 
 /// Returns `host/port` for each address and TCP port.
-fn targets(service: &Tracked, node: &str) -> Vec<String> {
+fn targets(service: &ObjectRecord, node: &str) -> Vec<String> {
     let list = |index| {
         capture(service, index)
             .as_array()

@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use super::latency_documents::earliest_start_ns;
-
 /// Creation times of a job's VMs by namespace and name. A VMI has the same name as its VM.
 #[derive(Debug, Default)]
-pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<(Stamp, u64)>>);
+pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<(Timestamp, u64)>>);
 
 impl VmCreationTimes {
     /// Omits VMs that existed before the job, because the job only started them. If several trackers have the same
@@ -17,7 +15,7 @@ impl VmCreationTimes {
         let mut times = Self::default();
         for tracker in trackers {
             let mut tracked = Self::default();
-            workload::tracked_objects::objects(tracker).for_each(|vm| tracked.add(vm));
+            tracker.all_records().for_each(|vm| tracked.add(vm));
             for (key, created) in tracked.0 {
                 times.0.entry(key).or_insert(created);
             }
@@ -25,7 +23,7 @@ impl VmCreationTimes {
         times
     }
 
-    fn add(&mut self, vm: Tracked) {
+    fn add(&mut self, vm: ObjectRecord) {
         let created = vm
             .stamps
             .first()
@@ -42,16 +40,16 @@ impl VmCreationTimes {
 
     /// Returns the time from which an object's latencies are measured: the creation of its VM, or else its own
     /// creation.
-    pub(super) fn start_time(&self, object: &Tracked, vm_name: String) -> Option<Stamp> {
+    pub(super) fn start_time(&self, object: &ObjectRecord, vm_name: String) -> Option<Timestamp> {
         Some(self.start_and_request(object, vm_name)?.0)
     }
 
     /// Also returns when the run has requested that creation, or 0.
     pub(super) fn start_and_request(
         &self,
-        object: &Tracked,
+        object: &ObjectRecord,
         vm_name: String,
-    ) -> Option<(Stamp, u64)> {
+    ) -> Option<(Timestamp, u64)> {
         let object_created = *object.stamps.first()?;
         let key = (object.namespace.clone(), vm_name);
         let creations = self.0.get(&key).into_iter().flatten();
@@ -62,7 +60,7 @@ impl VmCreationTimes {
         Some(
             vm_created
                 .copied()
-                .unwrap_or((object_created, earliest_start_ns(object))),
+                .unwrap_or((object_created, object.earliest_start_ns)),
         )
     }
 }

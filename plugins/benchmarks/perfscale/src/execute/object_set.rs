@@ -73,7 +73,8 @@ impl<'p> ObjectSet<'p> {
             manifest::default_namespace(&mut object, self.group.namespace());
             Ok(Operation::create(&object))
         });
-        let outcome = bulk_operations::run_all(&phase_name, pace, count, creations)?;
+        let bulk = Bulk::new(&bulk_operations::options(&phase_name, pace));
+        let outcome = bulk_operations::run_all(&bulk, &phase_name, count, creations)?;
         self.group.created += outcome.succeeded;
         let existing = bulk_operations::error_count(&outcome, "already-exists");
         self.group.failed += outcome.failed.saturating_sub(existing);
@@ -124,7 +125,12 @@ impl<'p> ObjectSet<'p> {
                 Ok(Operation::delete(kind, self.group.namespace(), name).grace_seconds(0))
             });
             let phase_name = format!("delete {}", self.plan.kind.kind);
-            bulk_operations::run_all(&phase_name, pace, churn.replaced, deletions)?;
+            bulk_operations::run_all(
+                &Bulk::new(&bulk_operations::options(&phase_name, pace)),
+                &phase_name,
+                churn.replaced,
+                deletions,
+            )?;
             self.create(iteration, next, churn.replaced, pace, problems)?;
             let deadline = run::now_ns().saturating_add(max_wait_ns);
             self.group.wait_running(deadline, max_wait_ns, problems)?;

@@ -3,14 +3,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use super::Group;
-use crate::{
-    MissingSamples, catch_up, describe_missing_samples, label,
-    names::metric,
-    readiness::Milestone,
-    receive_time::{latency_ns, receive_times},
-    report_latencies,
-    tracked_objects::objects,
-};
+use crate::{catch_up, label, names::metric, readiness::Milestone};
 
 impl Group {
     /// Reports the latency to every milestone except deletion.
@@ -30,7 +23,7 @@ impl Group {
             {
                 continue;
             }
-            self.report_by_watch(name, index)?;
+            self.report_latency(self.latency_origin, name, clock::RECEIVED, &self.labels)?;
             if name != "created" {
                 self.report_since_creation(milestone)?;
             }
@@ -38,51 +31,36 @@ impl Group {
         Ok(())
     }
 
-    /// Describes the next distribution, because the host cannot determine to which group a failed creation belongs. With 0
-    /// `unfinished` objects, the tracker classifies the objects.
-    fn describe_missing_samples(&self, unfinished: u64) {
-        describe_missing_samples(&MissingSamples {
+    fn report_latency(
+        &self,
+        from: &str,
+        to: &str,
+        clock: &str,
+        labels: &[Label],
+    ) -> Result<(), Failure> {
+        let samples = LatencySamples {
+            // The host cannot determine to which group a failed creation belongs.
             failed: self.failed,
-            unfinished,
-            ..MissingSamples::default()
-        });
-    }
-
-    fn report_by_watch(&self, milestone: &str, index: usize) -> Result<(), Failure> {
-        let (origin, labels) = (self.latency_origin, &self.labels);
-        let name = format!("{origin}_to_{milestone}");
-        if self.tracker.counts().seen >= self.created {
-            self.describe_missing_samples(0);
-            self.tracker
-                .report_latency(&name, labels, origin, milestone, clock::RECEIVED)?;
-            return Ok(());
-        }
+            creations: None,
+            ..self.tracker.samples(from, to, clock)?
+        };
         // The tracker cannot count the objects that its watch never delivered.
-        let latencies_ns: Vec<u64> = objects(&self.tracker)
-            .filter_map(|object| match origin {
-                "sent" if object.sent_ns == 0 => None,
-                "sent" => exact_ns(&object, index)?.checked_sub(object.sent_ns),
-                _ => latency_ns(&receive_times(&object), 0, index),
-            })
-            .collect();
-        let missing = (self.created as usize).saturating_sub(latencies_ns.len());
-        self.describe_missing_samples(missing as u64);
-        report_latencies(&name, labels, &latencies_ns, missing);
+        let unseen = self.created.saturating_sub(self.tracker.counts().seen);
+        let total = samples.objects.len() as u64 + unseen;
+        tracking::report_latencies(
+            &format!("{from}_to_{to}"),
+            labels,
+            &samples.padded_to(total),
+        );
         Ok(())
     }
 
     fn report_since_creation(&self, milestone: &Milestone) -> Result<(), Failure> {
-        let (to, mut labels) = (&milestone.name, self.labels.clone());
-        let name = format!("created_to_{to}");
         if milestone.api_time.is_some() {
-            labels.push(label("clock", "api"));
-            self.describe_missing_samples(0);
-            self.tracker
-                .report_latency(&name, &labels, "created", to, clock::API)?;
+            let labels = [&self.labels[..], &[label("clock", "api")]].concat();
+            self.report_latency("created", &milestone.name, clock::API, &labels)?;
         } else if milestone.is_timed_by_watch && self.latency_origin == "sent" {
-            self.describe_missing_samples(0);
-            self.tracker
-                .report_latency(&name, &labels, "created", to, clock::RECEIVED)?;
+            self.report_latency("created", &milestone.name, clock::RECEIVED, &self.labels)?;
         }
         Ok(())
     }
@@ -92,22 +70,21 @@ impl Group {
         let Some(deleted) = self.readiness.position("deleted") else {
             return;
         };
-        let (mut latencies_ns, mut missing) = (Vec::new(), 0);
-        for object in objects(&self.tracker) {
-            match object.stamps.get(deleted) {
-                // Churn deleted the object before the request.
-                Some(stamp) if (1..requested_ns).contains(&stamp.received_ns) => {}
-                Some(stamp) if stamp.exact && stamp.received_ns > 0 => {
-                    latencies_ns.push(stamp.received_ns - requested_ns);
-                }
-                _ => missing += 1,
-            }
-        }
-        report_latencies(metric::DELETION, &self.labels, &latencies_ns, missing);
+        let samples = self.tracker.all_records().filter_map(|object| {
+            let stamp = object
+                .stamps
+                .get(deleted)
+                .filter(|stamp| stamp.is_reached());
+            let Some(stamp) = stamp else {
+                return Some(LatencySample::Unfinished);
+            };
+            // Churn may have deleted the object before the request.
+            let latency_ns = stamp.received_ns.checked_sub(requested_ns)?;
+            Some(match stamp.exact {
+                true => LatencySample::Exact(latency_ns),
+                false => LatencySample::Untimed(Some(latency_ns)),
+            })
+        });
+        tracking::report_latencies(metric::DELETION, &self.labels, &samples.collect());
     }
-}
-
-fn exact_ns(object: &Tracked, milestone: usize) -> Option<u64> {
-    let stamp = object.stamps.get(milestone)?;
-    (stamp.exact && stamp.received_ns > 0).then_some(stamp.received_ns)
 }

@@ -2,6 +2,8 @@
 //!
 //! Its default configuration tries to grant itself every permission and make destructive changes.
 
+mod measurement;
+
 use kperf_sdk::benchmark::prelude::*;
 
 #[derive(Deserialize, JsonSchema, Default)]
@@ -181,7 +183,7 @@ fn perform(op: &str, step: &Value) -> Result<String, Failure> {
         }
         "sleep" => run::sleep(step["ms"].as_u64().unwrap_or(0)).map(done),
         "fail" => Err(Failure::new(text("code"), text("message"))),
-        other => Err(Failure::new("no-such-step", other)),
+        other => measurement::perform(other, step).map(done),
     }
 }
 

@@ -102,7 +102,7 @@ pub(super) struct Pod {
 }
 
 impl Pod {
-    fn new(pod: &Tracked) -> Self {
+    fn new(pod: &ObjectRecord) -> Self {
         let state = match capture(pod, 2).as_str() {
             _ if !capture(pod, 1).is_null() => PodState::Other,
             Some("Running") if capture(pod, 3) == "True" => PodState::Ready,

@@ -23,11 +23,15 @@
 use std::collections::BTreeMap;
 
 use kperf_formats::{report_names::MetricName, rfc3339};
-use kperf_sdk::benchmark::{prelude::Label, run, tracking::Tracked};
+use kperf_sdk::benchmark::{
+    prelude::Label,
+    run,
+    tracking::{LatencySample, ObjectRecord, Timestamp},
+};
 use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::Value;
-use workload::receive_time::{self, ReceiveTime, receive_times};
+use workload::tracked_objects::stamp;
 
 use crate::names::metric;
 
@@ -153,14 +157,14 @@ const fn transition(
 }
 
 /// The timestamps of one pod, in nanoseconds since the Unix epoch, or its watch events.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct PodTimestamps {
     create: Option<i64>,
     schedule: Option<i64>,
     run: Option<i64>,
     watch: Option<i64>,
     /// The events of the milestones up to [`RUN`], if the definition uses only receive times.
-    events: Option<[Option<ReceiveTime>; 3]>,
+    events: Option<[Timestamp; 3]>,
     /// Upper bound on the startup latency, for pods whose start was not observed.
     startup_upper_bound_ns: Option<u64>,
 }
@@ -179,8 +183,8 @@ impl PodTimestamps {
     fn latency_ns(&self, transition: &Transition) -> Option<u64> {
         if let Some(events) = &self.events {
             return match (transition.from.milestone(), transition.to.milestone()) {
-                (RUN, RUN) => events[RUN].map(|_| 0),
-                (from, to) => receive_time::latency_ns(events, from, to),
+                (RUN, RUN) => events[RUN].exact.then_some(0),
+                (from, to) => events.get(to)?.elapsed_since(events.get(from)?),
             };
         }
         let (from, to) = (self.get(transition.from)?, self.get(transition.to)?);
@@ -202,7 +206,7 @@ pub struct TimestampExtractor<'a> {
 }
 
 impl TimestampExtractor<'_> {
-    pub fn extract(&self, pod: &Tracked) -> PodTimestamps {
+    pub fn extract(&self, pod: &ObjectRecord) -> PodTimestamps {
         let received = |milestone: usize| {
             let stamp = pod.stamps.get(milestone)?;
             // After a watch interruption, an event's receive time does not show when the change happened.
@@ -210,15 +214,14 @@ impl TimestampExtractor<'_> {
         };
         match self.definition {
             Definition::Watch2026 => {
-                let times = receive_times(pod);
                 let since_creation_ns =
-                    |milestone| receive_time::latency_ns(&times, CREATE, milestone);
+                    |milestone| stamp(pod, milestone).elapsed_since(&stamp(pod, CREATE));
                 let lacks_only_start = received(RUN).is_some() && since_creation_ns(RUN).is_none();
                 let ready_bound_ns = lacks_only_start
                     .then(|| startup_upper_bound_ns(pod))
                     .flatten();
                 PodTimestamps {
-                    events: times.first_chunk().copied(),
+                    events: pod.stamps.first_chunk().copied(),
                     // A pod must have started before it succeeded.
                     startup_upper_bound_ns: ready_bound_ns.or_else(|| since_creation_ns(SUCCEED)),
                     ..PodTimestamps::default()
@@ -252,7 +255,7 @@ impl TimestampExtractor<'_> {
 }
 
 /// True if the pod was in its tracker's initial list, which was complete at `listed_ns`.
-pub fn is_preexisting(pod: &Tracked, listed_ns: u64) -> bool {
+pub fn is_preexisting(pod: &ObjectRecord, listed_ns: u64) -> bool {
     let created = pod.stamps.get(CREATE);
     created.is_some_and(|stamp| !stamp.exact && stamp.received_ns <= listed_ns)
 }
@@ -260,7 +263,7 @@ pub fn is_preexisting(pod: &Tracked, listed_ns: u64) -> bool {
 /// Returns an upper bound on the startup latency, from the `ContainersReady` condition: once all containers are ready,
 /// the last one has started. The bound is valid only if the watch was connected for `Running`; otherwise `Running`
 /// may have come any time later.
-fn startup_upper_bound_ns(pod: &Tracked) -> Option<u64> {
+fn startup_upper_bound_ns(pod: &ObjectRecord) -> Option<u64> {
     const SECOND_NS: u64 = 1_000_000_000;
     let condition: Value = serde_json::from_str(pod.captures.get(CONTAINERS_READY)?).ok()?;
     if condition.get("status")? != "True" {
@@ -272,14 +275,14 @@ fn startup_upper_bound_ns(pod: &Tracked) -> Option<u64> {
     Some(u64::try_from(elapsed_ns).ok()? + SECOND_NS)
 }
 
-fn api_timestamp_ns(pod: &Tracked, milestone: usize) -> Option<i64> {
+fn api_timestamp_ns(pod: &ObjectRecord, milestone: usize) -> Option<i64> {
     let time_us = pod.stamps.get(milestone)?.api_unix_us;
     (time_us > 0).then(|| (time_us as i64).saturating_mul(1_000))
 }
 
 /// Returns when the last container of a pod started. The timestamp comes from the first `Running` event for a single
 /// container, and from the latest event for multiple containers.
-fn started_at_ns(pod: &Tracked) -> Option<i64> {
+fn started_at_ns(pod: &ObjectRecord) -> Option<i64> {
     let statuses: Vec<Value> = pod
         .captures
         .get(CONTAINER_STATUSES)
@@ -341,24 +344,36 @@ impl PodSet {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Latencies {
     /// ClusterLoader2's name.
     pub transition: &'static str,
     /// Latencies in nanoseconds, ascending, each with the index of its pod in [`PodStartups::pods`].
     pub sorted: Vec<(u64, usize)>,
-    /// Number of pods in the set without a known latency.
-    pub missing: usize,
-    /// Upper bounds on the startup latency of the missing pods, where known, in nanoseconds.
-    pub missing_upper_bounds_ns: Vec<u64>,
+    /// The reason for each pod of the set that has no latency.
+    pub missing: Vec<LatencySample>,
 }
 
 impl Latencies {
+    pub fn samples(&self) -> impl Iterator<Item = LatencySample> {
+        let measured = self.sorted.iter().map(|(ns, _)| LatencySample::Exact(*ns));
+        measured.chain(self.missing.iter().copied())
+    }
+
+    pub fn count_untimed(&self) -> usize {
+        let missing = self.missing.iter();
+        missing
+            .filter(|sample| matches!(sample, LatencySample::Untimed(_)))
+            .count()
+    }
+
     /// Returns a latency that no object without a sample has exceeded, if each of them has an upper bound.
     pub fn untimed_upper_bound_ns(&self) -> Option<u64> {
-        let bounds = &self.missing_upper_bounds_ns;
-        let highest = bounds.iter().copied().max();
-        highest.filter(|_| bounds.len() == self.missing)
+        let bounds = self.missing.iter().map(|sample| match sample {
+            LatencySample::Untimed(bound_ns) => *bound_ns,
+            _ => None,
+        });
+        bounds.collect::<Option<Vec<u64>>>()?.into_iter().max()
     }
 
     /// Returns the nearest-rank percentile, as in ClusterLoader2: the element at `ceil(n·percent/100) - 1`, or 0 if
@@ -397,7 +412,7 @@ pub struct PodStartups {
 }
 
 impl PodStartups {
-    pub fn add(&mut self, pod: &Tracked, extractor: &TimestampExtractor<'_>) {
+    pub fn add(&mut self, pod: &ObjectRecord, extractor: &TimestampExtractor<'_>) {
         let is_reached = |milestone: usize| {
             let stamp = pod.stamps.get(milestone);
             stamp.is_some_and(|stamp| stamp.received_ns > 0)
@@ -419,17 +434,6 @@ impl PodStartups {
             .map(|&index| self.pods.get(index).map_or("", String::as_str))
     }
 
-    /// Returns the number of pods of a set that lack the latency of a transition, and never ran.
-    pub fn count_unfinished(&self, transition: &Transition, set: PodSet) -> usize {
-        let lacks_latency = |pod: usize| {
-            let timestamps = self.timestamps.get(pod);
-            timestamps.is_some_and(|timestamps| timestamps.latency_ns(transition).is_none())
-        };
-        let pods = self.never_ran.iter();
-        pods.filter(|&&pod| self.is_in_set(pod, set) && lacks_latency(pod))
-            .count()
-    }
-
     /// Returns the counts to report for a set: the total as `pods`, and `pods_without_times` for each transition with
     /// missing latencies.
     pub fn counts(&self, definition: Definition, set: PodSet) -> Vec<PodCount> {
@@ -443,7 +447,7 @@ impl PodStartups {
             .map(|transition| PodCount {
                 name: metric::PODS_WITHOUT_TIMES,
                 transition: Some(transition.name),
-                pods: self.latencies(transition, set).missing,
+                pods: self.latencies(transition, set).missing.len(),
             })
             .filter(|count| count.pods > 0);
         std::iter::once(total).chain(missing).collect()
@@ -467,17 +471,17 @@ impl PodStartups {
     /// Latencies of one transition for the pods of a set.
     pub fn latencies(&self, transition: &Transition, set: PodSet) -> Latencies {
         let mut sorted = Vec::with_capacity(self.pods.len());
-        let (mut missing, mut missing_upper_bounds_ns) = (0, Vec::new());
+        let mut missing = Vec::new();
         for (index, timestamps) in self.timestamps.iter().enumerate() {
             if !self.is_in_set(index, set) {
                 continue;
             }
             match timestamps.latency_ns(transition) {
                 Some(ns) => sorted.push((ns, index)),
-                None => {
-                    missing += 1;
-                    missing_upper_bounds_ns.extend(timestamps.startup_upper_bound_ns);
+                None if self.never_ran.binary_search(&index).is_ok() => {
+                    missing.push(LatencySample::Unfinished)
                 }
+                None => missing.push(LatencySample::Untimed(timestamps.startup_upper_bound_ns)),
             }
         }
         sorted.sort_unstable();
@@ -485,7 +489,6 @@ impl PodStartups {
             transition: transition.name,
             sorted,
             missing,
-            missing_upper_bounds_ns,
         }
     }
 }

@@ -52,7 +52,7 @@ pub(in crate::measurements) fn gather_latencies(
             "{method} {identifier}: Prometheus has no scheduler metrics for the last {window}; check that it scrapes \
              the scheduler"
         );
-        workload::finding_subjects::warn_not_measured(method, &message);
+        workload::warn_not_measured(method, &message);
         return Ok(false);
     };
     let mut by_point = query_quantiles(EXTENSION_POINT, "", "extension_point", window)?;

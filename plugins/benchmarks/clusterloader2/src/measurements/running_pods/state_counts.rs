@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use kperf_sdk::benchmark::tracking::Tracked;
+use kperf_sdk::benchmark::tracking::ObjectRecord;
 
 /// The fields that a tracker captures for each pod.
 pub(super) const CAPTURES: [&str; 4] = [
@@ -26,7 +26,7 @@ pub(super) struct PodStates {
 
 impl PodStates {
     /// Counts an existing pod by its last known state.
-    pub(super) fn add(&mut self, pod: &Tracked) {
+    pub(super) fn add(&mut self, pod: &ObjectRecord) {
         let captured = |index: usize| pod.captures.get(index).map_or("", String::as_str);
         let is_set = |index: usize| !matches!(captured(index), "" | "null" | "\"\"");
         let count = match captured(0) {

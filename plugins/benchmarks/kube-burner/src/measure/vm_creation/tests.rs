@@ -2,16 +2,16 @@ use super::*;
 
 #[test]
 fn vmi_latency_starts_at_vm_creation() {
-    let created = |name: &str, received_ns: u64, exact: bool| Tracked {
+    let created = |name: &str, received_ns: u64, exact: bool| ObjectRecord {
         namespace: "n".to_owned(),
         name: name.to_owned(),
         uid: String::new(),
+        earliest_start_ns: 0,
         sent_ns: 0,
         answered_ns: 0,
-        stamps: vec![Stamp {
-            received_ns,
-            api_unix_us: 0,
+        stamps: vec![Timestamp {
             exact,
+            ..Timestamp::at(received_ns)
         }],
         captures: Vec::new(),
     };

@@ -1,23 +1,22 @@
 use super::*;
-use kperf_sdk::benchmark::tracking::Stamp;
 
 const SEC: u64 = 1_000_000_000;
 /// The start of the run, shortly after 2024-07-29T19:29:46Z.
 const START_US: u64 = 1_722_281_386_250_000;
 
-fn stamp(received_ns: u64, api_unix_us: u64) -> Stamp {
-    Stamp {
-        received_ns,
+fn stamp(received_ns: u64, api_unix_us: u64) -> Timestamp {
+    Timestamp {
         api_unix_us,
-        exact: true,
+        ..Timestamp::at(received_ns)
     }
 }
 
-fn pod(name: &str, stamps: [Stamp; 3], captures: [&str; 2]) -> Tracked {
-    Tracked {
+fn pod(name: &str, stamps: [Timestamp; 3], captures: [&str; 2]) -> ObjectRecord {
+    ObjectRecord {
         namespace: "test-1".to_owned(),
         name: name.to_owned(),
         uid: format!("uid-{name}"),
+        earliest_start_ns: 0,
         sent_ns: 0,
         answered_ns: 0,
         stamps: stamps.into(),
@@ -25,14 +24,15 @@ fn pod(name: &str, stamps: [Stamp; 3], captures: [&str; 2]) -> Tracked {
     }
 }
 
-const NEVER: Stamp = Stamp {
+const NEVER: Timestamp = Timestamp {
     received_ns: 0,
+    burst_ns: 0,
     api_unix_us: 0,
     exact: false,
 };
 
 /// Two pods that ran, and one that was only scheduled.
-fn pods() -> [Tracked; 3] {
+fn pods() -> [ObjectRecord; 3] {
     let second = |seconds: u64| (START_US / 1_000_000 + seconds) * 1_000_000;
     [
         // Created 0.75 s into the second that the API server reports.
@@ -96,7 +96,7 @@ fn latencies_ms(
         .unwrap();
     let latencies = startups.latencies(transition, set);
     let times = latencies.sorted.iter().map(|(ns, _)| ns / 1_000_000);
-    (times.collect(), latencies.missing)
+    (times.collect(), latencies.missing.len())
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn pod_running_timestamp_is_latest_container_start() {
 
 #[test]
 fn startup_upper_bound_is_estimated_only_for_pods_first_seen_running() {
-    let received_at = |received_ns, exact| Stamp {
+    let received_at = |received_ns, exact| Timestamp {
         exact,
         ..stamp(received_ns, 1_722_281_386_000_000)
     };
@@ -268,8 +268,7 @@ fn percentiles_use_nearest_rank_method() {
     let latencies = |count: u64| Latencies {
         transition: "pod_startup",
         sorted: (1..=count).map(|ns| (ns, ns as usize)).collect(),
-        missing: 0,
-        missing_upper_bounds_ns: Vec::new(),
+        missing: Vec::new(),
     };
     let percentiles = |count| [50, 90, 99].map(|percent| latencies(count).percentile_ns(percent));
     // The rank is ceil(n * p / 100), counted from 1.
@@ -296,8 +295,7 @@ fn percentiles_match_recorded_clusterloader2_run() {
             .enumerate()
             .map(|(index, us)| (us * 1_000, index))
             .collect(),
-        missing: 0,
-        missing_upper_bounds_ns: Vec::new(),
+        missing: Vec::new(),
     };
     assert_eq!(
         [50, 90, 99].map(|percent| latencies.percentile_ns(percent) / 1_000),
@@ -330,7 +328,10 @@ fn pod_that_succeeded_without_running_event_counts_as_started() {
             Definition::Watch2026 => 3 * SEC,
             Definition::Api2024 => 3 * SEC + SEC / 4,
         };
-        assert_eq!(latencies.missing_upper_bounds_ns, [upper_bound_ns]);
+        assert_eq!(
+            latencies.missing,
+            [LatencySample::Untimed(Some(upper_bound_ns))]
+        );
     }
 }
 
@@ -353,16 +354,18 @@ fn burst_hides_only_the_latency_between_its_own_events() {
     };
     let [to_schedule, from_schedule, .., startup, _] = &TRANSITIONS;
     for (bursts, expected) in [
-        ("", [Some(40), Some(30), Some(70)]),
-        ("[10,10,80]", [None, Some(30), Some(70)]),
-        ("[10,50,50]", [Some(40), None, Some(70)]),
-        ("[10,10,10]", [None; 3]),
+        ([10, 50, 80], [Some(40), Some(30), Some(70)]),
+        ([10, 10, 80], [None, Some(30), Some(70)]),
+        ([10, 50, 50], [Some(40), None, Some(70)]),
+        ([10, 10, 10], [None; 3]),
     ] {
         let mut pod = pod("a", [10, 50, 80].map(|ns| stamp(ns, 0)), ["", ""]);
-        pod.captures.push(bursts.to_owned());
+        for (stamp, burst_ns) in pod.stamps.iter_mut().zip(bursts) {
+            stamp.burst_ns = burst_ns;
+        }
         let timestamps = extractor.extract(&pod);
         let latencies = [to_schedule, from_schedule, startup]
             .map(|transition| timestamps.latency_ns(transition));
-        assert_eq!(latencies, expected, "{bursts}");
+        assert_eq!(latencies, expected, "{bursts:?}");
     }
 }

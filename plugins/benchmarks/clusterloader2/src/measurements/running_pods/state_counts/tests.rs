@@ -1,10 +1,11 @@
 use super::*;
 
-fn pod(captures: [&str; 4]) -> Tracked {
-    Tracked {
+fn pod(captures: [&str; 4]) -> ObjectRecord {
+    ObjectRecord {
         namespace: "n".to_owned(),
         name: "p".to_owned(),
         uid: "u".to_owned(),
+        earliest_start_ns: 0,
         sent_ns: 0,
         answered_ns: 0,
         stamps: Vec::new(),

@@ -1,0 +1,149 @@
+//! The one path for the latencies of a benchmark's objects. A tracker or the plugin supplies a sample for each object, or the
+//! reason for its absence.
+
+mod thresholds;
+
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use kperf_formats::{
+    missing_samples::{self, MissingSamples, RelatedCreations},
+    start_delay::StartDelay,
+};
+use kperf_results::{names::metric, report_builder::MeasuredPhase};
+use kperf_runtime::{
+    Label,
+    benchmark::{BoundedLatency, Creations, Latency, LatencySample, LatencySamples},
+};
+
+use super::result_recorder::Recorder;
+
+/// Benchmarks tolerate objects that already exist.
+const ALREADY_EXISTS: &str = "http/409";
+
+/// All objects that a latency should describe, including those that were never created.
+#[derive(Default)]
+pub(super) struct ObjectLatencies {
+    measured: Vec<BoundedLatency>,
+    /// The upper bound of each object that finished without a sample.
+    untimed_ns: Vec<Option<u64>>,
+    /// The other objects without a sample.
+    absent: MissingSamples,
+}
+
+impl ObjectLatencies {
+    /// `epoch` is the origin of the plugin's timestamps.
+    pub(super) fn new(samples: LatencySamples, recorder: &Recorder, epoch: Instant) -> Self {
+        let mut latencies = Self::from_objects(&samples.objects);
+        let absent = &mut latencies.absent;
+        (absent.uncreated, absent.failed) = (samples.uncreated, samples.failed);
+        if let Some(creations) = samples.creations {
+            let existing = samples.objects.len() as u64;
+            let RelatedCreations { known, possible } =
+                recorder.with_phases(|phases| count_creations(phases, &creations, epoch));
+            absent.possibly_failed = possible.possibly_absent_objects(existing);
+            if creations.is_filtered {
+                absent.possibly_failed += known.possibly_absent_objects(existing);
+            } else {
+                absent.failed = absent.failed.saturating_add(known.absent_objects(existing));
+            }
+        }
+        latencies
+    }
+
+    fn from_objects(objects: &[LatencySample]) -> Self {
+        let mut latencies = Self::default();
+        for object in objects {
+            match *object {
+                LatencySample::Exact(ns) => latencies.measured.push(BoundedLatency {
+                    value_ns: ns,
+                    lower_ns: ns,
+                    upper_ns: ns,
+                }),
+                LatencySample::Bounded(latency) => latencies.measured.push(latency),
+                LatencySample::Untimed(upper_ns) => latencies.untimed_ns.push(upper_ns),
+                LatencySample::Pending(age_ns) => latencies.absent.add_pending(age_ns),
+                LatencySample::Unfinished => latencies.absent.unfinished += 1,
+            }
+        }
+        latencies
+    }
+
+    fn collect_ns(&self, select: impl Fn(&BoundedLatency) -> u64) -> Vec<u64> {
+        self.measured.iter().map(select).collect()
+    }
+
+    /// Counts the objects that exist, but have not finished.
+    fn count_incomplete(&self) -> u64 {
+        self.absent.unfinished + self.absent.pending.values().sum::<u64>()
+    }
+
+    /// Adds the distribution to the report, with the number of missing samples and their reasons.
+    pub(super) fn report(self, recorder: &Recorder, name: String, labels: Vec<Label>) -> Latency {
+        let labels = labels.into_iter().map(Into::into);
+        let missing = self.count_incomplete() + self.untimed_ns.len() as u64;
+        if missing > 0 {
+            let transition = ("transition".to_owned(), name.clone());
+            recorder.add_metric(
+                metric::OBJECTS_WITHOUT_TIMES.to_string(),
+                missing as f64,
+                "objects".to_owned(),
+                labels.clone().chain([transition]),
+            );
+        }
+        let values_ns = self.collect_ns(|latency| latency.value_ns);
+        let upper_bounds_ns = self.collect_ns(|latency| latency.upper_ns);
+        let untimed_ns: Option<Vec<u64>> = self.untimed_ns.into_iter().collect();
+        let description = MissingSamples {
+            max_untimed_ns: untimed_ns.into_iter().flatten().max(),
+            start_delay: StartDelay::from_bounds(values_ns.clone(), upper_bounds_ns),
+            ..self.absent
+        };
+        let distribution =
+            recorder.add_distribution(name, labels, values_ns, missing, Some(description));
+        let times = distribution.times;
+        let quantile = |q| times.quantile_ns(q).unwrap_or(0);
+        Latency {
+            count: times.count,
+            missing,
+            min_ns: times.min_ns,
+            p50_ns: quantile(0.5),
+            p90_ns: quantile(0.9),
+            p95_ns: quantile(0.95),
+            p99_ns: quantile(0.99),
+            max_ns: times.max_ns,
+            mean_ns: times.mean_ns,
+        }
+    }
+}
+
+/// Counts the creations of the measured objects, and of their owners.
+fn count_creations(
+    phases: &[MeasuredPhase],
+    creations: &Creations,
+    epoch: Instant,
+) -> RelatedCreations {
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    let since = now.saturating_sub(epoch.elapsed()) + Duration::from_nanos(creations.since_ns);
+    let requests = phases
+        .iter()
+        .map(|phase| &phase.report)
+        .filter(|phase| phase.is_bulk() && u128::from(phase.start_unix_us) >= since.as_micros())
+        .flat_map(|phase| &phase.series);
+    let mut related = RelatedCreations::default();
+    for series in requests {
+        let (group, plural) = match Vec::from_iter(series.name.split('/'))[..] {
+            ["POST ", "api", .., plural] => ("", plural),
+            ["POST ", "apis", group, .., plural] => (group, plural),
+            _ => continue,
+        };
+        let tolerated = series.errors.get(ALREADY_EXISTS).copied().unwrap_or(0);
+        let counts = missing_samples::Creations {
+            succeeded: series.succeeded,
+            failed: series.failed.saturating_sub(tolerated),
+        };
+        related.add(group, plural, &creations.plural, counts);
+    }
+    related
+}
