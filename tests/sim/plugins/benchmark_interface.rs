@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use kperf_sim::{Sim, SimConfig};
 use kperf_tests::{
-    kperf,
+    Kperf, kperf,
     metrics_endpoint::MetricsEndpoint,
     plugin_build::scripted,
     repo_root,
@@ -13,25 +14,26 @@ use serde_json::{Value, json};
 
 const MIB: u64 = 1 << 20;
 
-/// Returns the unwrapped output, and the report unless this is a dry run.
+/// Returns the unwrapped output and the report.
 fn run(steps: &Value, flags: &[&str]) -> (String, Value) {
-    let (kperf, plugin) = (kperf!(), scripted("benchmark"));
+    run_in(&kperf!(), steps, &[&["--sim"], flags].concat())
+}
+
+fn run_in(kperf: &Kperf, steps: &Value, flags: &[&str]) -> (String, Value) {
+    let plugin = format!("--plugin={}", scripted("benchmark").display());
     kperf.write("f.yaml", &json!({"steps": steps}).to_string());
     let command = [
         "run",
-        "--sim",
+        &plugin,
         "--config=f.yaml",
         "--server-metrics=off",
         "--output=json=r.json",
     ];
-    let text = kperf
-        .run(&[&command, flags, &["--plugin", plugin.to_str().unwrap()]].concat())
-        .text();
+    let text = kperf.run(&[&command, flags].concat()).text();
     assert!(!text.contains("] ERR ") && text.contains("] OK"), "{text}");
-    let report = (!flags.contains(&"--dry-run")).then(|| kperf.json("r.json"));
     (
         Vec::from_iter(text.split_whitespace()).join(" "),
-        report.unwrap_or_default(),
+        kperf.json("r.json"),
     )
 }
 
@@ -147,7 +149,9 @@ fn dry_run_previews_declared_requests() {
         {"op": "declare", "version": "v1", "kind": "ConfigMap", "namespace": "ns-0", "name": "cm-0"},
         {"op": "declare-creations", "object": {"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "ns-0"}}, "count": 3},
     ]);
-    let (text, _) = run(&steps, &["--dry-run"]);
+    let (kperf, sim) = (kperf!(), Sim::start(SimConfig::default()).unwrap());
+    kperf.write("kubeconfig", &sim.kubeconfig());
+    let (text, _) = run_in(&kperf, &steps, &["--dry-run", "--kubeconfig=kubeconfig"]);
     assert!(text.contains("cm-0") && text.contains("services"), "{text}");
 }
 

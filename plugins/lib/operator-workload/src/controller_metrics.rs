@@ -105,11 +105,7 @@ impl Controller {
         if is_stale {
             measures.iter_mut().for_each(mark_stale);
         }
-        if has_failed_scrape {
-            let message =
-                "the first or the last scrape failed, so the `controller_*` metrics are omitted";
-            self.warn_once(findings::warning, message);
-        } else {
+        if !has_failed_scrape {
             Self::report(measures, objects, lacks_samples, labels);
         }
         let is_optional = !self.has_selectors && lacks_only_optional_metrics(measures);
@@ -122,6 +118,11 @@ impl Controller {
                 true => self.warn_once(findings::detail, warning),
                 false => self.warn_once(findings::warning, warning),
             }
+        }
+        if has_failed_scrape {
+            let message =
+                "the first or the last scrape failed, so the `controller_*` metrics are omitted";
+            self.warn_once(findings::warning, message);
         }
         settled
     }

@@ -165,7 +165,7 @@ fn measures_api_responsiveness_without_prometheus() {
         "{output:?}"
     );
     assert!(
-        output.text().contains("above its threshold of 1ns"),
+        output.text().contains("exceeds the threshold of 1ns"),
         "{output:?}"
     );
 }

@@ -188,13 +188,7 @@ impl MeasurementDefinition {
 
 /// Returns an object's resource version. Requires [`MeasurementDefinition::includes_changed_objects`].
 pub(super) fn resource_version(object: &ObjectRecord) -> String {
-    // Only the capture of the receive times follows.
-    object
-        .captures
-        .iter()
-        .nth_back(1)
-        .cloned()
-        .unwrap_or_default()
+    object.captures.last().cloned().unwrap_or_default()
 }
 
 /// Phases in the order in which objects pass through them.

@@ -23,7 +23,7 @@ impl Group {
             {
                 continue;
             }
-            self.report_latency(self.latency_origin, name, clock::RECEIVED, &self.labels)?;
+            self.report_between(self.latency_origin, name, clock::RECEIVED, &self.labels)?;
             if name != "created" {
                 self.report_since_creation(milestone)?;
             }
@@ -31,7 +31,7 @@ impl Group {
         Ok(())
     }
 
-    fn report_latency(
+    fn report_between(
         &self,
         from: &str,
         to: &str,
@@ -58,9 +58,9 @@ impl Group {
     fn report_since_creation(&self, milestone: &Milestone) -> Result<(), Failure> {
         if milestone.api_time.is_some() {
             let labels = [&self.labels[..], &[label("clock", "api")]].concat();
-            self.report_latency("created", &milestone.name, clock::API, &labels)?;
+            self.report_between("created", &milestone.name, clock::API, &labels)?;
         } else if milestone.is_timed_by_watch && self.latency_origin == "sent" {
-            self.report_latency("created", &milestone.name, clock::RECEIVED, &self.labels)?;
+            self.report_between("created", &milestone.name, clock::RECEIVED, &self.labels)?;
         }
         Ok(())
     }
