@@ -39,7 +39,7 @@ use crate::{
     inspect::World,
     instance_state::Guest,
     plugin::Plugin,
-    wasi::Seed,
+    wasi::{Clock, Seed},
     wasmtime_engine::to_epochs,
 };
 
@@ -93,6 +93,7 @@ impl Plugin {
             ..Seed::default()
         };
         let mut guest = Guest::new(identity, limits, Some(seed));
+        guest.clock = Clock::Real(tokio::time::Instant::now());
         guest.benchmark = Some(BenchmarkState {
             host,
             compute_epochs: Arc::default(),

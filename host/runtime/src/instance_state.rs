@@ -86,7 +86,7 @@ impl Guest {
                 printed(None),
                 printed(Some(stderr.clone())),
             ),
-            clock: Clock::default(),
+            clock: Clock::Virtual(0),
             table: ResourceTable::new(),
             log,
             stderr,

@@ -1,12 +1,10 @@
 //! WASI 0.2 for plugins: wasmtime's implementation, without environment variables or stdin. Files and sockets are not
 //! available; see `denied_imports.rs`.
 
-use std::time::Duration;
-
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use wasmtime::component::{HasData, HasSelf, Linker, ResourceTable};
 use wasmtime_wasi::{
-    HostWallClock, WasiCtx, WasiCtxBuilder, WasiCtxView, WasiView,
+    WasiCtx, WasiCtxBuilder, WasiCtxView, WasiView,
     cli::{WasiCli, WasiCliView as _},
     clocks::{WasiClocks, WasiClocksView as _},
     p2::bindings::{cli, clocks, io, random},
@@ -15,13 +13,13 @@ use wasmtime_wasi::{
 
 use crate::instance_state::Guest;
 
+mod clock;
 mod nonblocking_io;
 mod stdio;
-mod virtual_clock;
 
 pub(crate) use self::{
+    clock::Clock,
     stdio::{CapturedStream, Tail},
-    virtual_clock::Clock,
 };
 
 /// Seed for the random numbers of an instance. It is different for each instance of a run.
@@ -45,8 +43,7 @@ impl Seed {
     }
 }
 
-/// With a seed, runs are reproducible: the seed determines the random numbers, and the wall clock is fixed at the Unix
-/// epoch. Without a seed, random numbers and time are real.
+/// The seed determines the random numbers. Without a seed, they come from the operating system.
 pub(crate) fn context(
     program_name: Option<&str>,
     seed: Option<Seed>,
@@ -61,24 +58,11 @@ pub(crate) fn context(
     if let Some(seed) = seed {
         let mut rng = seed.to_rng();
         builder
-            .wall_clock(FixedWallClock)
             .insecure_random_seed(rng.random())
             .insecure_random(StdRng::from_rng(&mut rng))
             .secure_random(rng);
     }
     builder.build()
-}
-
-struct FixedWallClock;
-
-impl HostWallClock for FixedWallClock {
-    fn resolution(&self) -> Duration {
-        Duration::from_secs(1)
-    }
-
-    fn now(&self) -> Duration {
-        Duration::ZERO
-    }
 }
 
 impl WasiView for Guest {
@@ -97,35 +81,36 @@ impl HasData for HasResourceTable {
     type Data<'a> = &'a mut ResourceTable;
 }
 
-/// WASI for generators and tools, and for `describe` of every plugin: calls never block.
+/// WASI for generators and tools, and for `describe` of every plugin: calls never block, and the time is virtual.
 pub(crate) fn add_to_sync_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;
+    clocks::wall_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;
     nonblocking_io::add_to_linker(linker)
 }
 
-/// WASI for benchmarks: calls may wait, and runs are reproducible.
+/// WASI for benchmarks: calls may wait, and the time is real.
 pub(crate) fn add_to_benchmark_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;
-    add_io(linker)
+    add_wall_clock_and_io(linker)
 }
 
 /// WASI for exporters: calls may wait, and the time is real.
 pub(crate) fn add_to_exporter_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, WasiClocks>(linker, Guest::clocks)?;
-    add_io(linker)
+    add_wall_clock_and_io(linker)
 }
 
-fn add_io(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+fn add_wall_clock_and_io(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    clocks::wall_clock::add_to_linker::<Guest, WasiClocks>(linker, Guest::clocks)?;
     io::poll::add_to_linker::<Guest, HasResourceTable>(linker, |guest| &mut guest.table)?;
     io::streams::add_to_linker::<Guest, HasResourceTable>(linker, |guest| &mut guest.table)
 }
 
 fn add_nonblocking_interfaces(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     io::error::add_to_linker::<Guest, HasResourceTable>(linker, |guest| &mut guest.table)?;
-    clocks::wall_clock::add_to_linker::<Guest, WasiClocks>(linker, Guest::clocks)?;
     random::random::add_to_linker::<Guest, WasiRandom>(linker, |guest| guest.wasi.random())?;
     random::insecure::add_to_linker::<Guest, WasiRandom>(linker, |guest| guest.wasi.random())?;
     random::insecure_seed::add_to_linker::<Guest, WasiRandom>(linker, |guest| guest.wasi.random())?;

@@ -1,6 +1,7 @@
 //! Benchmarks against the simulator: their measurements, their permissions, and cleanup however they end.
 
 mod capacity_search;
+mod clocks;
 mod clusterloader2;
 mod environment_facts;
 mod file_access;

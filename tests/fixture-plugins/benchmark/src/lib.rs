@@ -120,6 +120,14 @@ impl Benchmark for Hostile {
                     std::thread::sleep(length);
                 }
             }
+            // The plugin is suspended during the host call that it times.
+            "read-clocks" => {
+                let start = std::time::Instant::now();
+                run::sleep(config.ms)?;
+                run::report_metric("elapsed", start.elapsed().as_secs_f64(), "seconds", &[]);
+                let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+                run::report_metric("unix_time", now.as_secs_f64(), "seconds", &[]);
+            }
             _ => {}
         }
         Ok(Verdict::passed("behaved"))
