@@ -17,10 +17,17 @@ use crate::{
     wasmtime_errors::PluginIdentity,
 };
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trust {
+    Builtin,
+    ThirdParty,
+}
+
 /// A loaded plugin. Instantiating it is cheap and can be done on any thread.
 pub struct Plugin {
     pub(crate) identity: PluginIdentity,
     pub(crate) manifest: PluginManifest,
+    pub(crate) trust: Trust,
     pub(crate) schema: Schema,
     /// Validates configurations against a third-party schema in a child process; `None` = validate in this process.
     pub(crate) subprocess_runner: Option<SubprocessRunner>,
@@ -43,6 +50,13 @@ impl Plugin {
     #[must_use]
     pub fn manifest(&self) -> &PluginManifest {
         &self.manifest
+    }
+
+    /// Only a plugin that was loaded from this binary is trusted. Trust decides permissions, limits and the compiler; any
+    /// other difference between plugins must follow from their manifests.
+    #[must_use]
+    pub fn is_trusted(&self) -> bool {
+        self.trust == Trust::Builtin
     }
 
     #[must_use]

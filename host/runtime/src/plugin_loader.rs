@@ -25,7 +25,7 @@ use crate::{
     limited_subprocess::SubprocessRunner,
     limits::Limits,
     manifest::{PluginManifest, UPDATE_HINT},
-    plugin::Plugin,
+    plugin::{Plugin, Trust},
     wasi::Seed,
     wasmtime_engine::{Compiler, new_engine, portable_engine, to_epochs},
     wasmtime_errors::PluginIdentity,
@@ -61,12 +61,6 @@ pub struct Runtime {
     /// Each backend is started when a plugin first needs it.
     optimizing: OnceLock<Result<Backend, PluginError>>,
     baseline: OnceLock<Result<Backend, PluginError>>,
-}
-
-#[derive(Clone, Copy)]
-enum Trust {
-    Builtin,
-    ThirdParty,
 }
 
 /// The wasmtime engine of one compiler, and everything that is tied to that engine.
@@ -254,6 +248,7 @@ impl Runtime {
             identity,
             schema: new_schema(manifest.config_schema.clone()),
             manifest,
+            trust,
             subprocess_runner,
             engine: backend.engine.clone(),
             limits: Arc::clone(&self.limits),

@@ -39,6 +39,10 @@ mod virtual_nodes;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use kperf_cluster::{
+    RunId,
+    access::{authorization_gate::Access, grant::Grant},
+};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
 use parking_lot::Mutex;
@@ -119,6 +123,10 @@ impl Benchmark {
             warnings_without_load: Vec::new(),
             profile_warnings: Arc::default(),
         }
+    }
+
+    fn access(&self, grants: Vec<Grant>, run: &RunId) -> Access {
+        Access::for_benchmark(grants, run, self.plugin.is_trusted())
     }
 
     fn is_dry_run(&self) -> bool {

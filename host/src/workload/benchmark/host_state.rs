@@ -102,7 +102,7 @@ impl Host {
         let targets_simulator = run.has_own_simulator();
         let mut access = Access {
             targets_simulator,
-            ..Access::for_benchmark(grants, &id, benchmark.is_builtin)
+            ..benchmark.access(grants, &id)
         };
         access.policy.enforces_baseline = run.job.access.policy.enforces_baseline;
         let session = Arc::clone(run.open_session(Some(access))?);
