@@ -9,7 +9,6 @@ use std::{collections::BTreeSet, rc::Rc, sync::atomic::Ordering::Relaxed};
 use kperf_cluster::{
     Operation, RunId,
     access::{
-        authorization_gate::Access,
         grant::{Grant, Verb},
         policy::Policy,
         rbac_preflight::Permission,
@@ -192,8 +191,7 @@ pub(super) fn run(
         job.cleanup.keep,
     );
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
-    let policy =
-        Access::for_benchmark(grants.clone(), &run_id, workload.benchmark.is_builtin).policy;
+    let policy = workload.benchmark.access(grants.clone(), &run_id).policy;
     let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
 
     let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
