@@ -232,7 +232,6 @@ fn load_exporter(
         .or_exit(Exit::Usage)?;
     Ok(ExportTarget {
         name: name.to_owned(),
-        is_builtin: plugins.is_builtin(&plugin),
         plugin,
         config,
         destination,
