@@ -142,7 +142,7 @@ impl<'a> Experiment<'a> {
         }
         let given = invocation.given_flags();
         variants::apply_flags(&mut spec, &options.spec, sets, &given).or_exit(Exit::Usage)?;
-        let files = FileAccess::new(base.files.as_deref(), path, true);
+        let files = FileAccess::new(base.files.as_deref(), path);
         let redactor = Redactor::new(&file, &files);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;

@@ -35,7 +35,6 @@ pub struct Subject {
     /// The name or path by which `plugin` was loaded.
     pub argument: String,
     pub plugin: Arc<Plugin>,
-    pub is_builtin: bool,
     pub config: Config,
     pub files: FileAccess,
 }
@@ -227,9 +226,7 @@ pub fn check_plugin(
         World::Tool => return tool::check(checks, plugin, &config),
         World::Benchmark => {
             benchmark::check_denied_calls(checks, plugin, &config);
-            let run = || {
-                simulation.run_benchmark(plugin, &config, common, subject.files.clone(), plugins)
-            };
+            let run = || simulation.run_benchmark(plugin, &config, common, &subject.files, plugins);
             full_run::check(checks, simulation, run, full_run::describe_benchmark)
         }
         _ => {
@@ -239,7 +236,7 @@ pub fn check_plugin(
             })
         }
     };
-    if let Some(needed) = needed_grants.filter(|_| !subject.is_builtin) {
+    if let Some(needed) = needed_grants.filter(|_| !plugin.is_trusted()) {
         checks.add("grants", || {
             grants::check(&needed, plugin.manifest(), &config, &run_namespace)
         });

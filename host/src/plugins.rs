@@ -1,7 +1,7 @@
 //! Resolves plugin names and loads the plugins.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
@@ -36,8 +36,6 @@ use crate::{process::untrusted_file, terminal};
 pub struct Plugins {
     shared: Arc<SharedRuntime>,
     loaded: HashMap<String, Arc<Plugin>>,
-    /// Digests of the loaded built-in plugins.
-    builtin_digests: HashSet<String>,
     /// The compiler of built-in generators.
     generator_compiler: Compiler,
     loading_time: Duration,
@@ -85,7 +83,6 @@ impl Plugins {
         Ok(Self {
             shared: SharedRuntime::get_or_start(bytes)?,
             loaded: HashMap::new(),
-            builtin_digests: HashSet::new(),
             generator_compiler: Compiler::Optimizing,
             loading_time: Duration::ZERO,
         })
@@ -128,7 +125,6 @@ impl Plugins {
             .load_builtin(builtin, self.builtin_compiler(builtin.name))?;
         self.loading_time += start.elapsed();
         tracing::debug!("loaded plugin {}", builtin.name);
-        self.builtin_digests.insert(plugin.sha256().to_owned());
         Ok(plugin)
     }
 
@@ -189,23 +185,16 @@ impl Plugins {
         let plugin = self.load(name)?;
         let unpinned_name = strip_digest(name);
         // A built-in plugin is not locked, even if a locked file has its name.
-        if !self.is_builtin(&plugin) || unpinned_name.contains(['/', '.']) {
+        if !plugin.is_trusted() || unpinned_name.contains(['/', '.']) {
             lockfile::check_argument(name, plugin.sha256())?;
         }
         Ok(plugin)
     }
 
-    /// Plugins that are not built in need grants for their API requests.
-    #[must_use]
-    pub fn is_builtin(&self, plugin: &Plugin) -> bool {
-        self.builtin_digests.contains(plugin.sha256())
-    }
-
     pub fn has_third_party_workload(&self) -> bool {
         let mut loaded = self.loaded.values();
-        loaded.any(|plugin| {
-            plugin.world() != kperf_runtime::World::Exporter && !self.is_builtin(plugin)
-        })
+        loaded
+            .any(|plugin| plugin.world() != kperf_runtime::World::Exporter && !plugin.is_trusted())
     }
 }
 

@@ -64,7 +64,6 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         plugin,
         config,
         destination: args.result.map_or(Destination::Stdout, Destination::File),
-        is_builtin: true,
         facts: Vec::new(),
     }];
     earlier_reports::track(&outputs);

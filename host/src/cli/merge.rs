@@ -41,7 +41,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
     // exporter receives only part of the report, and its role does not entitle it to overwrite an input.
     let conversions = outputs
         .iter()
-        .filter(|output| !(output.is_builtin && output.writes_whole_report()));
+        .filter(|output| !(output.plugin.is_trusted() && output.writes_whole_report()));
     output_flags::protect_inputs(conversions, &files)?;
     let merged = merge_files(&files, &extra_thresholds, args, live)?;
     let inputs = merged.conclusion_inputs.clone();

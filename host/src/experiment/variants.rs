@@ -421,7 +421,7 @@ impl Experiment<'_> {
             has_common_keys: true,
             ..Outline::default()
         };
-        let redactor = Redactor::new(&file, &FileAccess::new(None, Some(profile), true));
+        let redactor = Redactor::new(&file, &FileAccess::new(None, Some(profile)));
         let (_, variants) = expand(&spec, &file.variables, &outline, &redactor)?;
         Ok(variants
             .into_iter()

@@ -79,7 +79,7 @@ pub fn resolve(
         None => split_host_keys(document.as_ref(), plugin, overrides),
     };
     let BenchmarkFile { mut config, common } = parts.or_exit(Exit::Usage)?;
-    if !files.is_builtin() {
+    if !files.is_trusted() {
         remove_written_texts(&mut config);
     }
     let config = flags
@@ -337,7 +337,7 @@ pub fn read_document(plugin: &Plugin, file: &Path, files: &FileAccess) -> anyhow
         return Document::read_with_rules(file, rules);
     }
     let text = file::read(file, Kind::CONFIGURATION)?;
-    Ok(if files.is_builtin() {
+    Ok(if files.is_trusted() {
         Document::parse(&text, file, false)?
     } else {
         Document::parse_plain(&text, file, false)?

@@ -8,10 +8,10 @@ mod file_head;
 mod hints;
 mod suite;
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
-use anyhow::bail;
-use kperf_runtime::PluginManifest;
+use anyhow::{anyhow, bail};
+use kperf_runtime::Plugin;
 
 use self::file_head::FileHead;
 pub use self::{conflicts::conflicting_builtin_type, suite::SuiteTest};
@@ -19,7 +19,7 @@ use super::{
     file_types::{FileType, file_types},
     query_formats::detect_converter,
 };
-use crate::plugins::catalog::catalog;
+use crate::plugins::catalog::{CatalogEntry, catalog};
 
 #[derive(Clone, Debug)]
 pub enum FileKind {
@@ -92,18 +92,20 @@ pub fn has_top_level_key(path: &Path, key: &str) -> bool {
 /// Detects the format of a file among the types of one plugin, which need not be installed.
 pub fn detect_plugin_file_kind(
     path: &Path,
-    plugin: &str,
-    manifest: &PluginManifest,
-    is_builtin: bool,
+    name: &str,
+    plugin: &Plugin,
 ) -> anyhow::Result<FileKind> {
-    let types = match PluginFileType::from_manifest(plugin, manifest, is_builtin) {
-        Ok(types) => types,
-        Err(reason) => bail!("plugin {plugin}: {reason}"),
+    let entry = CatalogEntry {
+        name: name.to_owned(),
+        manifest: Arc::new(plugin.manifest().clone()),
+        is_builtin: plugin.is_trusted(),
     };
+    let types =
+        PluginFileType::declared_by(&entry).map_err(|reason| anyhow!("plugin {name}: {reason}"))?;
     let head = FileHead::read(path)?;
     match select_type(&types, &head, path)? {
         Some(declared) => declared.to_file_kind(&head, path),
-        None => bail!(hints::not_declared(plugin, &types, path)),
+        None => bail!(hints::not_declared(name, &types, path)),
     }
 }
 
@@ -111,10 +113,7 @@ pub fn detect_plugin_file_kind(
 fn catalog_types() -> Vec<PluginFileType> {
     catalog()
         .iter()
-        .flat_map(|entry| {
-            PluginFileType::from_manifest(&entry.name, &entry.manifest, entry.is_builtin)
-                .unwrap_or_default()
-        })
+        .flat_map(|entry| PluginFileType::declared_by(entry).unwrap_or_default())
         .collect()
 }
 
@@ -149,16 +148,14 @@ fn select_type<'t>(
 }
 
 impl PluginFileType {
-    fn from_manifest(
-        plugin: &str,
-        manifest: &PluginManifest,
-        is_builtin: bool,
-    ) -> Result<Vec<Self>, String> {
-        let types = file_types(manifest)?.into_iter().map(|file_type| Self {
-            plugin: plugin.to_owned(),
-            is_builtin,
-            file_type,
-        });
+    fn declared_by(entry: &CatalogEntry) -> Result<Vec<Self>, String> {
+        let types = file_types(&entry.manifest)?
+            .into_iter()
+            .map(|file_type| Self {
+                plugin: entry.name.clone(),
+                is_builtin: entry.is_builtin,
+                file_type,
+            });
         Ok(types.collect())
     }
 

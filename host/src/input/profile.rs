@@ -389,14 +389,14 @@ impl Profile {
     /// The files that plugins may read.
     pub fn files(&self) -> FileAccess {
         let profile_path = self.document.as_ref().map(|document| &*document.file);
-        let default_files = || FileAccess::new(None, profile_path, true);
+        let default_files = || FileAccess::new(None, profile_path);
         self.files.clone().unwrap_or_else(default_files)
     }
 
     /// Applies `--files`.
     pub fn set_files_directory(&mut self, directory: Option<&Path>) {
         let profile_path = self.document.as_ref().map(|document| &*document.file);
-        self.files = Some(FileAccess::new(directory, profile_path, true));
+        self.files = Some(FileAccess::new(directory, profile_path));
     }
 
     /// Reads the lock file next to the profile, which pins its plugins. Returns an empty lock if there is no such file.

@@ -43,7 +43,6 @@ pub struct ExportTarget {
     pub plugin: Arc<Plugin>,
     pub config: serde_json::Value,
     pub destination: Destination,
-    pub is_builtin: bool,
     /// Further labels for the exporter's `begin`.
     pub facts: Vec<(String, String)>,
 }
@@ -64,7 +63,7 @@ impl ExportTarget {
 
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
     pub fn supports_checkpoints(&self) -> bool {
-        self.is_builtin
+        self.plugin.is_trusted()
             && matches!(&self.destination, Destination::File(path) if is_replaceable(path))
     }
 
@@ -74,8 +73,8 @@ impl ExportTarget {
             == (&other.name, &other.destination, &other.facts)
     }
 
-    pub fn is_builtin_url_or_directory(&self) -> bool {
-        self.is_builtin
+    pub fn is_trusted_url_or_directory(&self) -> bool {
+        self.plugin.is_trusted()
             && matches!(
                 self.destination,
                 Destination::Http(_) | Destination::Directory(_)
@@ -83,7 +82,7 @@ impl ExportTarget {
     }
 
     pub fn writes_job_summary(&self) -> bool {
-        self.is_builtin
+        self.plugin.is_trusted()
             && matches!(&self.destination, Destination::File(path) if is_job_summary(path))
     }
 
@@ -99,7 +98,7 @@ impl ExportTarget {
     /// Returns whether the final report can be written again.
     fn is_rewritable(&self) -> bool {
         match self.destination {
-            Destination::Directory(_) | Destination::ConfigMap(_) => self.is_builtin,
+            Destination::Directory(_) | Destination::ConfigMap(_) => self.plugin.is_trusted(),
             _ => self.supports_checkpoints(),
         }
     }

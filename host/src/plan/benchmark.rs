@@ -32,12 +32,12 @@ impl Resolver<'_> {
         check_load_flags(&self.request.load, &plugin)?;
         let (mut job, mut file) = self.read_benchmark_file(&plugin, input)?;
         // A third-party plugin that reads the file itself may use all documents.
-        if input.config_file.is_some() || self.plugins.is_builtin(&plugin) {
+        if input.config_file.is_some() || plugin.is_trusted() {
             let path = self.request.input.file();
             self.warn_all(path.and_then(second_document::warning).as_slice());
         }
         self.warn_about_speed(input);
-        if self.plugins.is_builtin(&plugin) {
+        if plugin.is_trusted() {
             self.warn_about_payloads(&plugin, &file);
             self.warn_about_configured_file(&plugin, &file.config, input);
         }
@@ -100,12 +100,11 @@ impl Resolver<'_> {
         plugin: &Plugin,
         input: &PluginInput,
     ) -> Result<(Job, BenchmarkFile), ExitError> {
-        let is_builtin = self.plugins.is_builtin(plugin);
         // The host may read manifest files for the plugin before it connects.
-        if !is_builtin {
+        if !plugin.is_trusted() {
             self.request.register_credentials();
         }
-        let files = input.files.for_plugin(is_builtin);
+        let files = input.files.for_plugin(plugin);
         let mut file = benchmark_file::read(
             plugin,
             input.config_file.as_deref(),
@@ -113,7 +112,7 @@ impl Resolver<'_> {
             &self.request.load.benchmark_keys,
             &files,
         )?;
-        if is_builtin {
+        if plugin.is_trusted() {
             file.common.grants.splice(..0, declared_grants(plugin)?);
         }
         let setup =
@@ -177,7 +176,6 @@ impl Resolver<'_> {
         input: &PluginInput,
     ) -> Benchmark {
         let request = self.request;
-        let is_builtin = self.plugins.is_builtin(&plugin);
         Benchmark {
             allowed_programs: request.allowed_programs.clone(),
             allowed_urls: request.allowed_urls.clone(),
@@ -186,12 +184,7 @@ impl Resolver<'_> {
             max_outage: request.explicit_max_outage,
             pools: request.pools.clone(),
             runners: request.placement.clone(),
-            ..Benchmark::new(
-                plugin,
-                config,
-                input.files.for_plugin(is_builtin),
-                is_builtin,
-            )
+            ..Benchmark::new(plugin, config, &input.files)
         }
     }
 }

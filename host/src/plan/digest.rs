@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::search;
 use crate::{
     input::{file_types::file_types, request_config},
+    plugins::shorthands,
     run::job::Job,
     workload::{benchmark::Benchmark, load::phases::PreparedPhase},
 };
@@ -43,7 +44,7 @@ impl Digest {
             for entry in &phase.generators {
                 let options = (entry.shares, &entry.user, &entry.name, &entry.expect);
                 let mut config = entry.config.clone();
-                if entry.is_builtin && request_config::is_generator(&entry.plugin.manifest().name) {
+                if shorthands::is_plugin(&entry.plugin, shorthands::REQUEST) {
                     request_config::remove_unused_variables(&mut config, &|path| {
                         io::read_to_string(entry.files.open(path).ok()?).ok()
                     });

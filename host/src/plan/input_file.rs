@@ -50,12 +50,7 @@ impl Resolver<'_> {
                     .load_argument(name)
                     .with_context(|| flag("--plugin", name))
                     .or_exit(Exit::Plugin)?;
-                detect_plugin_file_kind(
-                    file,
-                    name,
-                    plugin.manifest(),
-                    self.plugins.is_builtin(&plugin),
-                )
+                detect_plugin_file_kind(file, name, &plugin)
             }
             ([file], None) => detect_file_kind(file),
             _ => return Ok(None),
@@ -111,7 +106,7 @@ impl Resolver<'_> {
                 .parameters
                 .to_overrides()
                 .or_exit(Exit::Usage)?,
-            files: FileAccess::new(self.request.files.as_deref(), config_file, true),
+            files: FileAccess::new(self.request.files.as_deref(), config_file),
         })
     }
 
@@ -123,7 +118,7 @@ impl Resolver<'_> {
     ) -> anyhow::Result<PluginInput> {
         let mut file_type = workload.file_type;
         let plugin = self.plugins.load(&workload.plugin)?;
-        if !workload.is_builtin {
+        if !plugin.is_trusted() {
             restrict_to_named_file(&mut file_type, &workload.plugin, self.warn);
         }
         let origin = file.display().to_string();
@@ -170,7 +165,7 @@ impl Resolver<'_> {
             });
         }
         match &file_type.file {
-            Some(key) if workload.is_builtin || root.is_some() => {
+            Some(key) if plugin.is_trusted() || root.is_some() => {
                 let root = root.get_or_insert_with(|| default_root(file, plugin.world()));
                 overrides.push(Override::new(key, relative_path(file, root)?, origin));
             }
@@ -182,7 +177,7 @@ impl Resolver<'_> {
                 ));
                 input_file = Some(file.to_owned());
             }
-            None if workload.is_builtin => {}
+            None if plugin.is_trusted() => {}
             None => self.check_for_credentials(file)?,
         }
         let config_file = file_type.file.is_none().then_some(file);
@@ -190,7 +185,7 @@ impl Resolver<'_> {
             name: workload.plugin,
             config_file: config_file.map(Path::to_owned),
             overrides: Overrides(overrides),
-            files: FileAccess::new(root.as_deref(), config_file, true)
+            files: FileAccess::new(root.as_deref(), config_file)
                 .with_working_directory(working_directory)
                 .with_input_file(input_file),
         })
@@ -245,7 +240,9 @@ impl Resolver<'_> {
     /// that plugin's configuration.
     fn check_for_credentials(&self, file: &Path) -> anyhow::Result<()> {
         self.request.register_credentials();
-        let files = FileAccess::new(None, None, false).with_input_file(Some(file.to_owned()));
+        let files = FileAccess::new(None, None)
+            .untrusted()
+            .with_input_file(Some(file.to_owned()));
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         files
             .read(&name)

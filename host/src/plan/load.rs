@@ -19,7 +19,7 @@ use crate::{
     },
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
-    plugins::Plugins,
+    plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{FinishedRun, driver, job::Job, run_id, setup::Setup},
     workload::{
@@ -148,7 +148,7 @@ impl Resolver<'_> {
         overrides.0.extend(request.load.users.0.iter().cloned());
         let config = generator_config::read(plugin, input.config_file.as_deref(), &overrides)?;
         let name = &plugin.manifest().name;
-        let is_request = self.plugins.is_builtin(plugin) && request_config::is_generator(name);
+        let is_request = shorthands::is_plugin(plugin, shorthands::REQUEST);
         if let Some(config) = config.as_ref().filter(|_| is_request) {
             if !request.load.expect.is_empty() && !config["expect"].is_null() {
                 let message = "--expect has no effect, because the request has its own `expect`; remove one of them";
@@ -304,7 +304,7 @@ impl Resolver<'_> {
         let is_builtin = phases
             .iter()
             .flat_map(|phase| &phase.generators)
-            .all(|generator| generator.is_builtin);
+            .all(|generator| generator.plugin.is_trusted());
         if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_builtin {
             warn("--namespace does not affect the requests of this load; write `$namespace` where they name a namespace".to_owned());
         }

@@ -194,7 +194,7 @@ fn check_third_party_suite(request: &RunRequest, tests: &[SuiteTest]) -> anyhow:
         "the suite of a third-party plugin requires --files DIR, a directory that contains the files of all tests",
     )?;
     request.register_credentials();
-    let files = FileAccess::new(Some(directory), None, false);
+    let files = FileAccess::new(Some(directory), None).untrusted();
     for test in tests {
         for path in std::iter::once(&test.file).chain(&test.variable_files) {
             files

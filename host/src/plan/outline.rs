@@ -64,7 +64,7 @@ impl Outline {
                 && !keys.contains_key(experiment::KEY),
             is_template: !is_config
                 && file_type.is_some_and(|file_type| file_type.variables.is_some()),
-            runs_user_hooks: !is_load && resolver.plugins.is_builtin(&plugin),
+            runs_user_hooks: !is_load && plugin.is_trusted(),
             is_several_runs: false,
             plugin_id: format!("{}@{}", manifest.name, plugin.sha256()),
             plugin_keys: keys.into_iter().map(|(key, _)| key).collect(),

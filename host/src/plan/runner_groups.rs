@@ -375,9 +375,7 @@ fn check_untrusted_file(
 /// send any request. Checks the loaded plugins, because a file can name a plugin in several ways.
 fn check_untrusted_load(group: &Group) -> anyhow::Result<()> {
     let mut entries = group.phases().iter().flat_map(|phase| &phase.generators);
-    match entries
-        .find(|entry| entry.is_builtin && entry.plugin.manifest().name == shorthands::REQUEST)
-    {
+    match entries.find(|entry| shorthands::is_plugin(&entry.plugin, shorthands::REQUEST)) {
         None => Ok(()),
         Some(entry) => bail!(
             "{}: the runner group file in the ConfigMap uses `request` or `steps`, which can send any request with your \

@@ -77,8 +77,7 @@ fn spec_keys(grows: bool) -> &'static [&'static str] {
 
 /// Returns `None` for any other benchmark.
 fn search_config(benchmark: &Benchmark) -> Option<&Value> {
-    let is_search = benchmark.is_builtin && benchmark.plugin.manifest().name == shorthands::SEARCH;
-    is_search.then_some(&benchmark.config)
+    shorthands::is_plugin(&benchmark.plugin, shorthands::SEARCH).then_some(&benchmark.config)
 }
 
 /// Returns the keys whose values a search replaces, with the JSON pointer to their mapping in its configuration.
@@ -191,7 +190,7 @@ impl Resolver<'_> {
         let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
         let mut benchmark = self.new_benchmark(search, config, &input);
         benchmark.document = document;
-        benchmark.has_user_profile = has_profile && benchmark.is_builtin;
+        benchmark.has_user_profile = has_profile;
         Ok(RunPlan {
             job,
             workload: Workload::Benchmark(Box::new(benchmark)),
@@ -207,8 +206,7 @@ impl Resolver<'_> {
         job: &mut Job,
         input: &PluginInput,
     ) -> Result<(), ExitError> {
-        let is_search =
-            self.plugins.is_builtin(plugin) && plugin.manifest().name == shorthands::SEARCH;
+        let is_search = shorthands::is_plugin(plugin, shorthands::SEARCH);
         let Some(content) = config
             .get_mut("operator")
             .filter(|content| is_search && content.is_object())

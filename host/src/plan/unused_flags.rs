@@ -153,8 +153,8 @@ impl UsedFeatures {
             search::sends_load(benchmark).unwrap_or_else(|| imports("kperf:benchmark/load"));
         // Built-in plugins declare their grants, but share the code that imports the interface.
         let node_grant = Vec::from_iter("create:nodes".parse::<Grant>());
-        let may_create_nodes =
-            !benchmark.is_builtin || job.access.policy.missing_grants(&node_grant).is_empty();
+        let may_create_nodes = !benchmark.plugin.is_trusted()
+            || job.access.policy.missing_grants(&node_grant).is_empty();
         self.record(Feature::ExternalAccess, true);
         self.record(Feature::LocalPlugins, true);
         self.record(Feature::Profile, benchmark.has_user_profile);

@@ -124,22 +124,21 @@ impl Simulation {
         plugin: &Arc<Plugin>,
         config: &Value,
         mut common: CommonKeys,
-        files: FileAccess,
+        files: &FileAccess,
         plugins: Plugins,
     ) -> Result<FinishedRun, ExitError> {
         let access = Access::for_user_profile(Vec::new());
         let target = self.target().with_simulator_addons();
         common.setup.splice(..0, self.setup.iter().cloned());
         let setup = match plugin.manifest().declarations.common_keys {
-            Some(_) => Setup::for_benchmark(plugin, &common, &files, None)?,
+            Some(_) => Setup::for_benchmark(plugin, &common, files, None)?,
             None => Setup::from_profile(&self.profile("", None))?,
         };
         let job = Job {
             setup,
             ..Job::new(target, access, self.engine.clone(), Some(SEED))
         };
-        let is_builtin = plugins.is_builtin(plugin);
-        let benchmark = Benchmark::new(Arc::clone(plugin), config.clone(), files, is_builtin);
+        let benchmark = Benchmark::new(Arc::clone(plugin), config.clone(), files);
         benchmark::run(self.bound(job), benchmark, plugins, LiveView::silent())
     }
 

@@ -14,7 +14,7 @@ use std::{
 };
 
 use kperf_cluster::target::known_credentials;
-use kperf_runtime::{DataFiles, Failure, failure};
+use kperf_runtime::{DataFiles, Failure, Plugin, failure};
 use kperf_text::{
     file::{self, Kind},
     flag,
@@ -45,23 +45,20 @@ pub struct FileAccess {
     working_directory: Option<PathBuf>,
     /// The file that the user passed to `run`. Any plugin may read it by its file name.
     input_file: Option<PathBuf>,
-    is_builtin: bool,
+    is_trusted: bool,
     group: Option<GroupRole>,
 }
 
 impl FileAccess {
-    /// `directory` is the value of `--files`. Without it, a built-in plugin may read below the directory of `config` or
-    /// the working directory, because it only reads the files that its configuration names. An untrusted plugin may
-    /// then read nothing.
-    pub fn new(directory: Option<&Path>, config: Option<&Path>, is_builtin: bool) -> Self {
+    /// The access of the host, which [`Self::for_plugin`] narrows. `directory` is the value of `--files`. Without it, a
+    /// built-in plugin may read below the directory of `config` or the working directory, because it only reads the files
+    /// that its configuration names. An untrusted plugin may then read nothing.
+    pub fn new(directory: Option<&Path>, config: Option<&Path>) -> Self {
         Self {
             explicit_root: directory.map(Path::to_owned),
             default_root: Some(parent_dir(config.unwrap_or(Path::new("")))),
             config_directory: config.map(parent_dir),
-            working_directory: None,
-            input_file: None,
-            is_builtin,
-            group: None,
+            ..Self::none()
         }
     }
 
@@ -86,30 +83,37 @@ impl FileAccess {
             config_directory: None,
             working_directory: None,
             input_file: None,
-            is_builtin: true,
+            is_trusted: true,
             group: None,
         }
     }
 
     /// Whether the plugin with this access is built in.
-    pub fn is_builtin(&self) -> bool {
-        self.is_builtin
+    pub fn is_trusted(&self) -> bool {
+        self.is_trusted
     }
 
     /// The access of the host, for files that the user names and that no plugin receives.
     pub fn for_host(&self) -> Self {
         Self {
-            is_builtin: true,
+            is_trusted: true,
             ..self.clone()
         }
     }
 
     /// The access of a plugin in the same run, or in a benchmark's load. It is never wider than `self`.
-    pub fn for_plugin(&self, is_builtin: bool) -> Self {
+    pub fn for_plugin(&self, plugin: &Plugin) -> Self {
         Self {
-            is_builtin: self.is_builtin && is_builtin,
+            is_trusted: self.is_trusted && plugin.is_trusted(),
             ..self.clone()
         }
+    }
+
+    /// The access of any third-party plugin.
+    #[must_use]
+    pub fn untrusted(mut self) -> Self {
+        self.is_trusted = false;
+        self
     }
 
     /// Reads a file by its path relative to the root directory. Symbolic links must stay below that directory.
@@ -163,7 +167,7 @@ impl FileAccess {
         let (file, metadata) = open().map_err(|error| read_failure(&resolved, &error))?;
         plugins::opened_files::record(&resolved);
         match known_credentials::secret_file_name(&metadata) {
-            Some(secret) if !self.is_builtin => {
+            Some(secret) if !self.is_trusted => {
                 Err(failure("denied", denial_message(path, secret)))
             }
             _ => Ok((resolved, file)),
@@ -173,7 +177,7 @@ impl FileAccess {
     /// Wraps content for the plugin. All reads go through this function, so that no credentials reach an untrusted
     /// plugin.
     fn guard(&self, content: impl Read + Send + 'static, path: &str) -> Box<dyn Read + Send> {
-        if self.is_builtin {
+        if self.is_trusted {
             Box::new(content)
         } else {
             Box::new(SecretGuard::new(content, path))
@@ -203,14 +207,14 @@ impl FileAccess {
             root.canonicalize().ok(),
             self.working_directory.clone(),
         ];
-        let mut roots = roots.iter().flatten().filter(|_| self.is_builtin);
+        let mut roots = roots.iter().flatten().filter(|_| self.is_trusted);
         let relative = roots
             .find_map(|candidate| Some((candidate.as_path(), path.strip_prefix(candidate).ok()?)));
         let is_empty = path.as_os_str().is_empty();
         let (root, path) = relative.unwrap_or((root, path));
         if is_empty || !path.components().all(is_plain) {
             let mut failure = path_denied(root, label, "is not a relative path without `..`");
-            if self.is_builtin {
+            if self.is_trusted {
                 let flag = flag(
                     "--files",
                     common_ancestor(&join_lexically(Path::new("/"), &absolute_root), path)
@@ -228,21 +232,21 @@ impl FileAccess {
         let directory = self
             .config_directory
             .as_ref()
-            .filter(|_| self.is_builtin && path.is_relative())?;
+            .filter(|_| self.is_trusted && path.is_relative())?;
         Some(join_lexically(&directory.canonicalize().ok()?, path)).filter(|path| path.exists())
     }
 
     /// A placeholder path for the profile of a benchmark's load, which is not a file. The load's plugin paths are
     /// relative to it. For an untrusted benchmark, it is in the directory that the benchmark may read.
     pub(crate) fn load_profile_path(&self) -> PathBuf {
-        let root = self.explicit_root.as_deref().filter(|_| !self.is_builtin);
+        let root = self.explicit_root.as_deref().filter(|_| !self.is_trusted);
         root.unwrap_or(Path::new("")).join("profile")
     }
 
     /// Checks a plugin file that a benchmark's load refers to. Returns `denied` if the benchmark may not read that
     /// file.
     pub(crate) fn check_plugin(&self, path: &Path) -> Result<(), Failure> {
-        if self.is_builtin {
+        if self.is_trusted {
             return Ok(());
         }
         let path = path.display().to_string();
@@ -263,7 +267,7 @@ impl FileAccess {
     /// Checks a plugin name without a path in a benchmark's load. An untrusted benchmark gets `denied` unless the
     /// plugin is built in or installed, so that the result reveals nothing about local files.
     pub(crate) fn check_name(&self, name: &str) -> Result<(), Failure> {
-        if self.is_builtin || plugins::is_known_name(name) {
+        if self.is_trusted || plugins::is_known_name(name) {
             return Ok(());
         }
         let name = name.escape_debug();
@@ -278,7 +282,7 @@ impl FileAccess {
     /// Checks a registry reference in a benchmark's load. An untrusted benchmark gets `denied`, because it could have
     /// the user's credentials sent to a registry of its choice.
     pub(crate) fn check_reference(&self, name: &str) -> Result<(), Failure> {
-        if self.is_builtin {
+        if self.is_trusted {
             return Ok(());
         }
         let name = name.escape_debug();
@@ -291,7 +295,7 @@ impl FileAccess {
     }
 
     fn root(&self, label: &str) -> Result<&Path, Failure> {
-        let default_root = self.default_root.as_deref().filter(|_| self.is_builtin);
+        let default_root = self.default_root.as_deref().filter(|_| self.is_trusted);
         self.explicit_root
             .as_deref()
             .or(default_root)
@@ -316,7 +320,7 @@ impl DataFiles for FileAccess {
             opened.lock().insert(path.to_owned());
         }
         // The interface promises the bytes of the file. Built-in plugins read text, whatever its encoding.
-        let content = if self.is_builtin {
+        let content = if self.is_trusted {
             file::stream(file)
         } else {
             file::decompressing_reader(file)

@@ -3,6 +3,8 @@
 //! Apart from kperf's request keys (`input/profile/request_kind.rs`), this is the only place in the host that names a
 //! plugin. Everything else follows from manifests; `tests/sim/project/builtin_plugin_names.rs` enforces this.
 
+use kperf_runtime::Plugin;
+
 /// The benchmark that `search` runs.
 pub const SEARCH: &str = "search";
 /// The benchmark whose file `search` accepts instead of a profile.
@@ -26,3 +28,8 @@ pub const EXPORTER_BY_EXTENSION: [(&str, &str); 6] = [
     ("xml", "junit"),
     ("md", "markdown"),
 ];
+
+/// Returns whether `plugin` is the built-in plugin of this name. A third-party file may declare any name.
+pub fn is_plugin(plugin: &Plugin, name: &str) -> bool {
+    plugin.is_trusted() && plugin.manifest().name == name
+}

@@ -73,9 +73,6 @@ pub struct Benchmark {
     pub document: Option<Arc<Document>>,
     /// Files that the plugin may read.
     pub files: FileAccess,
-    /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
-    /// so the host enforces no Pod Security level of its own.
-    pub is_builtin: bool,
     /// Whether the user wrote the profile of the loads. As in a load test, its `as` then needs no grant.
     pub has_user_profile: bool,
     /// Names of local programs that the plugin may run.
@@ -103,13 +100,12 @@ pub struct Benchmark {
 impl Benchmark {
     /// Creates a benchmark that sends loads from this process.
     #[must_use]
-    pub fn new(plugin: Arc<Plugin>, config: Value, files: FileAccess, is_builtin: bool) -> Self {
+    pub fn new(plugin: Arc<Plugin>, config: Value, files: &FileAccess) -> Self {
         Self {
+            files: files.for_plugin(&plugin),
             plugin,
             config,
             document: None,
-            files,
-            is_builtin,
             allowed_programs: Vec::new(),
             allowed_urls: Vec::new(),
             allowed_tokens: Vec::new(),
@@ -126,7 +122,10 @@ impl Benchmark {
     }
 
     fn access(&self, grants: Vec<Grant>, run: &RunId) -> Access {
-        Access::for_benchmark(grants, run, self.plugin.is_trusted())
+        match self.plugin.is_trusted() {
+            true => Access::for_trusted_benchmark(grants),
+            false => Access::for_untrusted_benchmark(grants, run),
+        }
     }
 
     fn is_dry_run(&self) -> bool {

@@ -196,7 +196,11 @@ impl<'a> PlannedLoad<'a> {
             if load.is_some_and(|load| load != phase.config.name) {
                 continue;
             }
-            if !phase.generators.iter().all(|entry| entry.is_builtin) {
+            if !phase
+                .generators
+                .iter()
+                .all(|entry| entry.plugin.is_trusted())
+            {
                 return None;
             }
             let context = PhaseContext {

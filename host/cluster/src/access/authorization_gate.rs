@@ -52,22 +52,22 @@ impl Access {
         self
     }
 
-    /// Access for a benchmark and the loads that it starts.
-    pub fn for_benchmark(grants: Vec<Grant>, run: &RunId, is_builtin: bool) -> Self {
-        let ownership = Ownership {
-            untrusted_run_id: (!is_builtin).then(|| run.as_str().to_owned()),
+    /// Access for a built-in benchmark and its loads. The user's configuration determines what built-in generators send.
+    pub fn for_trusted_benchmark(grants: Vec<Grant>) -> Self {
+        let mut access = Self::for_user_profile(grants);
+        access.policy.ownership = Some(Ownership::default());
+        access
+    }
+
+    /// Access for a third-party benchmark and its loads.
+    pub fn for_untrusted_benchmark(grants: Vec<Grant>, run: &RunId) -> Self {
+        let mut access = Self::default();
+        access.policy.grants = grants;
+        access.policy.ownership = Some(Ownership {
+            untrusted_run_id: Some(run.as_str().to_owned()),
             ..Ownership::default()
-        };
-        Self {
-            policy: Policy {
-                grants,
-                ownership: Some(ownership),
-                ..Policy::default()
-            },
-            // The user's configuration determines what a built-in benchmark sends through built-in generators.
-            trusts_builtin: is_builtin,
-            targets_simulator: false,
-        }
+        });
+        access
     }
 }
 

@@ -31,7 +31,7 @@ pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
     }
     let (plugin, component) = load(&args.plugin)?;
     let config = given_config(&plugin, args.config.as_deref(), &args.sets)?;
-    let required = RequiredGrants::for_plugin(&plugin, component.is_builtin, config);
+    let required = RequiredGrants::for_plugin(&plugin, config);
     match args.output {
         Format::Json => print_json(&describe_json(&plugin, &component, &required))?,
         Format::Text => {
@@ -71,7 +71,7 @@ pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitEr
             format!("{reference} is not in a registry; publish it with `kperf-host plugin push`")
         })
         .or_exit(Exit::Usage)?;
-    let required = RequiredGrants::for_plugin(&plugin, false, None);
+    let required = RequiredGrants::for_plugin(&plugin, None);
     if let Some(error) = required.malformed.first() {
         return Err(anyhow!("{reference}: {error}")).or_exit(Exit::Plugin);
     }
@@ -193,7 +193,7 @@ fn describe_requirements(plugin: &Plugin, required: &RequiredGrants) -> String {
 
 /// Describes the file types of a third-party plugin, and the grants that its default configuration needs.
 pub(super) fn describe_use(plugin: &Arc<Plugin>) -> String {
-    let required = RequiredGrants::for_plugin(plugin, false, None);
+    let required = RequiredGrants::for_plugin(plugin, None);
     let requirements = describe_requirements(plugin, &required);
     format!("{}requires   {requirements}\n", describe_file_types(plugin))
 }

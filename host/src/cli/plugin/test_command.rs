@@ -52,13 +52,12 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
     let mut name = args.plugin.clone();
     if let Some(plugin) = loaded {
         name.clone_from(&plugin.manifest().name);
-        let is_builtin = plugins.is_builtin(&plugin);
-        let files = FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin);
+        let files =
+            FileAccess::new(args.files.as_deref(), args.config.as_deref()).for_plugin(&plugin);
         let subject = Subject {
             argument: args.plugin.clone(),
             config: build_config(args, &plugin, &files)?,
             files,
-            is_builtin,
             plugin,
         };
         plugin_checks::check_plugin(&mut checks, &subject, &simulation, plugins);

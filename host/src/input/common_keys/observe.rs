@@ -96,7 +96,7 @@ impl Components {
             let document = Document::parse(&file::read(path, Kind::CONFIGURATION)?, path, false)?;
             return self.add_file(
                 document,
-                &FileAccess::new(directory, Some(path), true),
+                &FileAccess::new(directory, Some(path)),
                 overrides,
                 main,
             );
@@ -107,7 +107,7 @@ impl Components {
         };
         // The command line needs no confirmation.
         let tokens_of_files = self.external_tokens.len();
-        self.add_entry(&document, &FileAccess::new(directory, None, true))?;
+        self.add_entry(&document, &FileAccess::new(directory, None))?;
         self.external_tokens.truncate(tokens_of_files);
         Ok(())
     }

@@ -1,6 +1,6 @@
 use std::path::PathBuf;
 
-use kperf_runtime::World;
+use kperf_runtime::{PluginManifest, World};
 use serde_json::{Value, json};
 
 use super::*;
@@ -18,8 +18,12 @@ fn types_with(installed: &[(&str, Value)]) -> Vec<PluginFileType> {
     let mut types = catalog_types();
     types.retain(|declared| declared.is_builtin);
     for (plugin, file_type) in installed {
-        let manifest = manifest(json!([file_type]));
-        types.extend(PluginFileType::from_manifest(plugin, &manifest, false).unwrap());
+        let entry = CatalogEntry {
+            name: (*plugin).to_owned(),
+            manifest: Arc::new(manifest(json!([file_type]))),
+            is_builtin: false,
+        };
+        types.extend(PluginFileType::declared_by(&entry).unwrap());
     }
     types
 }

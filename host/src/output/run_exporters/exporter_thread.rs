@@ -96,7 +96,7 @@ impl OpenExporter {
         };
         let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination.clone());
-        if !output.is_builtin {
+        if !output.plugin.is_trusted() {
             sinks = sinks.untrusted(run_id);
         }
         let sinks = Arc::new(sinks);
@@ -285,7 +285,9 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
         mark_reported(&output.target);
     }
     let run_id = reports.first().map(|report| report.run_id.clone());
-    let has_third_party = exporters.iter().any(|output| !output.target.is_builtin);
+    let has_third_party = exporters
+        .iter()
+        .any(|output| !output.target.plugin.is_trusted());
     let [mut reports, mut redacted] = match serialise(reports, has_third_party) {
         Ok(reports) => reports,
         Err(error) => {
@@ -302,7 +304,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     let mut failed_deliveries = 0;
     for output in exporters {
         let target = output.target.clone();
-        let own = if target.is_builtin {
+        let own = if target.plugin.is_trusted() {
             &reports
         } else {
             &redacted
@@ -329,9 +331,9 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
         failures.push((target.name, message));
     }
     // A report from which the server's messages were withheld does not replace the fallback file.
-    let is_saved = written
-        .iter()
-        .any(|(output, _)| output.writes_whole_report() && (output.is_builtin || !is_redacted));
+    let is_saved = written.iter().any(|(output, _)| {
+        output.writes_whole_report() && (output.plugin.is_trusted() || !is_redacted)
+    });
     let written_paths = Vec::from_iter(written.iter().filter_map(|(output, _)| output.path()));
     let (run_id, mut warnings) = (run_id.unwrap_or_default(), Vec::new());
     for (output, shown_failures) in written {

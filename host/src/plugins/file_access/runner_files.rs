@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use kperf_runtime::{DataFiles as _, Failure, failure};
+use kperf_runtime::{DataFiles as _, Failure, Plugin, failure};
 use parking_lot::Mutex;
 
 use super::{FileAccess, read_failure};
@@ -46,10 +46,10 @@ impl FileAccess {
 
     /// The access of a generator. In a runner group, only built-in generators may read files, because a runner cannot
     /// search its copies for the launcher's credentials.
-    pub fn for_generator(&self, is_builtin: bool) -> Self {
+    pub fn for_generator(&self, plugin: &Plugin) -> Self {
         match self.group {
-            Some(_) if !is_builtin => Self::none(),
-            _ => self.for_plugin(is_builtin),
+            Some(_) if !plugin.is_trusted() => Self::none(),
+            _ => self.for_plugin(plugin),
         }
     }
 

@@ -1,6 +1,20 @@
-use std::{fs, os::unix::fs::symlink};
+use std::{fs, os::unix::fs::symlink, sync::Arc};
+
+use kperf_runtime::{Compiler, Digests, Runtime, RuntimeConfig};
 
 use super::*;
+
+fn builtin_plugin() -> Arc<Plugin> {
+    let builtin = kperf_plugins::find("watch").unwrap();
+    let digests = Digests {
+        sha256: builtin.sha256.to_owned(),
+        code_sha256: builtin.code_sha256.to_owned(),
+    };
+    let runtime = Runtime::new(RuntimeConfig::default()).unwrap();
+    runtime
+        .load_builtin(builtin.name, &builtin.wasm(), digests, Compiler::Baseline)
+        .unwrap()
+}
 
 fn read(files: &FileAccess, path: &str) -> Result<String, Failure> {
     files.read(path)
@@ -27,7 +41,7 @@ fn reads_only_non_hidden_files_inside_allowed_directory() {
     fs::write(base.join("binary"), [0xc3, 0x28]).unwrap();
     fs::write(base.join("large"), vec![b'a'; (MAX_BYTES + 1) as usize]).unwrap();
 
-    let files = FileAccess::new(Some(&base), None, true);
+    let files = FileAccess::new(Some(&base), None);
     assert_eq!(read(&files, "templates/vmi.yaml").unwrap(), "kind: VMI");
     assert_eq!(read(&files, "./in/vmi.yaml").unwrap(), "kind: VMI");
     for (path, expected) in [
@@ -63,7 +77,7 @@ fn untrusted_plugin_cannot_read_files_without_files_flag() {
     fs::write(root.join("beside.yaml"), "b: 1").unwrap();
 
     for config in [None, Some(&*config)] {
-        let untrusted = FileAccess::new(None, config, false);
+        let untrusted = FileAccess::new(None, config).untrusted();
         for path in ["config.yaml", "beside.yaml", "none.yaml", "Cargo.toml"] {
             let denied = read(&untrusted, path).unwrap_err();
             assert_eq!(denied.code, "denied", "{path}");
@@ -71,16 +85,16 @@ fn untrusted_plugin_cannot_read_files_without_files_flag() {
         }
     }
     for files in [
-        FileAccess::new(None, Some(&config), true),
-        FileAccess::new(Some(root), None, false),
+        FileAccess::new(None, Some(&config)),
+        FileAccess::new(Some(root), None).untrusted(),
     ] {
         assert_eq!(read(&files, "beside.yaml").unwrap(), "b: 1");
     }
     for config in [None, Some(Path::new("a.yaml"))] {
-        let files = FileAccess::new(None, config, true);
+        let files = FileAccess::new(None, config);
         assert_eq!(files.root("a").unwrap(), Path::new("."));
         // The load of an untrusted benchmark gets no wider access, even if its plugin is built in.
-        let load_access = files.for_plugin(false).for_plugin(true);
+        let load_access = files.untrusted().for_plugin(&builtin_plugin());
         assert!(load_access.root("a").is_err());
     }
 }
@@ -94,7 +108,7 @@ fn untrusted_benchmark_loads_plugins_only_from_allowed_directory() {
     for file in ["given/own.wasm", "secret"] {
         fs::write(directory.path().join(file), "").unwrap();
     }
-    let untrusted = FileAccess::new(Some(&base), None, false);
+    let untrusted = FileAccess::new(Some(&base), None).untrusted();
     let check = |name: &str| {
         let path = untrusted.load_profile_path().with_file_name("").join(name);
         let message = untrusted
@@ -142,8 +156,8 @@ fn streamed_files_are_decompressed_and_subject_to_access_rules() {
     std::io::Write::write_all(&mut compressed, b"a line").unwrap();
     fs::write(root.join("log.gz"), compressed.finish().unwrap()).unwrap();
     fs::write(root.join("log"), b"\xffa line").unwrap();
-    let builtin = FileAccess::new(Some(root), None, true);
-    for files in [&builtin, &builtin.for_plugin(false)] {
+    let builtin = FileAccess::new(Some(root), None);
+    for files in [&builtin, &builtin.clone().untrusted()] {
         assert_eq!(read_all(files, "log.gz").unwrap(), b"a line");
         assert_eq!(read_all(files, "log").unwrap(), b"\xffa line");
         for (path, code) in [("../a", "denied"), ("a", "not-found")] {
@@ -166,7 +180,7 @@ fn denies_run_credentials_to_untrusted_plugins() {
     known_credentials::register("the token", "t0k3n-of-files");
     fs::hard_link(root.join("token"), root.join("hard")).unwrap();
     symlink(root.join("token"), root.join("soft")).unwrap();
-    let untrusted = FileAccess::new(Some(root), None, false);
+    let untrusted = FileAccess::new(Some(root), None).untrusted();
     assert_eq!(untrusted.read("vmi.yaml").unwrap(), "kind: VMI\nusers: 3");
     for name in ["token", "hard", "soft", "copy.sh"] {
         let denied = untrusted.read(name).unwrap_err();
@@ -174,9 +188,9 @@ fn denies_run_credentials_to_untrusted_plugins() {
         let expected = format!("`{name}` contains credentials");
         assert!(denied.message.starts_with(&expected), "{}", denied.message);
         // The benchmark's loads get no wider access.
-        assert!(read_all(&untrusted.for_plugin(true), name).is_err());
+        assert!(read_all(&untrusted.for_plugin(&builtin_plugin()), name).is_err());
         // A built-in plugin only reads the files that the user named.
-        assert!(FileAccess::new(Some(root), None, true).read(name).is_ok());
+        assert!(FileAccess::new(Some(root), None).read(name).is_ok());
     }
 }
 
@@ -186,10 +200,10 @@ fn does_not_block_on_special_files() {
     let pipe = directory.path().join("pipe");
     let status = std::process::Command::new("mkfifo").arg(&pipe).status();
     assert!(status.unwrap().success());
-    let files = FileAccess::new(Some(directory.path()), None, false);
+    let files = FileAccess::new(Some(directory.path()), None).untrusted();
     assert_eq!(code(&files, "pipe"), "invalid");
     if cfg!(target_os = "linux") {
-        let proc = FileAccess::new(Some(Path::new("/proc")), None, false);
+        let proc = FileAccess::new(Some(Path::new("/proc")), None).untrusted();
         // The file is empty, or the user lacks permission to open it.
         assert!(read(&proc, "kmsg").map_or(true, |text| text.is_empty()));
     }

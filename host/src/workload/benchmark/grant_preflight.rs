@@ -47,7 +47,7 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
             .runners
             .as_ref()
             .is_some_and(Placement::is_simulator);
-    if benchmark.is_builtin || benchmark.mode == Mode::Validate || targets_simulator {
+    if benchmark.plugin.is_trusted() || benchmark.mode == Mode::Validate || targets_simulator {
         return Ok(());
     }
     let manifest = benchmark.plugin.manifest();
@@ -59,7 +59,7 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
         .unwrap_or_default();
     // The run has no ID yet, and no declaration can depend on the ID.
     let id: RunId = run_id::generate().parse().or_exit(Exit::Failure)?;
-    let mut policy = Access::for_benchmark(job.access.policy.grants.clone(), &id, false).policy;
+    let mut policy = Access::for_untrusted_benchmark(job.access.policy.grants.clone(), &id).policy;
     let required = policy.missing_grants(&declared);
     policy.grants.extend(declared);
     let wanted = manifest.wanted_grants.iter();
@@ -129,7 +129,7 @@ impl Host {
         // A load may be validated before its namespace is created.
         let access = self.session.gate().access();
         let access = access.with_run_namespace(profile.created_namespace());
-        if self.benchmark.is_dry_run() && !self.benchmark.is_builtin {
+        if self.benchmark.is_dry_run() && !self.benchmark.plugin.is_trusted() {
             // A failure recurs when the preview samples the load, and is reported then.
             kind_discovery::connect(phases, &self.target, &[], UnknownKind::Guess).ok();
         }
@@ -141,7 +141,7 @@ impl Host {
     fn sample_grants(&self, entry: &WeightedGenerator, access: &Access) -> MissingGrants {
         // Sampling would delay the loads of a built-in benchmark, which may have to start together.
         let is_skipped =
-            access.trusts_builtin && (entry.is_builtin || !self.benchmark.is_dry_run());
+            access.trusts_builtin && (entry.plugin.is_trusted() || !self.benchmark.is_dry_run());
         if is_skipped || entry.discovery.is_guessing() {
             return MissingGrants::default();
         }

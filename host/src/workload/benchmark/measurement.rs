@@ -84,7 +84,7 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
         .filter(|_| benchmark.mode != Mode::Validate)
     {
         let message = format!("run {id}: the plugin has these grants: {granted}");
-        match benchmark.is_builtin {
+        match benchmark.plugin.is_trusted() {
             true => tracing::debug!("{message}"),
             false => live.print_message(&message),
         }
@@ -149,7 +149,7 @@ impl Measurement for BenchmarkMeasurement {
         retry_report::report(&host.session.retries().by_class(), &mut results);
         let missing_grants = host.session.gate().missing_grants();
         // Built-in plugins declare their reads in namespaces that a dry run cannot create, and so does not own.
-        if !(benchmark.is_builtin && benchmark.is_dry_run()) {
+        if !(benchmark.plugin.is_trusted() && benchmark.is_dry_run()) {
             results
                 .findings
                 .extend(required_grants::simulator_access_finding(&missing_grants));
@@ -199,7 +199,7 @@ impl Measurement for BenchmarkMeasurement {
         // create objects only in the run's namespaces.
         if benchmark.runners.is_some() {
             objects.may_create = true;
-            objects.has_runners = benchmark.is_builtin;
+            objects.has_runners = benchmark.plugin.is_trusted();
         }
         objects
     }

@@ -60,14 +60,14 @@ impl Host {
 
     /// An untrusted plugin must not run first, because it could place pods in the set-up's namespaces.
     pub(super) fn is_setup_deferred(&self) -> bool {
-        self.setup.options().deferred && self.benchmark.is_builtin
+        self.setup.options().deferred && self.benchmark.plugin.is_trusted()
     }
 
     /// In a namespace that it owns, an untrusted plugin could use the set-up's secrets and service accounts.
     fn is_setup_protected(&self) -> bool {
         let declarations = &self.benchmark.plugin.manifest().declarations;
         declarations.common_keys.is_some()
-            && !self.benchmark.is_builtin
+            && !self.benchmark.plugin.is_trusted()
             && self.setup.manifests().next().is_some()
     }
 

@@ -34,8 +34,6 @@ pub struct WeightedGenerator {
     pub plugin: Arc<Plugin>,
     /// Validated configuration.
     pub config: serde_json::Value,
-    /// Whether the plugin is built in.
-    pub is_builtin: bool,
     /// The files that the plugin may read.
     pub files: Arc<dyn DataFiles>,
     /// The location of the entry in the profile, for messages.
@@ -100,7 +98,7 @@ impl WeightedGenerator {
         if self.is_split {
             context.labels.push(("split", "true".to_owned()).into());
         }
-        let mut generator = if self.is_builtin {
+        let mut generator = if self.plugin.is_trusted() {
             instances.open(&self.plugin, context, &self.config)?
         } else {
             Generator::open(&self.plugin, context, &self.config)?
@@ -220,7 +218,7 @@ fn open_entry(
     if let Some(user) = &entry.user {
         generator.impersonate(user);
     }
-    let source: Box<dyn Source> = if entry.is_builtin && context.gate.trusts_builtin() {
+    let source: Box<dyn Source> = if entry.plugin.is_trusted() && context.gate.trusts_builtin() {
         Box::new(generator)
     } else {
         Box::new(GatedSource::new(

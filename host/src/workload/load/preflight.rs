@@ -61,7 +61,8 @@ pub fn check(
 ) -> Result<Vec<String>, ExitError> {
     let entries = phases.iter().flat_map(|phase| &phase.generators);
     // Skip replays: a log refers to objects that existed when it was recorded.
-    let entries = entries.filter(|entry| entry.is_builtin && !entry.plugin.inspection().arrivals);
+    let entries =
+        entries.filter(|entry| entry.plugin.is_trusted() && !entry.plugin.inspection().arrivals);
     let mut seen = BTreeSet::new();
     let requests: Vec<(&WeightedGenerator, FirstRequest)> = entries
         .take(MAX_ENTRIES)
@@ -169,7 +170,7 @@ pub async fn denial_warnings(cluster: &Cluster, phases: &[PreparedPhase]) -> Vec
     let writes: BTreeSet<FirstRequest> = phases
         .iter()
         .flat_map(|phase| &phase.generators)
-        .filter(|entry| entry.is_builtin && entry.expects_denial)
+        .filter(|entry| entry.plugin.is_trusted() && entry.expects_denial)
         .take(MAX_ENTRIES)
         .filter_map(first_request)
         .filter(|first| first.expects_denial && first.method != "GET")

@@ -168,8 +168,7 @@ fn load_generator(
         })
         .map_err(|error| with_flag_context(profile, &name, error))
         .or_exit(Exit::Usage)?;
-    let is_builtin = plugins.is_builtin(&plugin);
-    let files: Arc<dyn DataFiles> = Arc::new(files.for_generator(is_builtin));
+    let files: Arc<dyn DataFiles> = Arc::new(files.for_generator(&plugin));
     let statuses = entry.expect.iter().flat_map(|pattern| pattern.statuses());
     let expect = (!entry.expect.is_empty()).then(|| ExpectedStatuses::new(statuses));
     let expect = expect
@@ -178,7 +177,6 @@ fn load_generator(
         .or_exit(Exit::Usage)?;
     let mut generator = WeightedGenerator {
         shares: entry.shares,
-        is_builtin,
         files,
         plugin,
         config,

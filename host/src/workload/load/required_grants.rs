@@ -49,7 +49,7 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
     warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
         let mut missing = MissingGrants::default();
-        if entry.is_builtin && access.trusts_builtin {
+        if entry.plugin.is_trusted() && access.trusts_builtin {
             if entry.impersonates {
                 let checked = Gate::new(access.clone()).check_impersonation();
                 checked
@@ -82,7 +82,7 @@ pub fn check_declared_grants(
     warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
         let mut missing = sample(entry);
-        if !entry.is_builtin {
+        if !entry.plugin.is_trusted() {
             let declared = declared_by(entry)?.unwrap_or_default();
             missing
                 .grants
@@ -96,7 +96,8 @@ pub fn check_declared_grants(
 pub fn warn_about_pod_access(phases: &[PreparedPhase], access: &Access) {
     static WARNED: Once = Once::new();
     let mut entries = phases.iter().flat_map(|phase| &phase.generators);
-    if entries.any(|entry| !entry.is_builtin) && pod_access::is_unconfined(&access.policy) {
+    if entries.any(|entry| !entry.plugin.is_trusted()) && pod_access::is_unconfined(&access.policy)
+    {
         WARNED.call_once(|| terminal::warn(pod_access::WARNING));
     }
 }

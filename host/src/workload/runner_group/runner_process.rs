@@ -304,7 +304,6 @@ fn build_job(
             .or_exit(Exit::Failure)?,
         plugin: exporter,
         destination: Destination::File(report_file(&runner.work_dir)),
-        is_builtin: true,
         facts: Vec::new(),
     }];
     // The launcher evaluates the thresholds. The runner only reports the distributions that they need.

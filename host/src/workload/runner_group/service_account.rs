@@ -33,13 +33,14 @@ pub fn service_account_grants(
     if entries.clone().any(|entry| entry.user.is_some()) {
         grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
     }
-    for entry in entries.filter(|entry| entry.is_builtin || in_benchmark) {
+    for entry in entries.filter(|entry| entry.plugin.is_trusted() || in_benchmark) {
         match required_grants::declared_by(entry)? {
             Some(mut declared) => {
-                declared.retain(|grant| entry.is_builtin || grant.to_rbac_rule().is_some());
+                declared
+                    .retain(|grant| entry.plugin.is_trusted() || grant.to_rbac_rule().is_some());
                 grants.extend(expand_run_scope(declared, policy));
             }
-            None if entry.is_builtin => others.push(entry),
+            None if entry.plugin.is_trusted() => others.push(entry),
             None => {}
         }
     }

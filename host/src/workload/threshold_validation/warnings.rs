@@ -91,7 +91,7 @@ impl PlannedLoad<'_> {
     fn no_samples_warning(&self, threshold: &ThresholdSpec) -> Option<String> {
         let entries = self.phases.iter().flat_map(|phase| &phase.generators);
         // A third-party generator may have other templates in each thread.
-        if entries.clone().any(|entry| !entry.is_builtin) {
+        if entries.clone().any(|entry| !entry.plugin.is_trusted()) {
             return None;
         }
         let mut hints = entries.map(|entry| &entry.object_hints);

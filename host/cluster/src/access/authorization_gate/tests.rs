@@ -144,13 +144,12 @@ fn access_settings_round_trip_through_json() {
 
 #[test]
 fn node_proxy_read_needs_grant_and_metrics_needs_built_in_plugin() {
-    let gate = |grant: &str, is_builtin| {
+    let gate = |grant: &str, is_trusted| {
         let grants = vec![grant.parse().unwrap()];
-        Gate::new(Access::for_benchmark(
-            grants,
-            &"run-1".parse().unwrap(),
-            is_builtin,
-        ))
+        Gate::new(match is_trusted {
+            true => Access::for_trusted_benchmark(grants),
+            false => Access::for_untrusted_benchmark(grants, &"run-1".parse().unwrap()),
+        })
     };
     let summary = "/api/v1/nodes/a/proxy/stats/summary";
     gate("get:nodes/proxy", false)

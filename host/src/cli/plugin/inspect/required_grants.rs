@@ -32,7 +32,7 @@ pub(super) fn given_config(
     }
     let overrides = Overrides::parse(sets).or_exit(Exit::Usage)?;
     if !plugin.world().is_generator() {
-        let files = FileAccess::new(None, file, true);
+        let files = FileAccess::new(None, file);
         return Ok(Some(
             benchmark_file::read(plugin, file, &overrides, &Overrides::default(), &files)?.config,
         ));
@@ -54,11 +54,7 @@ pub(super) struct RequiredGrants {
 
 impl RequiredGrants {
     /// Uses the default configuration if `config` is `None`.
-    pub(super) fn for_plugin(
-        plugin: &Arc<Plugin>,
-        is_builtin: bool,
-        config: Option<Value>,
-    ) -> Self {
+    pub(super) fn for_plugin(plugin: &Arc<Plugin>, config: Option<Value>) -> Self {
         let manifest = plugin.manifest();
         let config = config.or_else(|| plugin.resolve_config(None).ok());
         let mut malformed = Vec::new();
@@ -87,14 +83,16 @@ impl RequiredGrants {
             Some(
                 "the plugin declares grants that depend on its configuration; pass --config or --set",
             )
-        } else if !is_builtin && patterns.is_none() && (inspection.feedback || inspection.workflows)
+        } else if !plugin.is_trusted()
+            && patterns.is_none()
+            && (inspection.feedback || inspection.workflows)
         {
             Some("the generator reacts to responses and declares no grants (`x-grants`)")
         } else {
             None
         };
         let grants = if plugin.world().is_generator() {
-            generator_grants(plugin, is_builtin, config, &declared)
+            generator_grants(plugin, config, &declared)
         } else {
             Some(declared).filter(|declared| !needs_config || !declared.is_empty())
         };
@@ -103,7 +101,7 @@ impl RequiredGrants {
             grants: grants.filter(|grants| !grants.is_empty() || malformed.is_empty()),
             malformed,
             caveat,
-            is_third_party_generator: !is_builtin && plugin.world().is_generator(),
+            is_third_party_generator: !plugin.is_trusted() && plugin.world().is_generator(),
         }
     }
 
@@ -128,7 +126,6 @@ impl RequiredGrants {
 /// Combines the declared grants with those that a sample of the requests needs. Returns `None` if neither is known.
 fn generator_grants(
     plugin: &Arc<Plugin>,
-    is_builtin: bool,
     config: Option<Value>,
     declared: &[Grant],
 ) -> Option<Vec<Grant>> {
@@ -138,7 +135,6 @@ fn generator_grants(
             shares: 1,
             plugin: Arc::clone(plugin),
             config,
-            is_builtin,
             files: Arc::new(FileAccess::none()),
             location: plugin.manifest().name.clone(),
             is_from_file: false,

@@ -48,7 +48,7 @@ impl Host {
         let of_specs = resolved
             .warnings
             .iter()
-            .filter(|_| !self.benchmark.is_builtin);
+            .filter(|_| !self.benchmark.plugin.is_trusted());
         for warning in parsed.warnings.iter().chain(of_specs) {
             // The plugin has built the specs, so their positions mean nothing to the user.
             let (_, key) = warning.path.split_once('.').unwrap_or_default();
@@ -57,7 +57,7 @@ impl Host {
         let mut profile = parsed.profile;
         profile.files = Some(files.clone());
         profile.scope = self.load_scope(&profile);
-        if profile.cleanup && !self.benchmark.is_builtin {
+        if profile.cleanup && !self.benchmark.plugin.is_trusted() {
             return Err(invalid_load(
                 &name,
                 "a third-party plugin's profile cannot contain `cleanup`; only the user can request it, with --cleanup",

@@ -92,15 +92,15 @@ impl Host {
         if matches!(placement, Placement::Local(_)) {
             self.warn_about_denials(group.phases()).await;
         }
-        let is_builtin = group
+        let has_trusted_generators = group
             .phases()
             .iter()
             .flat_map(|phase| &phase.generators)
-            .all(|generator| generator.is_builtin);
+            .all(|generator| generator.plugin.is_trusted());
         for grant in &group.grants {
             // Only the runners' service account gets this permission. Their generators need the same grants as in this
             // process, where the built-in generators of a built-in benchmark need none.
-            if self.benchmark.is_builtin && is_builtin
+            if self.benchmark.plugin.is_trusted() && has_trusted_generators
                 || self.benchmark.has_user_profile && grant.to_string() == "impersonate:users"
             {
                 continue;

@@ -30,7 +30,7 @@ impl UrlFetch {
     ) -> Result<Uri, Failure> {
         let uri = parse(url).map_err(|reason| failure("invalid", reason))?;
         // A built-in plugin gets only the URLs that the user's configuration names.
-        if !benchmark.is_builtin {
+        if !benchmark.plugin.is_trusted() {
             authorize(&uri, &benchmark.allowed_urls)?;
         }
         Ok(uri)

@@ -43,7 +43,7 @@ pub(super) fn resolve(host: &Host, entry: &str) -> Result<Vec<ComponentSpec>, Fa
             ),
         ));
     }
-    let files = if benchmark.is_builtin {
+    let files = if benchmark.plugin.is_trusted() {
         &benchmark.files
     } else {
         &FileAccess::none()
@@ -64,7 +64,9 @@ pub(super) fn resolve(host: &Host, entry: &str) -> Result<Vec<ComponentSpec>, Fa
                 result?;
                 declare_or_disable_port_forward(host, spec);
             }
-            None if benchmark.is_builtin => host.declared.lock().components.push(spec.clone()),
+            None if benchmark.plugin.is_trusted() => {
+                host.declared.lock().components.push(spec.clone())
+            }
             None => {
                 return Err(failure(
                     "denied",
@@ -118,7 +120,7 @@ fn declare_or_disable_port_forward(host: &Host, spec: &mut ComponentSpec) {
     let Source::Endpoint(endpoint) = &mut spec.source else {
         return;
     };
-    if !host.benchmark.is_builtin {
+    if !host.benchmark.plugin.is_trusted() {
         endpoint.pod_access = PodAccess::Proxy;
     } else if let Address::Service { name, .. } | Address::Pod { name, .. } = &endpoint.address {
         let path = format!(

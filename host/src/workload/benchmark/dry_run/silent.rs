@@ -120,12 +120,7 @@ pub(super) fn silent_dry_run(
         runners: benchmark.runners.clone(),
         has_user_profile: benchmark.has_user_profile,
         profile_warnings: Arc::clone(&benchmark.profile_warnings),
-        ..Benchmark::new(
-            plugin,
-            config,
-            benchmark.files.clone(),
-            benchmark.is_builtin,
-        )
+        ..Benchmark::new(plugin, config, &benchmark.files)
     };
     let mut target = target.clone();
     target.warnings.clear();

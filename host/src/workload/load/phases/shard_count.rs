@@ -126,7 +126,10 @@ pub fn check_instances(phases: &[PreparedPhase], shards: u32) -> Result<(), Exit
     let limit = fs::read_to_string("/proc/sys/vm/max_map_count");
     let limit = limit.ok().and_then(|text| text.trim().parse().ok());
     let entries = phases.iter().map(|phase| {
-        let third_party = phase.generators.iter().filter(|entry| !entry.is_builtin);
+        let third_party = phase
+            .generators
+            .iter()
+            .filter(|entry| !entry.plugin.is_trusted());
         third_party.count() as u64
     });
     limit.map_or(Ok(()), |limit| {
