@@ -27,6 +27,12 @@ pub struct Declarations {
     pub live_results: Vec<String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
     pub shares_schedule: bool,
+    /// `x-predictable`: a generator has the same templates in every shard, and does not read the label `namespace`.
+    pub is_predictable: bool,
+    /// `x-text-files`: a generator reads its files as UTF-8 text, whatever their encoding.
+    pub reads_text_files: bool,
+    /// `x-written-scalars`: a benchmark accepts a scalar together with its source text.
+    pub accepts_written_scalars: bool,
     /// `x-experiments`: an exporter writes the table of an experiment.
     pub exports_experiments: bool,
     /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
@@ -147,6 +153,9 @@ impl Declarations {
                 .unwrap_or_default(),
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
+            is_predictable: schema["x-predictable"] == true,
+            reads_text_files: schema["x-text-files"] == true,
+            accepts_written_scalars: schema["x-written-scalars"] == true,
             exports_experiments: schema["x-experiments"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
             setup: SetupOptions::parse(&schema["x-setup"]),
