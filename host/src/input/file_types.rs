@@ -46,6 +46,9 @@ pub struct FileType {
     pub working_directory: Option<String>,
     /// The environment variables that are passed to templates.
     pub environment: Option<Environment>,
+    /// Whether the plugin ignores all YAML documents of `file` but the first.
+    #[serde(default)]
+    pub single_document: bool,
     /// Whether `yes` is a boolean in these files, as in YAML 1.1.
     #[serde(default)]
     yes_is_true: bool,
