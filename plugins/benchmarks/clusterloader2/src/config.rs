@@ -19,7 +19,7 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
 )]
 #[schemars(extend("x-file-types" = [
     {
-        "name": "ClusterLoader2 test config", "keys": ["steps"], "file": "testConfig",
+        "name": "ClusterLoader2 test config", "keys": ["steps"], "file": "testConfig", "single_document": true,
         "environment": {"prefix": "CL2_", "into": "overrides"},
         "variables": "overrides", "explicit_variables": "explicitOverrides", "yes_is_true": true,
     },

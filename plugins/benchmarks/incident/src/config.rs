@@ -22,7 +22,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 /// An incident, and the loads on which its impact is measured.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(extend("x-file-types" = [
+#[schemars(extend("x-written-scalars" = true, "x-file-types" = [
     {"name": "incident", "keys": ["incident", "loads"], "variables": "variables"},
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
 ], "x-common-keys" = {

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(extend("x-file-types" = [
     {
-        "name": "kube-burner configuration", "keys": ["jobs"], "file": "config",
+        "name": "kube-burner configuration", "keys": ["jobs"], "file": "config", "single_document": true,
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
         "text_keys": [
             "inputVars", "labelSelector", "name", "namespace", "namespaceAnnotations", "namespaceLabels",
@@ -20,7 +20,7 @@ use serde_json::{Map, Value};
         "working_directory": "workingDirectory",
     },
     {
-        "name": "kube-burner configuration without jobs", "keys": ["global"], "file": "config",
+        "name": "kube-burner configuration without jobs", "keys": ["global"], "file": "config", "single_document": true,
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
         "working_directory": "workingDirectory",
     },

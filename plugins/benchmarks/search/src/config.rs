@@ -6,6 +6,7 @@ use crate::scale_step;
 
 /// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[schemars(extend("x-written-scalars" = true))]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[schemars(extend("x-results" = [
     "pod_startup", "reached", "highest_rate", "lowest_rate_missed", "highest_count", "lowest_count_missed",

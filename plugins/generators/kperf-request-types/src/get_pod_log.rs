@@ -10,7 +10,7 @@ use kube_requests::{base_query, join_path, template};
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("x-grants" = ["get:pods/log@{namespace}#{name}"]))]
+#[schemars(extend("x-predictable" = true, "x-grants" = ["get:pods/log@{namespace}#{name}"]))]
 pub(crate) struct Config {
     /// Namespace of the pod.
     #[schemars(length(min = 1))]

@@ -15,7 +15,7 @@ use kube_requests::{KeySpace, Resource, base_query};
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("x-grants" = ["patch:{resource}.{group}@{namespace}"]))]
+#[schemars(extend("x-predictable" = true, "x-grants" = ["patch:{resource}.{group}@{namespace}"]))]
 pub(crate) struct Config {
     /// API group; empty for the core group.
     #[serde(default)]

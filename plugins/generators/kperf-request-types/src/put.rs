@@ -12,7 +12,7 @@ use kube_requests::{KeySpace, Resource, base_query};
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("x-grants" = ["update:configmaps@{namespace}"]))]
+#[schemars(extend("x-predictable" = true, "x-grants" = ["update:configmaps@{namespace}"]))]
 pub(crate) struct Config {
     /// API group: empty or `core`, which are equivalent here.
     #[serde(default)]

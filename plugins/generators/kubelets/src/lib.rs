@@ -30,7 +30,7 @@ use request_tag::{Action, Step};
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("x-shares-schedule" = true, "x-grants" = [
+#[schemars(extend("x-predictable" = true, "x-shares-schedule" = true, "x-grants" = [
     "create,list,watch:nodes",
     "patch:nodes/status",
     "create,update,patch:leases.coordination.k8s.io@kube-node-lease",

@@ -22,7 +22,7 @@ use pod_names::NameGenerator;
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("x-grants" = ["create,delete:{resource}.{group}@{namespace}"]))]
+#[schemars(extend("x-predictable" = true, "x-grants" = ["create,delete:{resource}.{group}@{namespace}"]))]
 struct Config {
     /// API group; empty for the core group.
     #[serde(default)]

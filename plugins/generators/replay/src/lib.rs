@@ -52,6 +52,7 @@ use user_selection::UserSelection;
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-file-types" = file_types::declarations(), "x-shares-schedule" = true))]
+#[schemars(extend("x-predictable" = true, "x-text-files" = true))]
 pub struct Config {
     /// The log file: `audit.k8s.io/v1` events, one per line, also in the export formats of cloud providers; or lines of
     /// the form `TIME METHOD PATH [SECONDS [BODY]]`. The file may be compressed with gzip.

@@ -9,6 +9,7 @@ use serde_json::Map;
 /// A request, given by `path` or by `verb`, or a workflow, given by `steps`.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-predictable" = true, "x-text-files" = true))]
 pub(crate) struct Config {
     #[serde(flatten)]
     pub(crate) request: RequestConfig,

@@ -7,7 +7,7 @@ use crate::{Resource, base_query, join_path, template};
 /// Which object to get.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(extend("x-grants" = ["get:{resource}.{group}@{namespace}#{name}"]))]
+#[schemars(extend("x-predictable" = true, "x-grants" = ["get:{resource}.{group}@{namespace}#{name}"]))]
 pub struct GetConfig {
     /// API group; empty for the core group.
     #[serde(default)]

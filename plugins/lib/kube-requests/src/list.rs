@@ -62,7 +62,7 @@ macro_rules! config {
 
 config! {
     /// Which objects to list.
-    #[schemars(extend("x-grants" = ["list:{resource}.{group}@{namespace}"]))]
+    #[schemars(extend("x-predictable" = true, "x-grants" = ["list:{resource}.{group}@{namespace}"]))]
     ListConfig {
         /// Maximum number of objects in a response; 0 means no limit.
         #[serde(default)]
@@ -77,7 +77,7 @@ config! {
 config! {
     /// Which objects to list with a streaming watch.
     // kube-apiserver authorises a watch that starts with a list as just a watch; other servers may require both verbs.
-    #[schemars(extend("x-grants" = ["list,watch:{resource}.{group}@{namespace}"]))]
+    #[schemars(extend("x-predictable" = true, "x-grants" = ["list,watch:{resource}.{group}@{namespace}"]))]
     WatchListConfig {
         /// Read at most this many bytes per second, to simulate a slow client. The server has to buffer the rest.
         #[serde(default)]
@@ -87,7 +87,7 @@ config! {
 
 config! {
     /// Which objects to watch.
-    #[schemars(extend("x-grants" = ["list,watch:{resource}.{group}@{namespace}"]))]
+    #[schemars(extend("x-predictable" = true, "x-grants" = ["list,watch:{resource}.{group}@{namespace}"]))]
     WatchConfig {
         /// Resource version to watch from, such as a list's `metadata.resourceVersion`. If omitted, the watch starts
         /// with the existing objects.

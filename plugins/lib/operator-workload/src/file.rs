@@ -13,7 +13,7 @@ const MAX_COUNT: u64 = 100_000;
 /// Objects that an operator reconciles, and the rate at which they are created, updated and deleted.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(extend("x-file-types" = [
+#[schemars(extend("x-written-scalars" = true, "x-file-types" = [
     {
         "name": "operator benchmark", "keys": ["operator"], "variables": "variables",
         "typical_keys": ["manifest", "file", "ready", "update"],
