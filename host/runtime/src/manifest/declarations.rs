@@ -27,7 +27,7 @@ pub struct Declarations {
     pub live_results: Vec<String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
     pub shares_schedule: bool,
-    /// `x-predictable`: a generator has the same templates in every shard, and does not read the label `namespace`.
+    /// `x-predictable`: a generator has the same templates in every shard, and uses the run's namespace only for `$namespace`.
     pub is_predictable: bool,
     /// `x-text-files`: a generator reads its files as UTF-8 text, whatever their encoding.
     pub reads_text_files: bool,
