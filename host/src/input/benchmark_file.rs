@@ -44,7 +44,7 @@ pub fn read(
     files: &FileAccess,
 ) -> Result<BenchmarkFile, ExitError> {
     let document = file
-        .map(|file| read_document(plugin, file, files))
+        .map(|file| read_document(plugin, file))
         .transpose()
         .or_exit(Exit::Usage)?;
     resolve(plugin, document, file, overrides, flags, files)
@@ -79,7 +79,7 @@ pub fn resolve(
         None => split_host_keys(document.as_ref(), plugin, overrides),
     };
     let BenchmarkFile { mut config, common } = parts.or_exit(Exit::Usage)?;
-    if !files.is_trusted() {
+    if !plugin.manifest().declarations.accepts_written_scalars {
         remove_written_texts(&mut config);
     }
     let config = flags
@@ -327,7 +327,7 @@ fn default_document(plugin: &Plugin, opt_in: &CommonKeysOptIn) -> Document {
 }
 
 /// A configuration that is also the input file of another tool is parsed by the rules of that tool.
-pub fn read_document(plugin: &Plugin, file: &Path, files: &FileAccess) -> anyhow::Result<Document> {
+pub fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
     let types = file_types(plugin.manifest()).unwrap_or_default();
     let rules = yaml::Rules::Kubernetes;
     if types
@@ -337,7 +337,7 @@ pub fn read_document(plugin: &Plugin, file: &Path, files: &FileAccess) -> anyhow
         return Document::read_with_rules(file, rules);
     }
     let text = file::read(file, Kind::CONFIGURATION)?;
-    Ok(if files.is_trusted() {
+    Ok(if plugin.manifest().declarations.accepts_written_scalars {
         Document::parse(&text, file, false)?
     } else {
         Document::parse_plain(&text, file, false)?

@@ -31,16 +31,9 @@ impl Resolver<'_> {
         self.request.check_user_flags(&Value::Null)?;
         check_load_flags(&self.request.load, &plugin)?;
         let (mut job, mut file) = self.read_benchmark_file(&plugin, input)?;
-        // A third-party plugin that reads the file itself may use all documents.
-        if input.config_file.is_some() || plugin.is_trusted() {
-            let path = self.request.input.file();
-            self.warn_all(path.and_then(second_document::warning).as_slice());
-        }
+        self.warn_about_second_document(&plugin, &file.config, input);
         self.warn_about_speed(input);
-        if plugin.is_trusted() {
-            self.warn_about_payloads(&plugin, &file);
-            self.warn_about_configured_file(&plugin, &file.config, input);
-        }
+        self.warn_about_payloads(&plugin, &file);
         self.resolve_embedded_operator(&plugin, &mut file.config, &mut job, input)?;
         job.target = job.target.with_simulator_addons();
         let mut benchmark = self.new_benchmark(plugin, file.config, input);
@@ -79,14 +72,21 @@ impl Resolver<'_> {
         }
     }
 
-    /// Checks another tool's file if a key of the configuration names that file, instead of the command line.
-    fn warn_about_configured_file(&mut self, plugin: &Plugin, config: &Value, input: &PluginInput) {
+    /// A plugin that reads a file itself may use all documents, unless its file type has `single_document`.
+    fn warn_about_second_document(&mut self, plugin: &Plugin, config: &Value, input: &PluginInput) {
+        let mut types = file_types(plugin.manifest()).unwrap_or_default();
+        types.retain(|file_type| file_type.single_document);
+        if input.config_file.is_some() || !types.is_empty() {
+            let path = self.request.input.file();
+            self.warn_all(path.and_then(second_document::warning).as_slice());
+        }
+        // With `--plugin`, a key of the configuration names the file.
         if !matches!(self.request.input, Input::Plugin { .. }) {
             return;
         }
-        for file_type in file_types(plugin.manifest()).unwrap_or_default() {
+        for file_type in types {
             if let Some(path) = file_type.file.and_then(|key| config[key].as_str())
-                && let Ok(text) = input.files.read(path)
+                && let Ok(text) = input.files.for_plugin(plugin).read(path)
             {
                 self.warn_all(second_document::find(path.as_ref(), &text).as_slice());
             }

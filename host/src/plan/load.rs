@@ -300,12 +300,8 @@ impl Resolver<'_> {
         if let Some(warning) = shards_warning(job.load.shards, job.load.conns, phases) {
             warn(warning);
         }
-        // A third-party generator may read the label `namespace`.
-        let is_builtin = phases
-            .iter()
-            .flat_map(|phase| &phase.generators)
-            .all(|generator| generator.plugin.is_trusted());
-        if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_builtin {
+        let is_predictable = phases.iter().all(PreparedPhase::is_predictable);
+        if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_predictable {
             warn("--namespace does not affect the requests of this load; write `$namespace` where they name a namespace".to_owned());
         }
         required_grants::warn_about_pod_access(phases, &job.access);

@@ -46,6 +46,8 @@ pub struct FileAccess {
     /// The file that the user passed to `run`. Any plugin may read it by its file name.
     input_file: Option<PathBuf>,
     is_trusted: bool,
+    /// Whether [`DataFiles::open`] converts a file to UTF-8.
+    decodes_text: bool,
     group: Option<GroupRole>,
 }
 
@@ -84,13 +86,9 @@ impl FileAccess {
             working_directory: None,
             input_file: None,
             is_trusted: true,
+            decodes_text: true,
             group: None,
         }
-    }
-
-    /// Whether the plugin with this access is built in.
-    pub fn is_trusted(&self) -> bool {
-        self.is_trusted
     }
 
     /// The access of the host, for files that the user names and that no plugin receives.
@@ -319,14 +317,13 @@ impl DataFiles for FileAccess {
         if let Some(GroupRole::Launcher(opened)) = &self.group {
             opened.lock().insert(path.to_owned());
         }
-        // The interface promises the bytes of the file. Built-in plugins read text, whatever its encoding.
-        let content = if self.is_trusted {
-            file::stream(file)
-        } else {
-            file::decompressing_reader(file)
-        };
-        let content = content.map_err(|error| read_failure(&resolved, &error))?;
-        Ok(self.guard(content, path))
+        let unreadable = |error| read_failure(&resolved, &error);
+        // The guard comes first, because decoding could disguise a credential.
+        let content = self.guard(file::decompressing_reader(file).map_err(unreadable)?, path);
+        match self.decodes_text {
+            true => file::stream(content).map_err(unreadable),
+            false => Ok(content),
+        }
     }
 }
 

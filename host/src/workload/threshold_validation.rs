@@ -188,7 +188,7 @@ impl<'a> PlannedLoad<'a> {
         }
     }
 
-    /// The series and workflows of one load or of all. `None` if they are not known in advance: a third-party generator may choose other names
+    /// The series and workflows of one load or of all. `None` if they are not known in advance: a generator without `x-predictable` may choose other names
     /// in each thread, and a generator that cannot be opened is reported by the run.
     fn names(&self, load: Option<&str>) -> Option<Names> {
         let mut names = Names::default();
@@ -196,11 +196,7 @@ impl<'a> PlannedLoad<'a> {
             if load.is_some_and(|load| load != phase.config.name) {
                 continue;
             }
-            if !phase
-                .generators
-                .iter()
-                .all(|entry| entry.plugin.is_trusted())
-            {
+            if !phase.is_predictable() {
                 return None;
             }
             let context = PhaseContext {

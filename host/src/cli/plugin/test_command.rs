@@ -178,7 +178,7 @@ fn build_config(args: &TestArgs, plugin: &Plugin, files: &FileAccess) -> Result<
         return Ok(Config::Default);
     }
     if plugin.world() == World::Benchmark {
-        let document = path.map(|path| benchmark_file::read_document(plugin, path, files));
+        let document = path.map(|path| benchmark_file::read_document(plugin, path));
         let document = document.transpose().or_exit(Exit::Usage)?;
         let no_flags = Overrides::default();
         return Ok(

@@ -49,7 +49,10 @@ impl FileAccess {
     pub fn for_generator(&self, plugin: &Plugin) -> Self {
         match self.group {
             Some(_) if !plugin.is_trusted() => Self::none(),
-            _ => self.for_plugin(plugin),
+            _ => Self {
+                decodes_text: plugin.manifest().declarations.reads_text_files,
+                ..self.for_plugin(plugin)
+            },
         }
     }
 

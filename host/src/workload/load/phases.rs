@@ -50,6 +50,14 @@ pub struct PreparedPhase {
     pub content_type: ContentType,
 }
 
+impl PreparedPhase {
+    /// Returns whether all generators declare `x-predictable`, so that one instance shows what the phase sends.
+    pub fn is_predictable(&self) -> bool {
+        let mut manifests = self.generators.iter().map(|entry| entry.plugin.manifest());
+        manifests.all(|manifest| manifest.declarations.is_predictable)
+    }
+}
+
 /// The duration of the phases, as far as it does not depend on the server.
 pub fn planned_seconds(phases: &[PreparedPhase]) -> f64 {
     let seconds = |PreparedPhase {

@@ -11,6 +11,7 @@ use super::PlannedLoad;
 use crate::{
     monitoring::server_metrics::{QUANTILES, ServerMetrics},
     run::job::Job,
+    workload::load::phases::PreparedPhase,
 };
 
 /// Returns the warnings that apply to every kind of run.
@@ -89,11 +90,10 @@ impl PlannedLoad<'_> {
     }
 
     fn no_samples_warning(&self, threshold: &ThresholdSpec) -> Option<String> {
-        let entries = self.phases.iter().flat_map(|phase| &phase.generators);
-        // A third-party generator may have other templates in each thread.
-        if entries.clone().any(|entry| !entry.plugin.is_trusted()) {
+        if !self.phases.iter().all(PreparedPhase::is_predictable) {
             return None;
         }
+        let entries = self.phases.iter().flat_map(|phase| &phase.generators);
         let mut hints = entries.map(|entry| &entry.object_hints);
         let reason =
             if threshold.is_on(metric::WATCH_DELIVERY) && !hints.any(|hints| hints.has_watch) {

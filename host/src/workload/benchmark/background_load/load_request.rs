@@ -7,7 +7,7 @@ use kperf_results::{
     names::code,
     threshold::{ParseError, ThresholdSpec},
 };
-use kperf_runtime::{Failure, failure};
+use kperf_runtime::{Failure, Role, failure};
 
 use crate::{
     input::profile::{self, ParsedProfile, PluginRef, Profile, ResolvedProfile},
@@ -44,11 +44,12 @@ impl Host {
         let files = &self.benchmark.files;
         let base_path = files.load_profile_path();
         let (parsed, resolved) = parse_profile(&name, &text, &base_path)?;
-        // A built-in plugin chooses the length and the connections of its specs itself.
+        // A scenario chooses the length and the connections of its specs itself, so the user cannot correct them.
+        let role = self.benchmark.plugin.manifest().declarations.role;
         let of_specs = resolved
             .warnings
             .iter()
-            .filter(|_| !self.benchmark.plugin.is_trusted());
+            .filter(|_| role != Some(Role::Scenario));
         for warning in parsed.warnings.iter().chain(of_specs) {
             // The plugin has built the specs, so their positions mean nothing to the user.
             let (_, key) = warning.path.split_once('.').unwrap_or_default();
