@@ -90,7 +90,7 @@ impl Session {
         epoch: Instant,
         stop: StopSignal,
     ) -> Self {
-        let gate = Gate::new(Access::for_trusted_benchmark(grants));
+        let gate = Gate::new(Access::for_benchmark(grants, None));
         let timings = Arc::<RequestTimings>::default();
         Self {
             cluster,

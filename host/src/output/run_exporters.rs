@@ -73,17 +73,15 @@ impl ExportTarget {
             == (&other.name, &other.destination, &other.facts)
     }
 
-    pub fn is_trusted_url_or_directory(&self) -> bool {
-        self.plugin.is_trusted()
-            && matches!(
-                self.destination,
-                Destination::Http(_) | Destination::Directory(_)
-            )
+    pub fn is_url_or_directory(&self) -> bool {
+        matches!(
+            self.destination,
+            Destination::Http(_) | Destination::Directory(_)
+        )
     }
 
     pub fn writes_job_summary(&self) -> bool {
-        self.plugin.is_trusted()
-            && matches!(&self.destination, Destination::File(path) if is_job_summary(path))
+        matches!(&self.destination, Destination::File(path) if is_job_summary(path))
     }
 
     /// Returns `None` unless the destination is a regular file or a directory.

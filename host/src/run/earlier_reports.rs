@@ -62,8 +62,8 @@ pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
     SELECTED.lock().clear();
     for output in outputs {
         let accepts_empty_report = output.supports_checkpoints()
-            || output.writes_job_summary()
-            || output.is_trusted_url_or_directory();
+            || output.plugin.is_trusted()
+                && (output.writes_job_summary() || output.is_url_or_directory());
         if accepts_empty_report && !tracked.iter().any(|other| other.is_same_output(output)) {
             tracked.push(output.clone());
         }
@@ -90,7 +90,7 @@ pub fn replace() {
     }
     AWAITING_REPORT
         .lock()
-        .extend(tracked.extract_if(.., |output| output.is_trusted_url_or_directory()));
+        .extend(tracked.extract_if(.., |output| output.is_url_or_directory()));
     let existing = tracked
         .iter()
         .filter(|output| output.supports_checkpoints() && output.version().is_some());

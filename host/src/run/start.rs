@@ -154,7 +154,7 @@ impl Run {
             max_outage: self.job.load.max_outage.unwrap_or(Duration::MAX),
             ..RetryPolicy::for_benchmarks()
         };
-        let access = access.unwrap_or_else(|| Access::for_trusted_benchmark(Vec::new()));
+        let access = access.unwrap_or_else(|| Access::for_benchmark(Vec::new(), None));
         let session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
             .with_retry_policy(policy)
             .with_gate(Gate::new(access).with_ledger(&self.ledger));

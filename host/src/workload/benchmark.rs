@@ -122,10 +122,7 @@ impl Benchmark {
     }
 
     fn access(&self, grants: Vec<Grant>, run: &RunId) -> Access {
-        match self.plugin.is_trusted() {
-            true => Access::for_trusted_benchmark(grants),
-            false => Access::for_untrusted_benchmark(grants, run),
-        }
+        Access::for_benchmark(grants, (!self.plugin.is_trusted()).then_some(run))
     }
 
     fn is_dry_run(&self) -> bool {

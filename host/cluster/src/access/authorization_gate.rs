@@ -52,19 +52,13 @@ impl Access {
         self
     }
 
-    /// Access for a built-in benchmark and its loads. The user's configuration determines what built-in generators send.
-    pub fn for_trusted_benchmark(grants: Vec<Grant>) -> Self {
+    /// Access for a benchmark and the loads that it starts. Only a third-party benchmark has an `untrusted_run`.
+    pub fn for_benchmark(grants: Vec<Grant>, untrusted_run: Option<&RunId>) -> Self {
         let mut access = Self::for_user_profile(grants);
-        access.policy.ownership = Some(Ownership::default());
-        access
-    }
-
-    /// Access for a third-party benchmark and its loads.
-    pub fn for_untrusted_benchmark(grants: Vec<Grant>, run: &RunId) -> Self {
-        let mut access = Self::default();
-        access.policy.grants = grants;
+        // The user's configuration determines what a built-in benchmark sends through built-in generators.
+        access.trusts_builtin = untrusted_run.is_none();
         access.policy.ownership = Some(Ownership {
-            untrusted_run_id: Some(run.as_str().to_owned()),
+            untrusted_run_id: untrusted_run.map(|run| run.as_str().to_owned()),
             ..Ownership::default()
         });
         access

@@ -129,10 +129,7 @@ fn new_session(
         max_backoff: Duration::from_millis(10),
         ..RetryPolicy::default()
     };
-    let access = match is_built_in {
-        true => Access::for_trusted_benchmark(grants),
-        false => Access::for_untrusted_benchmark(grants, &run),
-    };
+    let access = Access::for_benchmark(grants, (!is_built_in).then_some(&run));
     Session::new(cluster.clone(), run, Vec::new(), Instant::now(), stop)
         .with_gate(Gate::new(access))
         .with_retry_policy(limits)

@@ -285,9 +285,8 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
         mark_reported(&output.target);
     }
     let run_id = reports.first().map(|report| report.run_id.clone());
-    let has_third_party = exporters
-        .iter()
-        .any(|output| !output.target.plugin.is_trusted());
+    let mut plugins = exporters.iter().map(|output| &output.target.plugin);
+    let has_third_party = plugins.any(|plugin| !plugin.is_trusted());
     let [mut reports, mut redacted] = match serialise(reports, has_third_party) {
         Ok(reports) => reports,
         Err(error) => {

@@ -59,7 +59,9 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
         .unwrap_or_default();
     // The run has no ID yet, and no declaration can depend on the ID.
     let id: RunId = run_id::generate().parse().or_exit(Exit::Failure)?;
-    let mut policy = Access::for_untrusted_benchmark(job.access.policy.grants.clone(), &id).policy;
+    let mut policy = benchmark
+        .access(job.access.policy.grants.clone(), &id)
+        .policy;
     let required = policy.missing_grants(&declared);
     policy.grants.extend(declared);
     let wanted = manifest.wanted_grants.iter();

@@ -144,12 +144,10 @@ fn access_settings_round_trip_through_json() {
 
 #[test]
 fn node_proxy_read_needs_grant_and_metrics_needs_built_in_plugin() {
-    let gate = |grant: &str, is_trusted| {
+    let gate = |grant: &str, is_trusted: bool| {
         let grants = vec![grant.parse().unwrap()];
-        Gate::new(match is_trusted {
-            true => Access::for_trusted_benchmark(grants),
-            false => Access::for_untrusted_benchmark(grants, &"run-1".parse().unwrap()),
-        })
+        let run = "run-1".parse().unwrap();
+        Gate::new(Access::for_benchmark(grants, (!is_trusted).then_some(&run)))
     };
     let summary = "/api/v1/nodes/a/proxy/stats/summary";
     gate("get:nodes/proxy", false)

@@ -65,7 +65,7 @@ pub(super) fn resolve(host: &Host, entry: &str) -> Result<Vec<ComponentSpec>, Fa
                 declare_or_disable_port_forward(host, spec);
             }
             None if benchmark.plugin.is_trusted() => {
-                host.declared.lock().components.push(spec.clone())
+                host.declared.lock().components.push(spec.clone());
             }
             None => {
                 return Err(failure(

@@ -126,11 +126,8 @@ pub fn check_instances(phases: &[PreparedPhase], shards: u32) -> Result<(), Exit
     let limit = fs::read_to_string("/proc/sys/vm/max_map_count");
     let limit = limit.ok().and_then(|text| text.trim().parse().ok());
     let entries = phases.iter().map(|phase| {
-        let third_party = phase
-            .generators
-            .iter()
-            .filter(|entry| !entry.plugin.is_trusted());
-        third_party.count() as u64
+        let plugins = phase.generators.iter().map(|entry| &entry.plugin);
+        plugins.filter(|plugin| !plugin.is_trusted()).count() as u64
     });
     limit.map_or(Ok(()), |limit| {
         check_maps(entries.max().unwrap_or_default(), shards, limit)
