@@ -95,7 +95,7 @@ impl RunningBulk {
         let intervals = if is_unmeasured {
             None
         } else {
-            BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds)
+            BulkIntervals::start(&bulk, &options.name, &host.loads)
         };
         Ok(Self {
             thresholds: host.loads.thresholds.clone(),
