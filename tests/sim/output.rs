@@ -4,6 +4,7 @@ mod breakdown_outputs;
 mod component_outputs;
 mod exporters;
 pub(crate) mod golden_output;
+mod intervals;
 mod markdown_output;
 pub(crate) mod merge_command;
 mod output_url_redaction;

@@ -207,6 +207,43 @@ pub struct Interval {
     pub in_flight: u64,
     /// The maximum of [`ShardReport::send_lag`] and of the waits for renewed credentials in the interval.
     pub max_send_lag: Duration,
+    /// `None` if it is unknown, as for a runner or a report of an earlier release.
+    pub state: Option<LoadState>,
+}
+
+/// The facts about an interval that its counts do not show.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LoadState {
+    /// True if a rate or a schedule determines the arrivals, and not the responses.
+    pub is_open_loop: bool,
+    /// True if further arrivals could follow at the end of the interval.
+    pub is_sending: bool,
+    /// Arrivals that waited for a client at the end of the interval.
+    pub backlog: u64,
+    /// For each workflow that has started: true if none of its iterations succeeded before the interval.
+    pub first_iterations: BTreeMap<String, bool>,
+}
+
+impl LoadState {
+    /// Adds another shard or runner of the same load.
+    pub fn add_concurrent(&mut self, other: &Self) {
+        self.is_open_loop |= other.is_open_loop;
+        self.is_sending |= other.is_sending;
+        self.backlog = self.backlog.saturating_add(other.backlog);
+        for (name, is_first) in &other.first_iterations {
+            *self.first_iterations.entry(name.clone()).or_insert(true) &= is_first;
+        }
+    }
+
+    /// Extends the interval by the following interval.
+    pub fn add_later(&mut self, later: &Self) {
+        self.is_open_loop |= later.is_open_loop;
+        self.is_sending = later.is_sending;
+        self.backlog = later.backlog;
+        for (name, is_first) in &later.first_iterations {
+            *self.first_iterations.entry(name.clone()).or_default() |= is_first;
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use kperf_report::Interval;
 
-use crate::series_aggregation::{add_counts, sum_by_name};
+use crate::{interval_state, series_aggregation::sum_by_name};
 
 /// Maximum number of series in all intervals of one phase. Each series takes about 1.5 KB.
 const MAX_SERIES_PER_PHASE: usize = 2_000;
@@ -88,6 +88,9 @@ impl PhaseIntervals {
 
     /// Merges each pair of adjacent intervals.
     fn downsample(&mut self) {
+        if self.stored.len() < 2 {
+            return;
+        }
         let is_odd = self.stored.len() % 2 == 1;
         let mut merged: Vec<Interval> = Vec::with_capacity(self.stored.len() / 2 + 1);
         for (index, interval) in self.stored.drain(..).enumerate() {
@@ -104,13 +107,13 @@ impl PhaseIntervals {
 }
 
 fn merge_into(into: &mut Interval, from: &Interval) {
-    into.length_ns += from.length_ns;
-    let in_flight = from.counters.get("in_flight").copied();
-    add_counts(&mut into.counters, &from.counters);
-    if let Some(in_flight) = in_flight {
-        // `in_flight` is a gauge: keep the latest value instead of the sum.
-        into.counters.insert("in_flight".to_owned(), in_flight);
-    }
+    // Bulks of the same name may overlap, or have gaps between them.
+    let start_ns = |interval: &Interval| interval.start_unix_us.saturating_mul(1_000);
+    let end_ns = |interval: &Interval| start_ns(interval).saturating_add(interval.length_ns);
+    let end_ns = end_ns(into).max(end_ns(from));
+    into.start_unix_us = into.start_unix_us.min(from.start_unix_us);
+    into.length_ns = end_ns - start_ns(into);
+    interval_state::add_later(&mut into.counters, &from.counters);
     into.series = sum_by_name(into.series.iter().chain(&from.series));
 }
 

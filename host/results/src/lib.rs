@@ -5,6 +5,7 @@
 //! | [`histogram`] | converts between engine histograms and report histograms |
 //! | [`report_builder`] | builds the report from the measurements of the engine and of benchmarks |
 //! | [`interval_buffer`] | stores the intervals of a run of any length |
+//! | [`interval_state`] | stores and merges the state of a load in the counters of an interval |
 //! | [`series_aggregation`] | aggregates series |
 //! | [`user_results`] | reports the results of a load by user |
 //! | [`workflow_results`] | reports the results of workflows and the counters of generators |
@@ -28,6 +29,7 @@ pub mod component_metrics;
 pub mod estimate;
 pub mod histogram;
 pub mod interval_buffer;
+pub mod interval_state;
 mod iteration_counters;
 pub mod lower_bound;
 pub mod merge;

@@ -25,7 +25,7 @@ pub(crate) use self::{
 };
 use crate::{
     histogram::{DecodeCache, histogram},
-    iteration_counters,
+    interval_state, iteration_counters,
     ordered_map::OrderedMap,
     series_aggregation::{self, HistogramSum},
     user_results, workflow_results,
@@ -242,7 +242,12 @@ pub fn distribution(
 /// Converts an interval to the report's format. The caller sets its index.
 pub fn interval(measured: &Interval) -> report::Interval {
     let mut counters = counters(&measured.counters);
-    counters.insert("in_flight".to_owned(), measured.in_flight);
+    counters.insert(interval_state::IN_FLIGHT.to_owned(), measured.in_flight);
+    if let Some(state) = &measured.state {
+        counters.extend(interval_state::to_counts(state));
+        let sending = |time| (interval_state::SENDING_NS.to_owned(), nanos(time));
+        counters.extend(measured.sending.map(sending));
+    }
     let mut series = Vec::from_iter(measured.series.iter().map(series));
     iteration_counters::record(&mut series, &measured.workflows);
     report::Interval {

@@ -371,12 +371,21 @@ impl ExportResult {
 pub struct IntervalSender(Option<mpsc::UnboundedSender<Message>>);
 
 impl IntervalSender {
+    pub fn has_exporters(&self) -> bool {
+        self.0.is_some()
+    }
+
     pub fn send(&self, measured: &Interval) {
-        if let Some(messages) = &self.0 {
+        if self.has_exporters() {
             // Convert first: a queued interval in the engine's format would take a hundred times as much memory.
-            let interval = Box::new(report_builder::interval(measured));
+            self.send_stored(report_builder::interval(measured));
+        }
+    }
+
+    pub fn send_stored(&self, interval: report::Interval) {
+        if let Some(messages) = &self.0 {
             // A closed channel means that the thread has exited; `finish` reports that.
-            messages.send(Message::Interval(interval)).ok();
+            messages.send(Message::Interval(Box::new(interval))).ok();
         }
     }
 }

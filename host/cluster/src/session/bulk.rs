@@ -8,6 +8,7 @@
 //! push → queue (1000 actions) → wait until scheduled → acquire in-flight slot → operations in sequence → recorder
 //! ```
 
+mod observer;
 mod pacing;
 mod recorder;
 mod run_to_completion;
@@ -34,8 +35,9 @@ use crate::{
     session::{ACTION_MEMORY_KIB, Session, object_operation::Operation},
 };
 
+pub use observer::{BulkObserver, Progress};
 use pacing::Pacing;
-pub use recorder::RecentRequests;
+pub use recorder::Activity;
 use recorder::Recorder;
 pub use run_to_completion::perform_all;
 
@@ -196,7 +198,7 @@ impl Shared {
         drop(waiting);
         let is_late = waited && scheduled.is_some_and(|at| Instant::now() > at + LATE_AFTER);
         let mut recorder = self.recorder.lock();
-        recorder.started_actions += 1;
+        recorder.record_action_start();
         let lag = scheduled.map_or(Duration::ZERO, |at| at.elapsed());
         let wait = self
             .session
@@ -266,16 +268,6 @@ impl Bulk {
         Arc::downgrade(&self.shared.unfinished)
     }
 
-    /// Starts to record the requests for an observer too.
-    pub fn recent_requests(&self) -> RecentRequests {
-        self.shared
-            .recorder
-            .lock()
-            .recent
-            .get_or_insert_default()
-            .clone()
-    }
-
     /// The signal that ends this bulk without an error. The actions that have not started are then discarded.
     pub fn end_signal(&self) -> &StopSignal {
         &self.shared.halt
@@ -298,7 +290,7 @@ impl Bulk {
                 return self.shared.stopped_push();
             }
             // Count the action before waiting, so that actions that never start are reported.
-            self.shared.recorder.lock().actions += 1;
+            self.shared.recorder.lock().record_push(action.at_ns);
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
             let memory = Arc::clone(&self.shared.session.action_memory);
             let waiting = self.shared.session.bulk_wait.start();
@@ -413,6 +405,7 @@ async fn dispatch(
     // `push` must not wait for actions that will not be started.
     actions.close();
     drop(actions);
+    shared.recorder.lock().close();
     while let Some(result) = running.join_next().await {
         if let Err(error) = result {
             shared.stop_with(&ApiFailure::new(

@@ -16,8 +16,8 @@ use crate::{
         watch_latency::DeliveryTracker,
     },
     phase_result::{
-        Counters, EndReason, Interval, PhaseResult, Samples, Series, ServerMessages, ShardReport,
-        Waits, counter,
+        Counters, EndReason, Interval, LoadState, PhaseResult, Samples, Series, ServerMessages,
+        ShardReport, Waits, counter,
     },
     request::SourceError,
     shard::{event_loop::ShardMessage, measurement_intervals::ShardInterval},
@@ -69,6 +69,7 @@ struct PendingInterval {
     workflows: BTreeMap<Arc<str>, Series>,
     counters: ShardCounters,
     in_flight: u64,
+    state: LoadState,
     max_send_lag_ns: u64,
     sending_end_ns: u64,
     end_ns: u64,
@@ -264,6 +265,7 @@ impl Merger {
         state.send_lag.add(&send_lag);
         add_counters(&mut pending.counters, recorder.counters);
         pending.in_flight += interval.in_flight;
+        pending.state.add_concurrent(&interval.state);
         pending.end_ns = pending.end_ns.max(interval.end_ns);
         let sending_end_ns = interval.closed_ns.unwrap_or(interval.end_ns);
         pending.sending_end_ns = pending.sending_end_ns.max(sending_end_ns);
@@ -286,7 +288,7 @@ impl Merger {
             if !is_complete {
                 return;
             }
-            let Some(pending) = self.pending_intervals.remove(&index) else {
+            let Some(mut pending) = self.pending_intervals.remove(&index) else {
                 return;
             };
             for (&series_index, series) in &pending.series {
@@ -294,9 +296,16 @@ impl Merger {
                     total.merge(series);
                 }
             }
-            for workflow in pending.workflows.values() {
-                if let Some(total) = self.workflows.get_mut(&workflow.name) {
+            for (name, total) in &mut self.workflows {
+                let is_first = total.succeeded == 0;
+                if let Some(workflow) = pending.workflows.get(name.as_str()) {
                     total.merge(workflow);
+                }
+                if total.sent > 0 {
+                    pending
+                        .state
+                        .first_iterations
+                        .insert(name.clone(), is_first);
                 }
             }
             add_counters(&mut self.counters, pending.counters);
@@ -318,6 +327,7 @@ impl Merger {
                 workflows: pending.workflows.into_values().collect(),
                 in_flight: pending.in_flight,
                 max_send_lag: Duration::from_nanos(pending.max_send_lag_ns),
+                state: Some(pending.state),
             });
         }
     }

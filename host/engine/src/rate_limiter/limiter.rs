@@ -75,13 +75,11 @@ impl RateLimiter {
         }
     }
 
-    /// Moves the arrivals scheduled up to `now_ns` to the backlog, or drops them if it is full. Arrivals that the
-    /// `idle_clients` can take do not count against the backlog limit.
-    fn admit(&mut self, now_ns: u64, idle_clients: u64) {
+    /// The number of arrivals that are released up to `now_ns`. 0 in a closed loop.
+    fn released(&self, now_ns: u64) -> u64 {
         let Some(arrivals) = &self.arrivals else {
-            return;
+            return 0;
         };
-        self.awaits_end &= now_ns < self.duration_ns;
         // With ticks, an arrival is released at the end of its tick.
         let now_ns = match self.tick_ns {
             0 => now_ns,
@@ -91,7 +89,22 @@ impl RateLimiter {
         };
         // An arrival exactly at the end of the phase does not belong to it.
         let now_ns = now_ns.min(self.duration_ns.saturating_sub(1));
-        let reached = arrivals.count_until(now_ns).min(self.max_arrivals);
+        arrivals.count_until(now_ns).min(self.max_arrivals)
+    }
+
+    /// The number of arrivals that wait for a client. Includes those that are not admitted yet, because nothing admits
+    /// arrivals while all clients are busy.
+    pub(crate) fn backlog(&self, now_ns: u64, idle_clients: u64) -> u64 {
+        let unadmitted = self.released(now_ns).saturating_sub(self.next_index);
+        let waiting = self.backlog_len.saturating_add(unadmitted);
+        waiting.saturating_sub(idle_clients).min(self.max_backlog)
+    }
+
+    /// Moves the arrivals scheduled up to `now_ns` to the backlog, or drops them if it is full. Arrivals that the
+    /// `idle_clients` can take do not count against the backlog limit.
+    fn admit(&mut self, now_ns: u64, idle_clients: u64) {
+        self.awaits_end &= now_ns < self.duration_ns;
+        let reached = self.released(now_ns);
         if reached <= self.next_index {
             return;
         }

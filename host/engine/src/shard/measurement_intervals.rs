@@ -7,7 +7,7 @@ use super::phase::Phase;
 use crate::{
     measure::recorder::{RawMode, Recorder, ShardCounters},
     net::connection::ConnectionCounters,
-    phase_result::ServerMessages,
+    phase_result::{LoadState, ServerMessages},
 };
 
 /// One shard's measurements of an interval.
@@ -18,6 +18,8 @@ pub(crate) struct ShardInterval {
     /// Includes the messages of earlier intervals.
     pub(crate) server_messages: ServerMessages,
     pub(crate) in_flight: u64,
+    /// Has no workflows, because their state depends on all shards.
+    pub(crate) state: LoadState,
     /// Relative to the start of the phase.
     pub(crate) end_ns: u64,
     /// The start of the drain period, if it has started.
@@ -84,6 +86,12 @@ impl IntervalSplitter {
             generator_counters: phase.feed.take_counters(),
             server_messages: phase.templates.server_messages.borrow().clone(),
             in_flight: u64::from(phase.busy_clients()),
+            state: LoadState {
+                is_open_loop: phase.rate_limiter.has_schedule(),
+                is_sending: !phase.is_closed(),
+                backlog: phase.backlog(),
+                ..LoadState::default()
+            },
             end_ns: phase.progress().at_ns,
             closed_ns: phase.progress_at_close().map(|progress| progress.at_ns),
         }

@@ -208,6 +208,13 @@ impl Phase {
         self.clients.busy()
     }
 
+    /// Number of arrivals that wait for a client.
+    pub(super) fn backlog(&self) -> u64 {
+        let now_ns = self.clock.to_ns(Instant::now());
+        self.rate_limiter
+            .backlog(now_ns, self.clients.idle_count() as u64)
+    }
+
     /// The progress when the last request was handed to a client.
     pub(super) fn progress_at_close(&self) -> Option<Progress> {
         self.lifecycle.closed

@@ -7,8 +7,13 @@ fn interval(phase: &str, number: u64) -> Interval {
     let times = [1_000 * (number + 1)].into_iter().collect();
     Interval {
         phase: phase.to_owned(),
-        start_unix_us: number,
-        length_ns: 1,
+        // After the first phase, two phases run concurrently.
+        start_unix_us: if number < 7 {
+            number
+        } else {
+            7 + (number - 7) / 2
+        },
+        length_ns: 1_000,
         counters: kperf_report::counts([("late", 1), ("in_flight", number)]),
         series: vec![Series {
             sent: 1,
@@ -39,7 +44,7 @@ fn downsampling_bounds_interval_count_and_preserves_totals() {
         stored.len()
     );
     let sum = |field: fn(&Interval) -> u64| stored.iter().map(field).sum::<u64>();
-    assert_eq!(sum(|interval| interval.length_ns), total);
+    assert_eq!(sum(|interval| interval.length_ns), 1_000 * total);
     assert_eq!(sum(|interval| interval.counters["late"]), total);
     assert_eq!(sum(|interval| interval.series[0].sent), total);
     assert_eq!(
@@ -52,7 +57,7 @@ fn downsampling_bounds_interval_count_and_preserves_totals() {
             .map(|interval| interval.index)
             .eq(0..stored.len() as u32)
     );
-    for (phase, length) in [("first", 1), ("even", 8), ("odd", 8)] {
+    for (phase, length) in [("first", 1_000), ("even", 8_000), ("odd", 8_000)] {
         let lengths: Vec<u64> = stored
             .iter()
             .filter(|interval| interval.phase == phase)
@@ -64,4 +69,11 @@ fn downsampling_bounds_interval_count_and_preserves_totals() {
             "{phase}: {lengths:?}"
         );
     }
+}
+
+#[test]
+fn merged_interval_spans_the_gap_between_bulks_of_one_name() {
+    let mut merged = interval("churn", 1);
+    merge_into(&mut merged, &interval("churn", 5));
+    assert_eq!((merged.start_unix_us, merged.length_ns), (1, 5_000));
 }

@@ -8,9 +8,7 @@ use std::collections::HashMap;
 use kperf_report::Interval;
 
 use crate::{
-    histogram::DecodeCache,
-    ordered_map::OrderedMap,
-    series_aggregation::{SumsByName, add_counts},
+    histogram::DecodeCache, interval_state, ordered_map::OrderedMap, series_aggregation::SumsByName,
 };
 
 /// Maximum difference between the start times of one interval on different runners, in microseconds. Runners of a group
@@ -53,15 +51,13 @@ impl Intervals {
         if !is_first && intervals.is_empty() != self.merged.entries.is_empty() {
             return Err("some reports have no intervals");
         }
-        // For each phase, the number of its intervals, and the length of the first.
-        let mut phases: HashMap<&str, (u32, u64)> = HashMap::new();
+        // For each phase, the number of its intervals, and the first.
+        let mut phases: HashMap<&str, (u32, &Interval)> = HashMap::new();
         for interval in intervals {
-            let (count, length_ns) = phases
-                .entry(&interval.phase)
-                .or_insert((0, interval.length_ns));
-            // Compare the lengths only if a phase has a second interval: a single one is as long as its phase.
-            if *count == 1 {
-                let length_ns = *length_ns;
+            let (count, first) = phases.entry(&interval.phase).or_insert((0, interval));
+            // The only interval of a phase is as long as that phase, even if another bulk of the same name follows.
+            if *count == 1 && !interval_state::has_stopped_sending(first) {
+                let length_ns = first.length_ns;
                 let expected = *self
                     .lengths
                     .entry(interval.phase.clone())
@@ -79,14 +75,16 @@ impl Intervals {
                 self.dropped += 1;
                 continue;
             };
-            if sum.start_unix_us == 0 {
+            if sum.start_unix_us == 0 && sum.counters.is_empty() {
                 sum.start_unix_us = interval.start_unix_us;
+                sum.counters.clone_from(&interval.counters);
             } else if sum.start_unix_us.abs_diff(interval.start_unix_us) > MAX_START_SKEW_US {
                 return Err(NOT_CONCURRENT);
+            } else {
+                interval_state::add_concurrent(&mut sum.counters, &interval.counters);
             }
             sum.start_unix_us = sum.start_unix_us.min(interval.start_unix_us);
             sum.length_ns = sum.length_ns.max(interval.length_ns);
-            add_counts(&mut sum.counters, &interval.counters);
             series.add(&interval.series, &DecodeCache::default());
         }
         Ok(())

@@ -56,7 +56,7 @@ use crate::{
 
 pub(super) struct BackgroundLoads {
     engine: LoadSettings,
-    feed: IntervalSender,
+    pub(super) feed: IntervalSender,
     plugins: Arc<Mutex<Plugins>>,
     limits: LoadLimits,
     pub(super) classes: Arc<SeriesClasses>,

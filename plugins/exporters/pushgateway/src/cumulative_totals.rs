@@ -12,8 +12,9 @@ use kperf_sdk::report;
 
 use crate::latency_histogram::Latency;
 
-/// A gauge among the counters of an interval. Its sum has no meaning.
+/// The gauges among the counters of an interval. Their sums have no meaning.
 const IN_FLIGHT: &str = "in_flight";
+const STATE_PREFIX: &str = "state_";
 /// Prefixes of the series counters that only intervals have. They would disappear with the final totals.
 const ITERATION_COUNTERS: [&str; 2] = ["succeeded_iterations:", "failed_iterations:"];
 
@@ -51,7 +52,9 @@ pub(crate) fn add_interval(
     let phase = totals.entry(interval.phase.clone()).or_default();
     phase.length_ns = phase.length_ns.saturating_add(interval.length_ns);
     add_counters(&mut phase.counters, &interval.counters);
-    phase.counters.remove(IN_FLIGHT);
+    phase
+        .counters
+        .retain(|name, _| name != IN_FLIGHT && !name.starts_with(STATE_PREFIX));
     add_series(phase, &interval.series, bounds)
 }
 

@@ -407,7 +407,7 @@ fn interval(index: u32, values_ns: &[u64]) -> Interval {
         index,
         length_ns: 1_000_000_000,
         series: vec![series],
-        counters: counts([("late", 1), ("in_flight", 5)]),
+        counters: counts([("late", 1), ("in_flight", 5), ("state_backlog", 2)]),
         ..Interval::default()
     }
 }
@@ -441,7 +441,7 @@ fn interval_pushes_send_running_totals_and_tolerate_failures() {
     assert_has_line(&second, "kperf_run_in_progress 1");
     assert_has_line(&second, "kperf_phase_late_total{phase=\"spec-0\"} 3");
     assert!(
-        !second.contains("in_flight"),
+        !second.contains("in_flight") && !second.contains("backlog"),
         "a gauge has no total: {second}"
     );
     assert!(!second.contains("failed_iterations"), "{second}");

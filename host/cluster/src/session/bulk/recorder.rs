@@ -1,7 +1,7 @@
 //! Records the measurements of a bulk in the load engine's result types.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
@@ -28,7 +28,15 @@ const OTHER_CLASSES: &str = "unknown/other";
 
 /// The requests of a bulk that were sent or have finished since they were last taken.
 #[derive(Clone, Debug, Default)]
-pub struct RecentRequests(Arc<Mutex<Recorder>>);
+pub(super) struct RecentRequests(Arc<Mutex<Recorder>>);
+
+/// The work of a bulk in one period.
+#[derive(Debug)]
+pub struct Activity {
+    pub series: Vec<Series>,
+    pub started_actions: u64,
+    pub max_credential_wait: Duration,
+}
 
 impl RecentRequests {
     pub(super) fn record_start(&self, series: &str) {
@@ -42,11 +50,13 @@ impl RecentRequests {
             .record_failure(started.unwrap_or(UNSENT_SERIES), failure);
     }
 
-    /// Also returns the maximum wait for credentials.
-    pub fn take(&self) -> (Vec<Series>, Duration) {
+    pub(super) fn take(&self) -> Activity {
         let recorder = std::mem::take(&mut *self.0.lock());
-        let series = recorder.series.into_values().collect();
-        (series, recorder.credential_waits.max)
+        Activity {
+            series: recorder.series.into_values().collect(),
+            started_actions: recorder.started_actions,
+            max_credential_wait: recorder.credential_waits.max,
+        }
     }
 }
 
@@ -63,10 +73,14 @@ pub(super) struct Recorder {
     credential_waits: Waits,
     pub(super) actions: u64,
     pub(super) started_actions: u64,
+    /// The scheduled times of the actions that were pushed and have not started, relative to `start`.
+    pub(super) pending_starts: VecDeque<Duration>,
+    /// True once no further action can start.
+    pub(super) is_closed: bool,
     pub(super) late: u64,
     pub(super) starved: u64,
     pub(super) generator_lag: Duration,
-    pacing: Pacing,
+    pub(super) pacing: Pacing,
     /// The reason why the bulk ended early.
     pub(super) error: Option<ApiFailure>,
 }
@@ -77,6 +91,27 @@ impl Recorder {
             pacing,
             ..Self::default()
         }
+    }
+
+    /// `at_ns` is the action's own time.
+    pub(super) fn record_push(&mut self, at_ns: u64) {
+        let scheduled_ns = self.pacing.scheduled_ns(self.actions, at_ns);
+        self.pending_starts
+            .extend(scheduled_ns.map(Duration::from_nanos));
+        self.actions += 1;
+    }
+
+    pub(super) fn record_action_start(&mut self) {
+        self.pending_starts.pop_front();
+        self.started_actions += 1;
+        if let Some(recent) = &self.recent {
+            recent.0.lock().started_actions += 1;
+        }
+    }
+
+    pub(super) fn close(&mut self) {
+        self.pending_starts.clear();
+        self.is_closed = true;
     }
 
     /// Records an operation that was sent. `scheduled` is when it should have been sent.

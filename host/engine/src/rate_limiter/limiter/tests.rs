@@ -31,6 +31,20 @@ fn drain(limiter: &mut RateLimiter, now: u64, idle_clients: u64) -> Vec<u64> {
 }
 
 #[test]
+fn backlog_includes_arrivals_that_no_client_has_requested() {
+    let limits = ShardLimits {
+        max_backlog: 8,
+        ..limits()
+    };
+    let mut limiter = open_loop(1000.0, limits);
+    drain(&mut limiter, 0, 1);
+    assert_eq!(limiter.backlog(5 * MS, 0), 5);
+    assert_eq!(limiter.backlog(5 * MS, 2), 3);
+    assert_eq!(limiter.backlog(50 * MS, 0), 8);
+    assert_eq!(RateLimiter::new(None, limits).backlog(50 * MS, 0), 0);
+}
+
+#[test]
 fn stall_does_not_shift_scheduled_times() {
     let mut limiter = open_loop(1000.0, limits());
     assert_eq!(drain(&mut limiter, 0, 1), [0]);

@@ -11,11 +11,12 @@ use kperf_engine::{
     phase_result::{Counters, Interval, Series, counter},
 };
 use kperf_report::{self as report, Report, Threshold};
-use run_result::rates::is_concurrent;
+use run_result::rates::{is_concurrent, measured};
 
 use self::workflows::{StoredWorkflows, UncountedFailures};
 use super::Monitor;
 use crate::{
+    interval_state,
     names::metric,
     threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec},
 };
@@ -28,7 +29,7 @@ const MAX_COUNT: u64 = 1 << 40;
 /// Evaluates a threshold with options, and adds its findings to the report.
 pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpec) -> Threshold {
     let window = spec.options.window.unwrap_or(Duration::MAX);
-    let median = median_length(report.intervals.iter());
+    let median = planned_length(report);
     let has_concurrent_loads = has_concurrent_loads(report);
     let resolutions = resolutions(report);
     let is_longer = |length: &Duration| length.saturating_sub(*length / 10) > window;
@@ -37,9 +38,9 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
         None => Some(
             "the report has no intervals, as after a merge of runs that did not start together",
         ),
-        Some(_) if has_requests_without_intervals(report, spec) => Some(
-            "the report has no intervals for some of the requests, such as those of bulk operations",
-        ),
+        Some(_) if has_requests_without_intervals(report, spec) => {
+            Some("the report has no intervals for some of the requests")
+        }
         Some(length) if is_longer(&length) || resolutions.iter().any(is_longer) => {
             Some("the intervals of the report are longer than the window")
         }
@@ -80,7 +81,7 @@ fn not_evaluated(report: &Report, spec: &ThresholdSpec, reason: String) -> Thres
 /// Passes all intervals to a new monitor, and adds its findings to the report.
 fn replay(report: &mut Report, spec: &ThresholdSpec, failures: UncountedFailures) -> Threshold {
     let window = spec.options.window.unwrap_or(Duration::MAX);
-    let median = median_length(report.intervals.iter());
+    let median = planned_length(report);
     // Requests that were in flight for a whole window, yet have a shorter latency, are held watches.
     let kind_of = |name: &str| {
         let is_fast = |series: &report::Series| {
@@ -107,8 +108,18 @@ fn replay(report: &mut Report, spec: &ThresholdSpec, failures: UncountedFailures
     result.unwrap_or_else(|| spec.evaluate(&spec.scope(report)).to_threshold())
 }
 
+/// Returns the usual length of an interval or, if all phases were shorter, the maximum.
+fn planned_length(report: &Report) -> Option<Duration> {
+    let lengths = report.intervals.iter().map(|stored| stored.length_ns);
+    median_length(report.intervals.iter()).or(lengths.max().map(Duration::from_nanos))
+}
+
+/// Ignores the last intervals of the phases, which are the majority in a run with many short bulks.
 fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> Option<Duration> {
-    let mut lengths: Vec<u64> = intervals.map(|interval| interval.length_ns).collect();
+    let mut lengths: Vec<u64> = intervals
+        .filter(|stored| !interval_state::has_stopped_sending(stored))
+        .map(|stored| stored.length_ns)
+        .collect();
     lengths.sort_unstable();
     lengths
         .get(lengths.len() / 2)
@@ -121,16 +132,17 @@ fn has_concurrent_loads(report: &Report) -> bool {
     run_result::is_benchmark(report) || report.phases.iter().any(is_concurrent)
 }
 
-/// Reports have no intervals for bulk operations, or for the runner groups of a benchmark.
+/// Large runner groups have no intervals. Neither have the bulks of earlier releases, which may share the name of a load.
 fn has_requests_without_intervals(report: &Report, spec: &ThresholdSpec) -> bool {
     let with_intervals = BTreeSet::from_iter(report.intervals.iter().map(|stored| &stored.phase));
+    let has_state =
+        |stored: &report::Interval| interval_state::from_counts(&stored.counters).is_some();
+    let covers_bulks = report.intervals.iter().all(has_state);
     let is_selected = |series: &report::Series| {
         series.sent > 0 && spec.selected_name().is_none_or(|name| name == series.name)
     };
-    report
-        .phases
-        .iter()
-        .filter(|phase| phase.is_bulk() || !with_intervals.contains(&phase.name))
+    measured::phases(&report.phases)
+        .filter(|phase| phase.is_bulk() && !covers_bulks || !with_intervals.contains(&phase.name))
         .filter(|phase| spec.load().is_none_or(|load| load == phase.name))
         .any(|phase| phase.series.iter().any(is_selected))
 }
@@ -182,8 +194,12 @@ fn replay_concurrent_loads(
         let load = *loads
             .entry(&stored.phase)
             .or_insert_with(|| monitor.start_load());
-        monitor.observe_load(load, &interval(stored, report, workflows), kind_of, false);
-        if index == last_indices[&stored.phase] {
+        let interval = interval(stored, report, workflows);
+        monitor.observe_load(load, &interval, kind_of, false);
+        // Another bulk of the same name may follow much later.
+        let is_drained = interval_state::has_stopped_sending(stored) && interval.in_flight == 0;
+        if is_drained || index == last_indices[&stored.phase] {
+            loads.remove(&stored.phase);
             monitor.end_load(load, kind_of, false);
         }
     }
@@ -208,24 +224,30 @@ fn interval(
         service_time: with_min_and_mean(&series.service_time),
         ..Series::empty(&series.name)
     });
+    let state = interval_state::from_counts(&stored.counters);
+    let in_flight = stored.counters.get(interval_state::IN_FLIGHT);
     let mut interval = Interval {
         phase: stored.phase.clone(),
         index: stored.index,
         start: UNIX_EPOCH + Duration::from_micros(stored.start_unix_us),
         length: Duration::from_nanos(stored.length_ns),
-        sending: sending(stored, report),
+        sending: match state {
+            Some(_) => interval_state::sending_time(stored),
+            None => estimate_sending(stored, report),
+        },
+        state,
         series: series.collect(),
         workflows: Vec::new(),
         counters: parse_counters(&stored.counters),
-        in_flight: stored.counters.get("in_flight").copied().unwrap_or(0),
+        in_flight: in_flight.copied().unwrap_or(0),
         max_send_lag: Duration::ZERO,
     };
     interval.workflows = workflows.advance(stored, &interval);
     interval
 }
 
-/// Derives [`Interval::sending`] from the arrival period of the phase.
-fn sending(stored: &report::Interval, report: &Report) -> Option<Duration> {
+/// Derives [`Interval::sending`] from the arrival period of the phase, for a report of an earlier release.
+fn estimate_sending(stored: &report::Interval, report: &Report) -> Option<Duration> {
     let phase = report
         .phases
         .iter()

@@ -50,6 +50,7 @@ fn interval(series: Vec<Series>) -> Interval {
         in_flight: 0,
         max_send_lag: Duration::ZERO,
         sending: None,
+        state: None,
     }
 }
 

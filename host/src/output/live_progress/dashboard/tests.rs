@@ -31,6 +31,7 @@ fn dashboard_shows_progress_errors_and_messages() {
             in_flight: 0,
             max_send_lag: Duration::ZERO,
             sending: None,
+            state: None,
         };
         state.record_interval(&interval, &summary);
     }

@@ -118,6 +118,7 @@ impl Host {
             name: request.name.clone(),
             is_released: false,
             classes: Arc::clone(&self.loads.classes),
+            exporters: self.loads.feed.clone(),
             group,
             placement: placement.clone(),
             session: Arc::clone(&self.session),

@@ -59,6 +59,13 @@ impl IntervalSums {
             _ if Some(position) > phase.completed => position,
             // The requests of a runner that was not awaited count in the next sum.
             (Position::Interval(_), Some(Position::Interval(last))) => {
+                // The state at the end of an earlier interval is outdated.
+                if let PhaseEvent::Interval(Interval {
+                    state: Some(state), ..
+                }) = &mut timed.event
+                {
+                    (state.is_sending, state.backlog) = (false, 0);
+                }
                 Position::Interval(last.saturating_add(1))
             }
             _ => return,
@@ -97,6 +104,10 @@ fn add_interval(sum: &mut Interval, interval: Interval) {
     sum.sending = sum.sending.zip(interval.sending).map(|(a, b)| a.max(b));
     sum.max_send_lag = sum.max_send_lag.max(interval.max_send_lag);
     sum.in_flight += interval.in_flight;
+    match (&mut sum.state, &interval.state) {
+        (Some(state), Some(other)) => state.add_concurrent(other),
+        _ => sum.state = None,
+    }
     add_series(&mut sum.series, interval.series);
     add_series(&mut sum.workflows, interval.workflows);
     for (name, count) in interval.counters {

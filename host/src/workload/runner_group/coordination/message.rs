@@ -13,10 +13,10 @@ use flate2::{
 };
 use kperf_engine::{
     histogram::{self, TimeHistogram},
-    phase_result::{Counters, Interval, Series},
+    phase_result::{Counters, Interval, LoadState, Series},
 };
 use kperf_report::Counts;
-use kperf_results::threshold::parse_counters;
+use kperf_results::{interval_state, threshold::parse_counters};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use super::PhaseEvent;
@@ -77,6 +77,12 @@ pub(super) struct IntervalFields {
     counters: Counters,
     in_flight: u64,
     max_send_lag: Duration,
+    #[serde(
+        default,
+        serialize_with = "write_state",
+        deserialize_with = "read_state"
+    )]
+    state: Option<LoadState>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -125,6 +131,17 @@ fn read_histogram<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TimeHist
         .decode(String::deserialize(deserializer)?)
         .map_err(D::Error::custom)?;
     histogram::decode(&bytes).map_err(D::Error::custom)
+}
+
+fn write_state<S: Serializer>(state: &Option<LoadState>, serializer: S) -> Result<S::Ok, S::Error> {
+    let counts = state.as_ref().map(interval_state::to_counts);
+    counts.unwrap_or_default().serialize(serializer)
+}
+
+fn read_state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<LoadState>, D::Error> {
+    Ok(interval_state::from_counts(&Counts::deserialize(
+        deserializer,
+    )?))
 }
 
 fn read_counters<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Counters, D::Error> {

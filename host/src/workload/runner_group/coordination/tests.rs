@@ -27,6 +27,7 @@ fn interval(index: u32, sent: u64) -> TimedEvent {
         in_flight: 0,
         max_send_lag: Duration::ZERO,
         sending: None,
+        state: None,
     };
     TimedEvent {
         phase: "load".to_owned(),
@@ -45,16 +46,18 @@ fn pop_sent(sums: &mut IntervalSums, awaited: &[u32]) -> Option<u64> {
     }
 }
 
-/// Runners of an earlier release do not send the field `sending`.
+/// Runners of an earlier release do not send the fields `sending` and `state`.
 #[test]
 fn interval_without_its_sending_period_is_accepted() {
     let mut json = serde_json::to_value(interval(0, 7).event).unwrap();
     let fields = json["Interval"].as_object_mut().unwrap();
     fields.remove("sending").unwrap();
+    fields.remove("state").unwrap();
     let PhaseEvent::Interval(received) = serde_json::from_value(json).unwrap() else {
         panic!("the event is not an interval");
     };
     assert_eq!((received.sending, received.series[0].sent), (None, 7));
+    assert_eq!(received.state, None);
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::workload::benchmark::background_load::{
 };
 use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
-    output::live_progress::LiveView,
+    output::{live_progress::LiveView, run_exporters::IntervalSender},
     process::exit_code::{Exit, ExitError},
     run::{
         Period,
@@ -46,6 +46,7 @@ pub(super) struct GroupLoad {
     pub(super) group: Group,
     pub(super) is_released: bool,
     pub(super) classes: Arc<SeriesClasses>,
+    pub(super) exporters: IntervalSender,
     pub(super) placement: Placement,
     pub(super) session: Arc<Session>,
     pub(super) recorder: Arc<Recorder>,
@@ -208,6 +209,9 @@ impl GroupLoad {
             );
         }
         let phases = to_run_phases(&self.name, &merged);
+        if !self.group.bundle.plan.streams_intervals {
+            self.export_intervals(&merged, &phases);
+        }
         let mut outcome = load_outcome(&phases);
         if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
             outcome.ended = EndState::Failed.to_string();
@@ -252,6 +256,19 @@ impl GroupLoad {
                 .add_metric(metric.name, metric.value, metric.unit, labels);
         }
         Ok(outcome)
+    }
+
+    /// `phases` are those of `merged`, with their names in the run.
+    fn export_intervals(&self, merged: &report::Report, phases: &[MeasuredPhase]) {
+        for (own, renamed) in merged.phases.iter().zip(phases) {
+            let intervals = merged.intervals.iter();
+            for interval in intervals.filter(|interval| interval.phase == own.name) {
+                self.exporters.send_stored(report::Interval {
+                    phase: renamed.report.name.clone(),
+                    ..interval.clone()
+                });
+            }
+        }
     }
 }
 
