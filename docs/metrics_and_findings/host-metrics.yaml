@@ -126,6 +126,11 @@
     - {name: connection_errors, in: [series-counters], meaning: "Requests that lost their connection or stream after they were sent, or whose dial timed out."}
     - {name: credential_waits, in: [series-counters], meaning: "Requests that waited while credentials were renewed."}
     - {name: in_flight, in: [intervals], meaning: "Requests in flight at the end of an interval. Only in `intervals`, so thresholds cannot use it."}
+    - {name: state_open_loop, in: [intervals], meaning: "1 if a rate or a schedule determines the arrivals, and 0 in a closed loop. The `state_` counters are no totals, so do not sum them over intervals."}
+    - {name: state_sending, in: [intervals], meaning: "1 if the load or bulk operation was still sending at the end of an interval, and 0 after its last arrival."}
+    - {name: state_sending_ns, in: [intervals], meaning: "Length of a load's interval without the drain period, in nanoseconds."}
+    - {name: state_backlog, in: [intervals], meaning: "Arrivals that waited for a client at the end of an interval. Of a replay or a bulk operation, only those that the plugin had already provided."}
+    - {name: "state_first_iteration:NAME", in: [intervals], meaning: "1 if no iteration of the workflow NAME succeeded before an interval, on any thread or runner, and otherwise 0. Absent until the workflow starts."}
     - {name: "succeeded_iterations:NAME", in: [intervals], meaning: "Iterations of the workflow NAME that succeeded in an interval, if any. Only in `intervals[].series`; sum it over the series."}
     - {name: "failed_iterations:NAME", in: [intervals], meaning: "Iterations of the workflow NAME that failed in an interval, if any. Only in `intervals[].series`; sum it over the series."}
 
