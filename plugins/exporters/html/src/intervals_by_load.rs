@@ -1,6 +1,6 @@
 //! Groups the intervals of a run into loads, each of which is one line in a chart.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::report::{Interval, Report, Series};
 
@@ -10,8 +10,12 @@ use crate::{chart::MAX_LINES, incident, stalls::Span};
 const MAX_OVERLAP_SECONDS: f64 = 0.5;
 /// A longer pause between two intervals interrupts a line.
 const MAX_GAP_SECONDS: f64 = 0.5;
+/// The minimum period of a point of the bulk operations. The rate of a bulk of a few milliseconds would dwarf all others.
+const MIN_BULK_SECONDS: f64 = 1.0;
+/// Timers are not exact, so an interval that starts this shortly before the end of a period belongs to the next period.
+const JITTER_SECONDS: f64 = 0.1;
 
-/// Phases that ran one after another.
+/// Phases that ran one after another, or all bulk operations.
 pub(crate) struct Load<'a> {
     /// The names of the phases, as in the user's file.
     names: Vec<&'a str>,
@@ -28,11 +32,69 @@ pub(crate) struct Bucket<'a> {
     intervals: Vec<&'a Interval>,
 }
 
+/// Returns the loads, followed by the sum of the bulk operations.
+pub(crate) fn from_report(report: &Report) -> Vec<Load<'_>> {
+    let mut loads = without_bulks(report);
+    loads.extend(sum_bulks(report));
+    loads
+}
+
+/// Returns the intervals of the bulk operations and those of the loads, each sorted by time.
+pub(crate) fn split_bulks(report: &Report) -> (Vec<&Interval>, Vec<&Interval>) {
+    let names = |is_bulk| {
+        let phases = report
+            .phases
+            .iter()
+            .filter(|phase| phase.is_bulk() == is_bulk);
+        BTreeSet::from_iter(phases.map(|phase| &phase.name))
+    };
+    let bulks = &names(true) - &names(false);
+    let mut intervals = Vec::from_iter(&report.intervals);
+    intervals.sort_by_key(|interval| interval.start_unix_us);
+    intervals
+        .into_iter()
+        .partition(|interval| bulks.contains(&interval.phase))
+}
+
+/// A benchmark may have hundreds of short or concurrent bulk operations, so they share one line.
+fn sum_bulks(report: &Report) -> Option<Load<'_>> {
+    let (intervals, _) = split_bulks(report);
+    let first = &intervals.first()?.phase;
+    let has_one_name = intervals.iter().all(|interval| interval.phase == *first);
+    let mut buckets: Vec<Bucket<'_>> = Vec::new();
+    for interval in intervals {
+        let span = Span::of(report, interval.start_unix_us, interval.length_ns);
+        let seconds = span.seconds().max(MIN_BULK_SECONDS);
+        match buckets.last_mut() {
+            Some(last) if span.start < last.span.end - JITTER_SECONDS => {
+                last.span.end = last.span.end.max(last.span.start + seconds);
+                last.intervals.push(interval);
+            }
+            last => {
+                let start = last.map_or(span.start, |last| last.span.end.max(span.start));
+                buckets.push(Bucket {
+                    span: Span {
+                        start,
+                        end: start + seconds,
+                    },
+                    is_partial: false,
+                    intervals: vec![interval],
+                });
+            }
+        }
+    }
+    let names = vec![if has_one_name {
+        first.as_str()
+    } else {
+        "bulk operations"
+    }];
+    Some(Load { names, buckets })
+}
+
 /// Returns one load if all phases ran one after another, and otherwise one load for each name. If there are more names
 /// than a chart has colours, sequential phases share a load.
-pub(crate) fn from_report(report: &Report) -> Vec<Load<'_>> {
-    let mut intervals: Vec<&Interval> = report.intervals.iter().collect();
-    intervals.sort_by_key(|interval| interval.start_unix_us);
+pub(crate) fn without_bulks(report: &Report) -> Vec<Load<'_>> {
+    let (_, intervals) = split_bulks(report);
     let mut by_name: BTreeMap<&str, Vec<&Interval>> = BTreeMap::new();
     let is_incident = incident::is_incident(report);
     for interval in intervals {

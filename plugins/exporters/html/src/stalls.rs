@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Interval, Report};
 
-use crate::rate_plan::RatePlan;
+use crate::{intervals_by_load::split_bulks, rate_plan::RatePlan};
 
 /// An interval with less than this fraction of the median response count is part of a stall.
 const STALL_RATIO: f64 = 0.1;
@@ -58,11 +58,10 @@ fn response_count(interval: &Interval) -> u64 {
 
 pub(crate) fn detect(report: &Report) -> Vec<Span> {
     let mut stalls: Vec<Span> = Vec::new();
-    for phase in report
-        .intervals
-        .chunk_by(|interval, next| interval.phase == next.phase)
-    {
-        let mut counts: Vec<u64> = phase.iter().map(response_count).collect();
+    // A bulk operation has no steady rate from which a stall would differ.
+    let (_, intervals) = split_bulks(report);
+    for phase in intervals.chunk_by(|interval, next| interval.phase == next.phase) {
+        let mut counts: Vec<u64> = phase.iter().copied().map(response_count).collect();
         counts.sort_unstable();
         let median = counts.get(counts.len() / 2).copied().unwrap_or(0);
         if median < MIN_MEDIAN_RESPONSES {

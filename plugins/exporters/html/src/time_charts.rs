@@ -65,6 +65,7 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
             format!("The charts show the first {MAX_LINES} of {load_count} concurrent loads.");
         throughput.notes.push(note);
     }
+    throughput.notes.extend(omitted_phases_note(report, span));
     let mut charts = vec![latency(report, &loads, axis.clone()), throughput];
     if report.overall.failed > 0 {
         let errors = lines("failed", |load| load.error_ratio());
@@ -84,12 +85,31 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
             .notes
             .push(format!("The charts omit {setup} of set-up."));
     }
-    let mut bands = bands(report, load_count <= 1);
+    let mut bands = bands(report);
     bands.retain(|band| band.span.start >= span.start);
     for chart in &mut charts {
         chart.bands.splice(..0, bands.clone());
     }
     charts
+}
+
+/// Names the phases on the time axis whose requests are in no interval, such as unmeasured deletions.
+fn omitted_phases_note(report: &Report, axis: Span) -> Option<String> {
+    let plotted = BTreeSet::from_iter(report.intervals.iter().map(|interval| &interval.phase));
+    let (_, phases) = measured::split_setup(report);
+    let omitted = phases.iter().filter(|phase| {
+        let start = Span::of(report, phase.start_unix_us, 0).start;
+        phase.overall.sent > 0 && start >= axis.start && !plotted.contains(&phase.name)
+    });
+    let names = BTreeSet::from_iter(omitted.map(|phase| &phase.name));
+    let first = names.first()?;
+    Some(match names.len() - 1 {
+        0 => format!("The charts omit the requests of {first}."),
+        more => format!(
+            "The charts omit the requests of {first} and {}.",
+            kperf_text::count(more, "more phase")
+        ),
+    })
 }
 
 /// Overlays compared runs, coloured by their side. Concurrent loads get separate charts.
@@ -253,7 +273,7 @@ fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
 }
 
 /// Returns the incident, or else the phases and the stalls of a run without concurrent loads.
-fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
+fn bands(report: &Report) -> Vec<Band> {
     let event = |span, label: &str| Band {
         span,
         label: label.to_owned(),
@@ -266,7 +286,8 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
     let search = Search::from_report(report);
     let mut bands = Vec::new();
     // Unlike a single load, a single bulk operation covers only a part of the run.
-    let has_only_bulks = report.intervals.is_empty();
+    let load_count = intervals_by_load::without_bulks(report).len();
+    let (has_only_bulks, is_sequential) = (load_count == 0, load_count <= 1);
     let min_phases = if has_only_bulks { 1 } else { 2 };
     let span_of = |phase: &Phase| Span::of(report, phase.start_unix_us, phase.length_ns);
     let (setup, others) = measured::split_setup(report);

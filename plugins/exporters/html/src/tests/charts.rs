@@ -99,6 +99,58 @@ fn incident_joins_the_periods_of_a_load_and_adds_late_responses() {
     assert_eq!(time_chart(&report, "Response").bands[0].span, incident);
 }
 
+fn add_bulk(report: &mut Report, name: &str, start_ms: u64, length_ms: u64, counts: &[u64]) {
+    report.phases.push(report::Phase {
+        name: name.to_owned(),
+        start_unix_us: start_ms * 1000,
+        settings: labels([("kind", "bulk")]),
+        overall: series("overall", 1, 0),
+        ..report::Phase::default()
+    });
+    for mut interval in intervals(name, start_ms, counts) {
+        interval.length_ns = length_ms * 1_000_000;
+        report.intervals.push(interval);
+    }
+}
+
+#[test]
+fn concurrent_and_short_bulks_share_one_line_of_requests_per_second() {
+    let mut report = report_with(&[intervals("load", 0, &[5, 5, 5])]);
+    for (name, start_ms) in [("a", 0), ("b", 330), ("c", 660)] {
+        add_bulk(&mut report, name, start_ms, 1000, &[10, 10]);
+    }
+    add_bulk(&mut report, "d", 5000, 2, &[1]);
+    add_bulk(&mut report, "e", 5010, 2, &[3]);
+    let expected = [
+        ("load".to_owned(), vec![5.0, 5.0, 5.0]),
+        ("bulk operations".to_owned(), vec![30.0, 30.0, 4.0]),
+    ];
+    assert_eq!(throughput(&report), expected);
+}
+
+#[test]
+fn chart_names_a_phase_without_intervals() {
+    let mut report = stalled_report();
+    assert!(time_chart(&report, "Throughput").notes.is_empty());
+    add_bulk(&mut report, "delete", 2000, 1000, &[]);
+    let notes = time_chart(&report, "Throughput").notes;
+    assert_eq!(notes, ["The charts omit the requests of delete."]);
+}
+
+#[test]
+fn bulk_does_not_hide_the_stall_of_a_load() {
+    let mut report = stalled_report();
+    let expected = stalls::detect(&report);
+    add_bulk(
+        &mut report,
+        "writes",
+        500,
+        1000,
+        &[50, 50, 0, 50, 50, 50, 50, 50],
+    );
+    assert_eq!(stalls::detect(&report), expected);
+}
+
 #[test]
 fn throughput_skips_short_final_interval() {
     let mut report = report_with(&[intervals("load", 0, &[100, 100, 3])]);
