@@ -35,6 +35,8 @@ pub struct Declarations {
     pub accepts_written_scalars: bool,
     /// `x-experiments`: an exporter writes the table of an experiment.
     pub exports_experiments: bool,
+    /// `x-accepts-address`: an exporter's destination `HOST:PORT` stands for `http://HOST:PORT`.
+    pub accepts_address: bool,
     /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
     pub common_keys: Option<CommonKeysOptIn>,
     /// `x-setup`. It has no effect without `x-common-keys`.
@@ -157,6 +159,7 @@ impl Declarations {
             reads_text_files: schema["x-text-files"] == true,
             accepts_written_scalars: schema["x-written-scalars"] == true,
             exports_experiments: schema["x-experiments"] == true,
+            accepts_address: schema["x-accepts-address"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
             setup: SetupOptions::parse(&schema["x-setup"]),
             query_files: QueryFiles {
