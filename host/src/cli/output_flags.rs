@@ -38,7 +38,7 @@ pub struct OutputArgs {
 impl OutputArgs {
     pub fn to_selection(&self) -> OutputSelection {
         OutputSelection {
-            input_name: None,
+            runs: Vec::new(),
             outputs: self.outputs.clone(),
             settings: self.output_sets.clone(),
         }

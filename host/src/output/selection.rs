@@ -10,8 +10,8 @@ use kperf_runtime::World;
 use kperf_text::flag;
 
 use super::{
-    run_exporters::ExportTarget,
-    sink::{Destination, is_job_summary, is_stream},
+    run_exporters::{ExportTarget, INPUT_NAME_FACT},
+    sink::{Destination, DestinationError, is_job_summary, is_stream},
     url_redaction::{is_url, redact_urls},
 };
 use crate::{
@@ -27,55 +27,20 @@ pub struct OutputSelection {
     pub outputs: Vec<String>,
     /// `NAME.KEY=VALUE`.
     pub settings: Vec<String>,
-    /// Identifies one of several runs of a command.
-    pub input_name: Option<String>,
+    /// The number and the name of one of several runs of a command. A run of a suite follows the suite's own entry.
+    pub runs: Vec<(usize, String)>,
 }
 
 impl OutputSelection {
-    /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
-    /// directories get a subdirectory for the run. ConfigMap keys get the number as a prefix. All runs append to the same
-    /// job summary or stream.
+    /// Returns the outputs for one of several runs.
     pub fn for_run(&self, number: usize, run: &str) -> Self {
         let name: String = Path::new(run)
             .file_stem()
             .map_or(run.into(), |stem| stem.to_string_lossy())
             .replace(|c: char| !c.is_alphanumeric(), "-");
-        let name = format!("{number}-{name}");
-        let rewrite = |output: &String| {
-            let (exporter, destination) = output.split_once('=')?;
-            let path = match Destination::parse(destination).ok()? {
-                Destination::File(path) if is_job_summary(&path) || is_stream(&path) => {
-                    return None;
-                }
-                Destination::File(path) => {
-                    let stem = path.file_stem()?.to_string_lossy();
-                    let file = match path.extension() {
-                        Some(extension) => format!("{stem}-{name}.{}", extension.to_string_lossy()),
-                        None => format!("{stem}-{name}"),
-                    };
-                    path.with_file_name(file).display().to_string()
-                }
-                Destination::Directory(path) => format!("{}/", path.join(&name).display()),
-                Destination::ConfigMap(mut config_map) => {
-                    config_map.key.insert_str(0, &format!("{number}-"));
-                    config_map.to_string()
-                }
-                Destination::Stdout | Destination::Http(_) => return None,
-            };
-            Some(format!("{exporter}={path}"))
-        };
-        let outputs = self.outputs.iter();
-        Self {
-            outputs: outputs
-                .map(|output| rewrite(output).unwrap_or_else(|| output.clone()))
-                .collect(),
-            // A suite may be one of several files.
-            input_name: Some(match &self.input_name {
-                Some(suite) => format!("{suite}-{name}"),
-                None => name,
-            }),
-            ..self.clone()
-        }
+        let mut selection = self.clone();
+        selection.runs.push((number, format!("{number}-{name}")));
+        selection
     }
 
     /// Returns a warning for each key that has several values. A setting applies to all outputs of its exporter.
@@ -131,15 +96,37 @@ impl OutputSelection {
         plugins: &mut Plugins,
     ) -> Result<ExportTarget, ExitError> {
         let mut output = load_exporter(text, settings, plugins)?;
+        for (number, name) in &self.runs {
+            separate_run(&mut output.destination, *number, name);
+        }
         if output.name.ends_with(".wasm") {
             protect_inputs([&output], &[PathBuf::from(&output.name)])?;
         }
-        output.facts.extend(
-            self.input_name
-                .clone()
-                .map(|name| (super::run_exporters::INPUT_NAME_FACT.to_owned(), name)),
-        );
+        if !self.runs.is_empty() {
+            let names = Vec::from_iter(self.runs.iter().map(|(_, name)| name.as_str()));
+            output
+                .facts
+                .push((INPUT_NAME_FACT.to_owned(), names.join("-")));
+        }
         Ok(output)
+    }
+}
+
+/// Gives one of several runs its own destination. A file gets the run's name as a suffix, a directory gets a
+/// subdirectory, and a ConfigMap key gets the number as a prefix. All runs append to the same job summary or stream.
+fn separate_run(destination: &mut Destination, number: usize, name: &str) {
+    match destination {
+        Destination::File(path) if !is_job_summary(path) && !is_stream(path) => {
+            let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+            let file = match path.extension() {
+                Some(extension) => format!("{stem}-{name}.{}", extension.to_string_lossy()),
+                None => format!("{stem}-{name}"),
+            };
+            path.set_file_name(file);
+        }
+        Destination::Directory(path) => path.push(format!("{name}/")),
+        Destination::ConfigMap(config_map) => config_map.key.insert_str(0, &format!("{number}-")),
+        Destination::File(_) | Destination::Stdout | Destination::Http(_) => {}
     }
 }
 
@@ -165,7 +152,7 @@ fn load_exporter(
     settings: &mut [Setting<'_>],
     plugins: &mut Plugins,
 ) -> Result<ExportTarget, ExitError> {
-    let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
+    let (name, destination_text) = text.split_once('=').unwrap_or((text, "-"));
     if is_url(name) || redact_urls(name) != name {
         bail_usage!(
             "{}: expected EXPORTER=URL, for example --output pushgateway=URL",
@@ -173,9 +160,12 @@ fn load_exporter(
         );
     }
     let output = flag("--output", name);
-    let destination = Destination::parse(destination)
-        .with_context(|| output.clone())
-        .or_exit(Exit::Usage)?;
+    let parse_destination = |parse: fn(&str) -> Result<Destination, DestinationError>| {
+        parse(destination_text)
+            .with_context(|| output.clone())
+            .or_exit(Exit::Usage)
+    };
+    let mut destination = parse_destination(Destination::parse)?;
     let plugin = plugins
         .load_argument(name)
         .map_err(|error| suggest_only(error, |world| world == World::Exporter))
@@ -197,6 +187,9 @@ fn load_exporter(
             plugin.manifest().name,
             plugin.world()
         );
+    }
+    if plugin.manifest().declarations.accepts_address {
+        destination = parse_destination(Destination::parse_with_address)?;
     }
     let mut overrides = Overrides::default();
     // Settings for a plugin that is loaded from a file may also use the plugin's own name.
@@ -357,18 +350,17 @@ mod tests {
 
     #[test]
     fn multiple_runs_get_distinct_output_paths() {
-        let outputs = ["json=out/r.json", "junit=out/", "perf-data", "json=plain"];
-        let selection = OutputSelection {
-            outputs: outputs.map(str::to_owned).to_vec(),
-            ..OutputSelection::default()
-        };
-        let actual = selection.for_run(2, "tests/my load.yaml").outputs;
-        let expected = [
-            "json=out/r-2-my-load.json",
-            "junit=out/2-my-load/",
-            "perf-data",
-            "json=plain-2-my-load",
-        ];
-        assert_eq!(actual, expected);
+        let selection = OutputSelection::default().for_run(2, "tests/my load.yaml");
+        let (number, name) = &selection.runs[0];
+        for (text, expected) in [
+            ("out/r.json", "out/r-2-my-load.json"),
+            ("out/", "out/2-my-load/"),
+            ("-", "-"),
+            ("plain", "plain-2-my-load"),
+        ] {
+            let mut destination = Destination::parse(text).unwrap();
+            separate_run(&mut destination, *number, name);
+            assert_eq!(destination, Destination::parse(expected).unwrap());
+        }
     }
 }

@@ -9,7 +9,11 @@
 //! * [`http`]: sends requests only below the given URL, with timeouts and retries.
 //! * [`config_map`]: stores a file in a ConfigMap, from a pod.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    net::{Ipv4Addr, ToSocketAddrs as _},
+    path::PathBuf,
+    sync::Arc,
+};
 
 use kperf_runtime::{BoxFuture, Delivery, Failure, OpenFile, Receipt, Sinks, failure};
 use thiserror::Error;
@@ -92,6 +96,20 @@ impl Destination {
                 })
             }
         }
+    }
+
+    /// Like [`Self::parse`], but reads `HOST:PORT[/PATH]` as an HTTP URL if the host is an IP address or resolves.
+    pub fn parse_with_address(text: &str) -> Result<Self, DestinationError> {
+        let authority = text.split('/').next().unwrap_or_default();
+        let host = authority.rsplit_once(':').unwrap_or_default().0;
+        // The resolver would read the file name `12:30` as the address 0.0.0.12.
+        let is_number = host
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b'.');
+        if (!is_number || host.parse::<Ipv4Addr>().is_ok()) && authority.to_socket_addrs().is_ok() {
+            return HttpDestination::parse(&format!("http://{text}")).map(Self::Http);
+        }
+        Self::parse(text)
     }
 
     /// The sink kind that is passed to the exporter: `stdout`, `file`, `directory` or `http`.

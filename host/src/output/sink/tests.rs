@@ -108,3 +108,19 @@ fn directory_sink_keeps_only_finished_files() {
     let again = Destination::parse(path.to_str().unwrap()).unwrap();
     assert_eq!(again, Destination::Directory(path));
 }
+
+#[test]
+fn only_an_address_with_a_port_becomes_a_url() {
+    for (text, kind) in [
+        ("127.0.0.1:9091", "http"),
+        ("[::1]:9091/prefix", "http"),
+        ("127.0.0.1", "file"),
+        ("127.0.0.1:65536", "file"),
+        ("out/127.0.0.1:9091", "file"),
+        ("12:30", "file"),
+        ("-", "stdout"),
+    ] {
+        let destination = Destination::parse_with_address(text).unwrap();
+        assert_eq!(destination.kind(), kind, "{text}");
+    }
+}

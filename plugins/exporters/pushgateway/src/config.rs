@@ -6,10 +6,12 @@ use kperf_sdk::Failure;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Pushes results to a Prometheus Pushgateway in text exposition format 0.0.4 (`pushgateway=http://host:9091`). Can
-/// also write the same text to a file or standard output, for example for the textfile collector of node_exporter.
+/// Pushes results to a Prometheus Pushgateway in text exposition format 0.0.4 (`pushgateway=http://host:9091`, or
+/// `pushgateway=host:9091`). Can also write the same text to a file or standard output, for example for the
+/// textfile collector of node_exporter.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-accepts-address" = true))]
 pub(crate) struct Config {
     /// The `job` label of the grouping key. A push replaces the previous push with the same grouping key.
     #[schemars(length(min = 1))]
