@@ -471,6 +471,91 @@ fn csv_writes_each_table_with_consistent_columns() {
 }
 
 #[test]
+fn no_exporter_omits_the_results_of_a_report_without_requests_silently() {
+    let kperf = kperf!();
+    let run = |command_line: &str| kperf.run(&Vec::from_iter(command_line.split(' ')));
+    let network = repo_root().join("tests/data/released/2026-12-26/reports/network.json");
+    std::fs::copy(network, kperf.path("network.json")).unwrap();
+    for side in ["a", "b"] {
+        let load =
+            format!("run --plugin stale_get --sim=pods=0 --total 20 -o {side}.json -o {side}.csv");
+        let _ = run(&load).assert_exit_code(0);
+    }
+    let read = |file: &str| std::fs::read_to_string(kperf.path(file)).unwrap();
+    let request_columns = read("a.csv").lines().next().unwrap().to_owned();
+    assert!(request_columns.ends_with(",service_max"));
+    let padding = ",".repeat(request_columns.split(',').count());
+    for (command, metric) in [
+        ("report network.json", "network_bandwidth_bits_per_second"),
+        ("compare a.json b.json", "before"),
+    ] {
+        let others = "-o kperf-json=k.json -o perf-data=p/ -o perfscale-audit=p.json";
+        run(&format!(
+            "{command} -o r.csv -o pushgateway=r.prom {others}"
+        ))
+        .assert_stderr_contains(&[
+            "kperf's format has only requests",
+            "perf_data wrote no files",
+            "perfscale_audit omits",
+        ]);
+        let csv = read("r.csv");
+        assert!(
+            csv.starts_with(&format!("{request_columns},name,labels,value,unit\r\n")),
+            "{csv}"
+        );
+        assert!(csv.contains(&format!("\n{padding}\"{metric}\",")), "{csv}");
+        assert!(read("r.prom").contains(metric));
+    }
+}
+
+#[test]
+fn pushgateway_address_needs_no_scheme() {
+    let kperf = kperf!();
+    let (address, bodies) = start_recording_server(|_| json!({}));
+    let profile = "version: 1\nspecs:\n- total: 2\n  requests:\n  - request: {path: /version}\n";
+    kperf.write("a.yaml", profile);
+    kperf.write("b.yaml", profile);
+    let by_name = format!("localhost:{}/prefix", address.port());
+    for (files, output, pushes, file) in [
+        ("a.yaml", format!("pushgateway={address}"), 1, None),
+        ("a.yaml", format!("pushgateway={by_name}"), 1, None),
+        ("a.yaml b.yaml", format!("pushgateway={address}"), 2, None),
+        (
+            "a.yaml",
+            format!("pushgateway=./{address}"),
+            0,
+            Some(address.to_string()),
+        ),
+        (
+            "a.yaml",
+            "pushgateway=at:noon".to_owned(),
+            0,
+            Some("at:noon".to_owned()),
+        ),
+        (
+            "a.yaml",
+            format!("json=localhost:{}", address.port()),
+            0,
+            Some(format!("localhost:{}", address.port())),
+        ),
+    ] {
+        let command = format!("run {files} --sim=pods=0 --output {output}");
+        let _ = kperf
+            .run(&Vec::from_iter(command.split(' ')))
+            .assert_exit_code(0);
+        assert_eq!(
+            std::mem::take(&mut *bodies.lock().unwrap()).len(),
+            pushes,
+            "{command}"
+        );
+        assert!(
+            file.is_none_or(|file| kperf.path(&file).is_file()),
+            "{command}"
+        );
+    }
+}
+
+#[test]
 fn config_map_destination_is_rejected_outside_pod() {
     let kperf = kperf!();
     for (output, message) in [

@@ -16,8 +16,8 @@ use run_result::expected_statuses;
 struct Config {
     /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
     /// second, `times` a row per other latency distribution (such as pod startup), and `metrics` a row per other
-    /// metric. An experiment has only one table, with a row per variant and column. Comparisons and network benchmarks have only
-    /// `metrics`.
+    /// metric. For a report without requests, such as a comparison or a network benchmark, `requests` has a row per metric, in
+    /// four further columns. An experiment has only one table, with a row per variant and column.
     table: Table,
 }
 
@@ -34,6 +34,7 @@ enum Table {
 
 const REQUEST_COLUMNS: &str =
     "phase,series,start_unix_seconds,seconds,sent,succeeded,failed,received_bytes";
+const METRIC_COLUMNS: &str = "name,labels,value,unit";
 const QUANTILES: [(&str, f64); 6] = [
     ("min", 0.0),
     ("p50", 0.5),
@@ -68,6 +69,9 @@ impl Exporter for Csv {
         let experiment = run_result::experiment::Table::from_report(&report);
         let (file, rows) = match (&experiment, self.table) {
             (Some(table), _) => ("experiment.csv", experiment::rows(table)),
+            (None, Table::Requests) if has_only_metrics(&report) => {
+                ("requests.csv", appended_metric_rows(&report))
+            }
             (None, Table::Requests) => ("requests.csv", phase_rows(&report)),
             (None, Table::Seconds) => ("seconds.csv", interval_rows(&report)),
             (None, Table::Times) => ("times.csv", distribution_rows(&report)),
@@ -82,7 +86,6 @@ impl Exporter for Csv {
             write!(output, "{row}\r\n")?;
             lines += 1;
         }
-        // Comparisons, audits and network benchmarks have only metrics.
         if lines == 1 && report.is_completed() && !report.metrics.is_empty() {
             kperf_sdk::warn!(
                 "this table has no rows; for the report's metrics, add --output-set csv.table=metrics"
@@ -109,6 +112,28 @@ fn phase_rows(report: &Report) -> Rows<'_> {
             &*phase.series,
         )
     }))
+}
+
+fn has_only_metrics(report: &Report) -> bool {
+    report.phases.is_empty() && !(report.metrics.is_empty() && report.distributions.is_empty())
+}
+
+/// The request columns stay empty, because scripts rely on their positions.
+fn appended_metric_rows(report: &Report) -> Rows<'_> {
+    let mut rows = Vec::from_iter(report.metrics.iter().map(metric_cells));
+    for distribution in &report.distributions {
+        for (statistic, q) in QUANTILES {
+            let mut labels = distribution.labels.clone();
+            labels.insert("statistic".to_owned(), statistic.to_owned());
+            let nanos = distribution.times.quantile_ns(q);
+            let seconds = nanos.map_or(f64::NAN, |nanos| nanos as f64 / 1e9);
+            rows.push(value_cells(&distribution.name, &labels, seconds, "seconds"));
+        }
+    }
+    let header = request_header();
+    let padding = ",".repeat(header.split(',').count());
+    let rows = rows.into_iter().map(move |row| format!("{padding}{row}"));
+    with_header(format!("{header},{METRIC_COLUMNS}"), rows)
 }
 
 fn interval_rows(report: &Report) -> Rows<'_> {
@@ -144,12 +169,12 @@ fn request_rows<'a>(
             )
         })
     });
-    let (response_columns, service_columns) =
-        (quantile_columns("response_"), quantile_columns("service_"));
-    with_header(
-        format!("{REQUEST_COLUMNS},{response_columns},{service_columns}"),
-        rows,
-    )
+    with_header(request_header(), rows)
+}
+
+fn request_header() -> String {
+    let [response, service] = ["response_", "service_"].map(quantile_columns);
+    format!("{REQUEST_COLUMNS},{response},{service}")
 }
 
 fn distribution_rows(report: &Report) -> Rows<'_> {
@@ -169,63 +194,49 @@ fn distribution_rows(report: &Report) -> Rows<'_> {
 }
 
 fn metric_rows(report: &Report) -> Rows<'_> {
-    let row = |phase: &str, name: &str, labels: &Labels, value: f64, unit: &str| {
-        let value = value.is_finite().then(|| value.to_string());
-        let [phase, name, unit] = [phase, name, unit].map(text_cell);
-        let (labels, value) = (self::labels(labels), value.unwrap_or_default());
-        format!("{phase},{name},{labels},{value},{unit}")
-    };
     let mut rows = Vec::new();
+    let mut add = |phase: &str, cells: String| rows.push(format!("{},{cells}", text_cell(phase)));
     let phases = report
         .phases
         .iter()
         .map(|phase| (&*phase.name, &phase.metrics));
     for (phase, metrics) in phases.chain([("", &report.metrics)]) {
-        let metric_row = |metric: &Metric| {
-            row(
-                phase,
-                &metric.name,
-                &metric.labels,
-                metric.value,
-                &metric.unit,
-            )
-        };
-        rows.extend(metrics.iter().map(metric_row));
+        for metric in metrics {
+            add(phase, metric_cells(metric));
+        }
     }
     for phase in &report.phases {
-        for (name, count) in &phase.counters {
-            rows.push(row(
+        let mut add_count = |name: &str, labels: Labels, count: u64| {
+            add(
                 &phase.name,
-                name,
-                &Labels::new(),
-                *count as f64,
-                "count",
-            ));
+                value_cells(name, &labels, count as f64, "count"),
+            );
+        };
+        for (name, count) in &phase.counters {
+            add_count(name, Labels::new(), *count);
         }
         for series in &phase.series {
+            let labels =
+                |key, value: &str| report::labels([("series", &*series.name), (key, value)]);
             for (status, count) in expected_statuses(series) {
-                let labels = report::labels([
-                    ("series", series.name.clone()),
-                    ("status", status.to_string()),
-                ]);
-                rows.push(row(
-                    &phase.name,
-                    "succeeded",
-                    &labels,
-                    count as f64,
-                    "count",
-                ));
+                add_count("succeeded", labels("status", &status.to_string()), count);
             }
             for (class, count) in &series.errors {
-                let labels = [("series", &series.name), ("class", class)];
-                let labels = labels
-                    .map(|(key, value)| (key.to_owned(), value.clone()))
-                    .into();
-                rows.push(row(&phase.name, "errors", &labels, *count as f64, "count"));
+                add_count("errors", labels("class", class), *count);
             }
         }
     }
-    with_header("phase,name,labels,value,unit".to_owned(), rows.into_iter())
+    with_header(format!("phase,{METRIC_COLUMNS}"), rows.into_iter())
+}
+
+fn metric_cells(metric: &Metric) -> String {
+    value_cells(&metric.name, &metric.labels, metric.value, &metric.unit)
+}
+
+fn value_cells(name: &str, labels: &Labels, value: f64, unit: &str) -> String {
+    let value = value.is_finite().then(|| value.to_string());
+    let (labels, value) = (self::labels(labels), value.unwrap_or_default());
+    format!("{},{labels},{value},{}", text_cell(name), text_cell(unit))
 }
 
 fn quantile_columns(prefix: &str) -> String {

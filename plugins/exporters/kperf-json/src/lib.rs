@@ -65,6 +65,11 @@ impl Exporter for KperfJson {
     }
 
     fn finish(self, mut run: Report) -> Result<(), Failure> {
+        if run.phases.is_empty() && run.is_completed() && !run.metrics.is_empty() {
+            kperf_sdk::warn!(
+                "kperf's format has only requests, and this report has none; use json or csv"
+            );
+        }
         samples::load(0, &mut run);
         let mut output = Output::open(&self.sink)?;
         match self.format {

@@ -38,6 +38,7 @@ pub(crate) fn from_report(report: &Report) -> Results {
         .iter()
         .filter(|metric| metric.value.is_finite());
     let mut values: BTreeMap<String, ResultValue> = metrics
+        .clone()
         .map(|metric| {
             let value = ResultValue {
                 value: metric.value,
@@ -46,6 +47,13 @@ pub(crate) fn from_report(report: &Report) -> Results {
             (value_name(metric), value)
         })
         .collect();
+    // In a comparison or a network benchmark, these metrics are the results.
+    let omitted = metrics.count() - values.len();
+    if omitted > 0 && report.phases.is_empty() {
+        kperf_sdk::warn!(
+            "perfscale_audit omits {omitted} of the values, because its format has no labels; use json or csv"
+        );
+    }
     for threshold in &report.thresholds {
         let Some((subject, result)) = threshold_result(threshold, &values) else {
             continue;
