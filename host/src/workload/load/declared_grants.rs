@@ -31,10 +31,10 @@ pub fn resolve(
 }
 
 /// Omits an empty group, namespace or name. Returns `None` if the verbs or the resource are empty, or if the condition is
-/// empty or 0.
+/// empty, 0 or false.
 fn resolve_pattern(pattern: &str, schema: &Value, config: &Value) -> Result<Option<Grant>> {
     let (pattern, condition) = pattern.split_once('?').unwrap_or((pattern, "1"));
-    if matches!(&*substitute(condition, schema, config)?, "" | "0") {
+    if !is_met(condition, schema, config)? {
         return Ok(None);
     }
     let (pattern, name) = pattern.split_once('#').unwrap_or((pattern, ""));
@@ -53,6 +53,20 @@ fn resolve_pattern(pattern: &str, schema: &Value, config: &Value) -> Result<Opti
     }
     let name = Some(substitute(name, schema, config)?).filter(|name| !name.is_empty());
     Ok(Some(text.parse::<Grant>()?.with_resource_names(name)))
+}
+
+/// Only a condition accepts a boolean, which names no verb, resource or namespace.
+fn is_met(condition: &str, schema: &Value, config: &Value) -> Result<bool> {
+    let key = condition
+        .strip_prefix('{')
+        .and_then(|rest| rest.strip_suffix('}'));
+    match key.and_then(|key| config.get(key)) {
+        Some(Value::Bool(is_set)) => Ok(*is_set),
+        _ => Ok(!matches!(
+            &*substitute(condition, schema, config)?,
+            "" | "0"
+        )),
+    }
 }
 
 fn substitute(pattern: &str, schema: &Value, config: &Value) -> Result<String> {
@@ -126,6 +140,20 @@ mod tests {
         let named = resolve_one(pattern, &json!({"resource": "secrets", "name": "a.b@c"}));
         let rule = named.unwrap().unwrap().to_rbac_rule().unwrap();
         assert_eq!(rule.resource_names.unwrap(), ["a.b@c"]);
+    }
+
+    #[test]
+    fn condition_can_be_a_boolean() {
+        for (value, is_needed) in [
+            (json!(true), true),
+            (json!(false), false),
+            (json!(0), false),
+            (json!("false"), true),
+        ] {
+            let grant = resolve_one("get:pods?{name}", &json!({"name": value})).unwrap();
+            assert_eq!(grant.is_some(), is_needed, "{value}");
+        }
+        assert!(resolve_one("get:pods@{name}", &json!({"name": true})).is_err());
     }
 
     #[test]
