@@ -292,6 +292,13 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
         });
     }
     if is_path {
+        // The message omits the URL, which may contain credentials.
+        if name.contains("://") {
+            bail!(
+                "cannot load a plugin from this URL: download the file and specify its path, \
+                 or specify a plugin in a registry as oci://HOST/NAME:TAG"
+            );
+        }
         let first = name.split('/').next().unwrap_or_default();
         if first.trim_matches('.').contains(['.', ':']) {
             bail!("plugin file {name} not found; for a plugin in a registry, use oci://{name}");
