@@ -204,7 +204,12 @@ impl PluginIdentity {
         }
         let causes = causes(error);
         let mentions = |text| causes.iter().any(|cause| cause.contains(text));
-        // Match on the text, because wasmtime does not export the error types of these two limits.
+        // Match on the text, because wasmtime does not export the error types of these limits.
+        if mentions("mmap failed to reserve") {
+            let message = "out of address space: each plugin instance reserves 4 GiB, but uses little memory; \
+                           run `ulimit -v unlimited`, or start kperf-host from a shell without that limit";
+            return ("trap", message.to_owned());
+        }
         if mentions("fuel allocated for hostcalls") {
             let bytes = if self.world.is_generator() {
                 guest.limits.generator_call_bytes

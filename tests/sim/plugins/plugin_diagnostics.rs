@@ -1,8 +1,8 @@
 //! Diagnostics for plugin authors, and generators that schedule their own requests.
 
-use std::fs;
+use std::{fs, process::Command};
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build, repo_root};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf, plugin_build, repo_root};
 use serde_json::Value;
 
 fn run(kperf: &Kperf, args: &str) -> ProcessOutput {
@@ -17,6 +17,39 @@ fn with_bursts() -> Kperf {
         fs::copy(built, kperf.path(&format!("{name}.wasm"))).unwrap();
     }
     kperf
+}
+
+#[test]
+fn url_of_a_plugin_gets_advice_without_its_credentials() {
+    let output = run(
+        &kperf!(),
+        "plugin install https://me:secret@127.0.0.1:1/a.wasm",
+    )
+    .assert_exit_code(5);
+    output.assert_stderr_contains(&["download the file", "oci://HOST/NAME:TAG"]);
+    assert!(!output.stderr.contains("secret"), "{}", output.stderr);
+}
+
+#[test]
+fn advice_for_a_low_address_space_limit_works() {
+    let kperf = kperf!();
+    let run_after = |shell_commands: &str| {
+        let command = kperf.command(&["run", "--plugin=stale_get", "--sim=pods=0", "--total=2"]);
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!("{shell_commands} && exec \"$@\""), "sh"]);
+        shell.arg(command.get_program()).args(command.get_args());
+        shell.envs(
+            command
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
+        ChildProcess::start(shell).wait()
+    };
+    let (limit, advice) = ("ulimit -S -v 4000000", "ulimit -v unlimited");
+    run_after(limit)
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["out of address space", advice]);
+    let _ = run_after(&format!("{limit} && {advice}")).assert_exit_code(0);
 }
 
 #[test]
