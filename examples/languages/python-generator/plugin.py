@@ -19,7 +19,7 @@ SCHEMA: dict[str, Any] = {
             "description": "Pods are in the namespaces `ns-0` to `ns-<namespaces - 1>`.",
             "type": "integer",
             "minimum": 1,
-            "default": 10,
+            "default": 4,
         },
         "pods": {
             "description": "Pods in each namespace are named `pod-0` to `pod-<pods - 1>`.",

@@ -344,6 +344,38 @@ fn projects_created_by_plugin_new_build_and_run() {
         ])
         .assert_exit_code(0);
     assert_eq!(kperf.json("r.json")["overall"]["sent"], 50);
+    let assert_clean_test = |component: &str| {
+        let checks = kperf
+            .run(&["plugin", "test", component, "--timeout=1m"])
+            .assert_exit_code(0)
+            .stdout;
+        let is_clean = |line: &str| line.starts_with("ok") && !line.contains("failed with");
+        assert!(checks.lines().all(is_clean), "{checks}");
+    };
+    assert_clean_test(component.to_str().unwrap());
+
+    kperf
+        .run(&["plugin", "new", "my-benchmark", "--world", "benchmark"])
+        .assert_exit_code(0);
+    let component = plugin_build::build(&kperf.path("my-benchmark"), "my_benchmark");
+    let benchmark = component.to_str().unwrap();
+    assert_clean_test(benchmark);
+    for (threshold, code) in [
+        ("startup p99 < 1m", 0),
+        ("scheduling p99 < 1m", 0),
+        ("startpu p99 < 1m", 2),
+    ] {
+        let args = [
+            "run",
+            "--sim",
+            "--dry-run",
+            "--plugin",
+            benchmark,
+            "--threshold",
+            threshold,
+        ];
+        let _ = kperf.run(&args).assert_exit_code(code);
+    }
 
     kperf
         .run(&["plugin", "new", "my-tool", "--world", "tool"])

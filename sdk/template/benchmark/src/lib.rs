@@ -11,6 +11,8 @@ use kperf_sdk::benchmark::prelude::*;
 )]
 // Built-in kinds in the run's namespaces need no grant. A custom resource does: "*:widgets.example.com@_run".
 #[schemars(extend("x-grants" = []))]
+// The names that `run` reports. The host rejects a threshold on a misspelt name before the run starts.
+#[schemars(extend("x-results" = ["scheduling", "startup"]))]
 struct Config {
     /// Number of pods.
     #[serde(default = "default_pods")]
