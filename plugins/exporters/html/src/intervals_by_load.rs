@@ -10,10 +10,8 @@ use crate::{chart::MAX_LINES, incident, stalls::Span};
 const MAX_OVERLAP_SECONDS: f64 = 0.5;
 /// A longer pause between two intervals interrupts a line.
 const MAX_GAP_SECONDS: f64 = 0.5;
-/// The minimum period of a point of the bulk operations. The rate of a bulk of a few milliseconds would dwarf all others.
-const MIN_BULK_SECONDS: f64 = 1.0;
-/// Timers are not exact, so an interval that starts this shortly before the end of a period belongs to the next period.
-const JITTER_SECONDS: f64 = 0.1;
+/// In a longer run, a point of the bulk operations covers several seconds.
+const MAX_BULK_POINTS: f64 = 2_000.0;
 
 /// Phases that ran one after another, or all bulk operations.
 pub(crate) struct Load<'a> {
@@ -27,8 +25,9 @@ pub(crate) struct Load<'a> {
 /// the next phase.
 pub(crate) struct Bucket<'a> {
     span: Span,
-    /// True for a short interval, such as the last of a phase, whose rate is not meaningful.
-    is_partial: bool,
+    /// Successful requests per second. `None` for a short interval, such as the last of a phase, whose rate is not
+    /// meaningful.
+    throughput: Option<f64>,
     intervals: Vec<&'a Interval>,
 }
 
@@ -56,39 +55,69 @@ pub(crate) fn split_bulks(report: &Report) -> (Vec<&Interval>, Vec<&Interval>) {
         .partition(|interval| bulks.contains(&interval.phase))
 }
 
-/// A benchmark may have hundreds of short or concurrent bulk operations, so they share one line.
+/// A benchmark may have hundreds of short or concurrent bulk operations, so they share one line of equal periods. The
+/// requests of an interval are divided among the periods that it overlaps, and its latencies belong to the middle one.
 fn sum_bulks(report: &Report) -> Option<Load<'_>> {
     let (intervals, _) = split_bulks(report);
-    let first = &intervals.first()?.phase;
-    let has_one_name = intervals.iter().all(|interval| interval.phase == *first);
-    let mut buckets: Vec<Bucket<'_>> = Vec::new();
-    for interval in intervals {
-        let span = Span::of(report, interval.start_unix_us, interval.length_ns);
-        let seconds = span.seconds().max(MIN_BULK_SECONDS);
-        match buckets.last_mut() {
-            Some(last) if span.start < last.span.end - JITTER_SECONDS => {
-                last.span.end = last.span.end.max(last.span.start + seconds);
-                last.intervals.push(interval);
+    let span_of =
+        |interval: &Interval| Span::of(report, interval.start_unix_us, interval.length_ns);
+    let first = *intervals.first()?;
+    let origin = span_of(first).start;
+    let end = intervals
+        .iter()
+        .map(|interval| span_of(interval).end)
+        .fold(origin, f64::max);
+    let usual_ns = median_lengths_ns(&intervals).into_values().max()?;
+    // Rounded, because timers are not exact.
+    let period = (usual_ns as f64 / 1e9)
+        .max((end - origin) / MAX_BULK_POINTS)
+        .round()
+        .max(1.0);
+    let index_of = |time: f64| ((time - origin) / period) as u32;
+    let mut buckets: BTreeMap<u32, Bucket<'_>> = BTreeMap::new();
+    for &interval in &intervals {
+        let span = span_of(interval);
+        for index in index_of(span.start)..=index_of(span.end) {
+            let start = origin + f64::from(index) * period;
+            let overlap = span.end.min(start + period) - span.start.max(start);
+            let share = overlap / span.seconds();
+            if share.is_nan() || share <= 0.0 {
+                continue;
             }
-            last => {
-                let start = last.map_or(span.start, |last| last.span.end.max(span.start));
-                buckets.push(Bucket {
-                    span: Span {
-                        start,
-                        end: start + seconds,
-                    },
-                    is_partial: false,
-                    intervals: vec![interval],
-                });
+            let bucket = buckets.entry(index).or_insert_with(|| Bucket {
+                span: Span {
+                    start,
+                    end: end.min(start + period),
+                },
+                throughput: None,
+                intervals: Vec::new(),
+            });
+            *bucket.throughput.get_or_insert(0.0) += succeeded(interval) * share / period;
+            if index == index_of(span.midpoint()) {
+                bucket.intervals.push(interval);
             }
         }
     }
-    let names = vec![if has_one_name {
-        first.as_str()
+    let has_one_name = intervals
+        .iter()
+        .all(|interval| interval.phase == first.phase);
+    let name = if has_one_name {
+        &first.phase
     } else {
         "bulk operations"
-    }];
-    Some(Load { names, buckets })
+    };
+    Some(Load {
+        names: vec![name],
+        buckets: buckets.into_values().collect(),
+    })
+}
+
+fn succeeded(interval: &Interval) -> f64 {
+    interval
+        .series
+        .iter()
+        .map(|series| series.succeeded as f64)
+        .sum()
 }
 
 /// Returns one load if all phases ran one after another, and otherwise one load for each name. If there are more names
@@ -140,17 +169,21 @@ fn buckets<'a>(report: &Report, intervals: &[&'a Interval]) -> Vec<Bucket<'a>> {
     for &interval in intervals {
         let span = Span::of(report, interval.start_unix_us, interval.length_ns);
         let median_ns = median_lengths_ns.get(interval.phase.as_str());
+        let is_partial = median_ns.is_some_and(|median_ns| interval.length_ns <= median_ns / 2);
         let is_other_phase = |bucket: &Bucket<'_>| {
             let mut intervals = bucket.intervals.iter();
             intervals.all(|other| other.phase != interval.phase)
         };
         match buckets.last_mut() {
             Some(last) if span.midpoint() < last.span.end && is_other_phase(last) => {
+                if let Some(throughput) = &mut last.throughput {
+                    *throughput += succeeded(interval) / last.span.seconds();
+                }
                 last.intervals.push(interval);
             }
             _ => buckets.push(Bucket {
                 span,
-                is_partial: median_ns.is_some_and(|median_ns| interval.length_ns <= median_ns / 2),
+                throughput: (!is_partial).then(|| succeeded(interval) / span.seconds()),
                 intervals: vec![interval],
             }),
         }
@@ -200,10 +233,11 @@ impl<'a> Load<'a> {
 
     /// Returns the successful requests per second.
     pub(crate) fn throughput(&self) -> Vec<(f64, f64)> {
-        let buckets = self.buckets.iter().filter(|bucket| !bucket.is_partial);
-        points(buckets, |bucket| {
-            Some(bucket.sum(|series| series.succeeded) / bucket.span.seconds())
-        })
+        let buckets = self
+            .buckets
+            .iter()
+            .filter(|bucket| bucket.throughput.is_some());
+        points(buckets, |bucket| bucket.throughput)
     }
 
     /// Returns the fraction of the finished requests that failed.

@@ -307,8 +307,11 @@ fn bands(report: &Report) -> Vec<Band> {
         }));
     }
     bands.sort_by(|a, b| a.span.start.total_cmp(&b.span.start));
-    // The labels of concurrent bulk operations would overlap.
-    bands.dedup_by(|next, band| has_only_bulks && next.span.start < band.span.midpoint());
+    // The labels of concurrent bulk operations would overlap, and so would those of a load and a bulk that start together.
+    let label_share = if has_only_bulks { 0.5 } else { 0.05 };
+    bands.dedup_by(|next, band| {
+        next.span.start < band.span.start + label_share * band.span.seconds()
+    });
     // A benchmark waits for the effects of a bulk operation until it starts the next.
     if has_only_bulks && search.is_none() {
         let mut end = end_seconds(report);

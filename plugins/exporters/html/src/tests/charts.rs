@@ -116,16 +116,25 @@ fn add_bulk(report: &mut Report, name: &str, start_ms: u64, length_ms: u64, coun
 #[test]
 fn concurrent_and_short_bulks_share_one_line_of_requests_per_second() {
     let mut report = report_with(&[intervals("load", 0, &[5, 5, 5])]);
-    for (name, start_ms) in [("a", 0), ("b", 330), ("c", 660)] {
+    for (name, start_ms) in [("a", 0), ("b", 200), ("c", 500)] {
         add_bulk(&mut report, name, start_ms, 1000, &[10, 10]);
     }
     add_bulk(&mut report, "d", 5000, 2, &[1]);
     add_bulk(&mut report, "e", 5010, 2, &[3]);
     let expected = [
         ("load".to_owned(), vec![5.0, 5.0, 5.0]),
-        ("bulk operations".to_owned(), vec![30.0, 30.0, 4.0]),
+        ("bulk operations".to_owned(), vec![23.0, 30.0, 7.0, 4.0]),
     ];
     assert_eq!(throughput(&report), expected);
+}
+
+#[test]
+fn consecutive_bulks_at_one_rate_have_a_level_line() {
+    let mut report = report_with(&[]);
+    add_bulk(&mut report, "a", 0, 600, &[6]);
+    add_bulk(&mut report, "b", 600, 1000, &[10, 10]);
+    add_bulk(&mut report, "c", 2600, 400, &[4]);
+    assert_eq!(throughput(&report)[0].1, [10.0; 3]);
 }
 
 #[test]
