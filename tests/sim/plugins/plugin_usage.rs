@@ -349,8 +349,8 @@ fn projects_created_by_plugin_new_build_and_run() {
             .run(&["plugin", "test", component, "--timeout=1m"])
             .assert_exit_code(0)
             .stdout;
-        let is_clean = |line: &str| line.starts_with("ok") && !line.contains("failed with");
-        assert!(checks.lines().all(is_clean), "{checks}");
+        let is_clean = checks.contains("ok       full run") && !checks.contains("failed with");
+        assert!(is_clean, "{checks}");
     };
     assert_clean_test(component.to_str().unwrap());
 

@@ -61,6 +61,36 @@ fn interval_without_its_sending_period_is_accepted() {
 }
 
 #[test]
+fn states_of_runners_are_transmitted_and_summed() {
+    let state = |is_sending, backlog, is_first| kperf_engine::phase_result::LoadState {
+        is_open_loop: true,
+        is_sending,
+        backlog,
+        first_iterations: BTreeMap::from([("flow".to_owned(), is_first)]),
+    };
+    let mut sums = IntervalSums::default();
+    let mut sum = |index, states: [Option<_>; 2]| {
+        for (runner, state) in (0..).zip(states) {
+            let mut timed = interval(index, 1);
+            if let PhaseEvent::Interval(interval) = &mut timed.event {
+                interval.state = state;
+            }
+            sums.add(
+                runner,
+                serde_json::from_value(serde_json::to_value(timed).unwrap()).unwrap(),
+            );
+        }
+        match sums.pop(&BTreeSet::from([0, 1])).unwrap().event {
+            PhaseEvent::Interval(sum) => sum.state,
+            _ => panic!("the event is not an interval"),
+        }
+    };
+    let states = [Some(state(true, 3, true)), Some(state(false, 4, false))];
+    assert_eq!(sum(0, states), Some(state(true, 7, false)));
+    assert_eq!(sum(1, [None, Some(state(true, 3, true))]), None);
+}
+
+#[test]
 fn sum_waits_for_awaited_runners_and_keeps_late_requests() {
     let mut sums = IntervalSums::default();
     sums.add(0, interval(0, 1));
