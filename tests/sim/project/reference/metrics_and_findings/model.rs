@@ -1,13 +1,25 @@
-//! The format of the files in `docs/metrics_and_findings/`. Texts are Markdown. Upper case in a name or a code is a
-//! placeholder.
+//! The format of the files in `docs/metrics_and_findings/`, and of the table of the host's metrics. Texts are Markdown.
+//! Upper case in a name or a code is a placeholder.
 
 use std::{fs, sync::LazyLock};
 
 use kperf_tests::repo_root;
 use serde::{Deserialize, de::DeserializeOwned};
 
-pub(super) static METRICS: LazyLock<Vec<MetricSection>> = LazyLock::new(|| read("metrics"));
-pub(super) static FINDINGS: LazyLock<Vec<FindingSection>> = LazyLock::new(|| read("findings"));
+const HOST_METRICS: &str = "host/results/src/descriptor/host-metrics.yaml";
+
+pub(super) static METRICS: LazyLock<Vec<MetricSection>> = LazyLock::new(|| {
+    read([
+        HOST_METRICS,
+        "docs/metrics_and_findings/plugin-metrics.yaml",
+    ])
+});
+pub(super) static FINDINGS: LazyLock<Vec<FindingSection>> = LazyLock::new(|| {
+    read([
+        "docs/metrics_and_findings/host-findings.yaml",
+        "docs/metrics_and_findings/plugin-findings.yaml",
+    ])
+});
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -136,13 +148,12 @@ pub(super) fn metrics() -> impl Iterator<Item = Metric> {
     METRICS.iter().flat_map(MetricSection::metrics)
 }
 
-fn read<T: DeserializeOwned>(kind: &str) -> Vec<T> {
-    let read_file = |owner| {
-        let path = format!("docs/metrics_and_findings/{owner}-{kind}.yaml");
-        let text = fs::read_to_string(repo_root().join(&path)).unwrap();
+fn read<T: DeserializeOwned>(paths: [&str; 2]) -> Vec<T> {
+    let read_file = |path| {
+        let text = fs::read_to_string(repo_root().join(path)).unwrap();
         yaml::from_str::<Vec<T>>(&text).unwrap_or_else(|error| panic!("{path}: {error}"))
     };
-    ["host", "plugin"].into_iter().flat_map(read_file).collect()
+    paths.into_iter().flat_map(read_file).collect()
 }
 
 /// Replaces each placeholder with `*`.
