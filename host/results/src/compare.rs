@@ -43,6 +43,7 @@ pub use self::{
     },
     history::{Change, History, Run, Trend, history},
     measure::Measure,
+    metric_extraction::benchmark_results::has_described_results,
     tolerances::Tolerance,
     verdict::{Cause, Verdict},
 };
@@ -126,12 +127,14 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
 
 /// Drops the large parts of a report that a comparison does not read.
 pub fn trim(report: &mut Report) {
-    /// Apart from the missing samples, larger documents are raw data, such as profiles.
+    /// Apart from those that describe the results, larger documents are raw data, such as profiles.
     const MAX_DOCUMENT_BYTES: usize = 64 << 10;
     report.intervals = Vec::new();
     report.objects = Vec::new();
     report.documents.retain(|document| {
-        document.name == missing_samples::DOCUMENT || document.text.len() <= MAX_DOCUMENT_BYTES
+        document.name == missing_samples::DOCUMENT
+            || run_result::is_host_document(document)
+            || document.text.len() <= MAX_DOCUMENT_BYTES
     });
     for phase in &mut report.phases {
         phase.raw = None;

@@ -11,10 +11,7 @@ mod open_loop;
 mod uncertainty;
 
 use kperf_report::{Metric, Report};
-use run_result::{
-    experiment::Bound,
-    names::metric::{INCIDENT_DEGRADED, INCIDENT_RECOVERY},
-};
+use run_result::experiment::Bound;
 
 pub(crate) use self::{
     generator::MIN_LAG,
@@ -27,8 +24,8 @@ pub use self::{
     uncertainty::{MissingCause, Uncertainty},
 };
 use crate::{
+    descriptor::{Descriptors, MetricRole},
     lower_bound::{bound_of, has_restarted},
-    names::metric::{IMPACT_LONGEST_GAP, IMPACT_PAUSE, RECONCILE_THROUGHPUT},
 };
 
 /// A measured value, and the bounds of the true value. Most values are exact.
@@ -73,34 +70,37 @@ impl Estimate {
             true => Uncertainty::Restart,
             false => reason,
         };
-        match bound_of(metric, report) {
-            None => estimate,
-            Some(_) if metric.name == INCIDENT_DEGRADED => {
+        let Some(bound) = bound_of(metric, report) else {
+            return estimate;
+        };
+        let descriptors = Descriptors::from_report(report);
+        let descriptor = descriptors.get(&metric.name);
+        match bound {
+            _ if descriptor.role == Some(MetricRole::Degraded) => {
                 estimate.widen(0.0, 1.0, Uncertainty::UncertainImpact)
             }
-            Some(Bound::AtLeast) if Bucket::is_overflow(metric) => {
+            Bound::AtLeast if Bucket::is_overflow(metric) => {
                 estimate.widen(value, f64::INFINITY, Uncertainty::HistogramBucket)
             }
-            Some(Bound::AtLeast) => {
+            Bound::AtLeast => {
                 estimate.widen(value, f64::INFINITY, restart_or(Uncertainty::ScrapeGap))
             }
-            Some(Bound::AtMost) if Bucket::is_quantile(metric) => {
+            Bound::AtMost if Bucket::is_quantile(metric) => {
                 estimate.widen(0.0, value, Uncertainty::HistogramBucket)
             }
-            Some(Bound::AtMost) if metric.name == RECONCILE_THROUGHPUT => {
+            Bound::AtMost if descriptor.role == Some(MetricRole::ObjectThroughput) => {
                 estimate.widen(0.0, value, Uncertainty::UnfinishedObjects)
             }
-            Some(Bound::AtMost)
-                if metric.name == IMPACT_LONGEST_GAP || metric.name == INCIDENT_RECOVERY =>
-            {
+            Bound::AtMost if descriptor.overstated_by.is_some() => {
                 let pause = report.metrics.iter().find(|pause| {
-                    pause.name == IMPACT_PAUSE && pause.label("load") == metric.label("load")
+                    descriptor.overstated_by.as_ref() == Some(&pause.name)
+                        && pause.label("load") == metric.label("load")
                 });
                 let lower = pause.map_or(0.0, |pause| (value - pause.value).max(0.0));
                 estimate.widen(lower, value, Uncertainty::PausedLoad)
             }
-            Some(Bound::AtMost) => estimate.widen(0.0, value, Uncertainty::ScrapeGap),
-            Some(Bound::Partial) => estimate.widen(
+            Bound::AtMost => estimate.widen(0.0, value, Uncertainty::ScrapeGap),
+            Bound::Partial => estimate.widen(
                 f64::NEG_INFINITY,
                 f64::INFINITY,
                 restart_or(Uncertainty::PartialPeriod),

@@ -7,6 +7,8 @@
 //! | [`interval_buffer`] | stores the intervals of a run of any length |
 //! | [`interval_state`] | stores and merges the state of a load in the counters of an interval |
 //! | [`series_aggregation`] | aggregates series |
+//! | [`series_class`] | stores what the requests of each series are |
+//! | [`descriptor`] | describes metrics: their units, directions, aggregations and roles |
 //! | [`user_results`] | reports the results of a load by user |
 //! | [`workflow_results`] | reports the results of workflows and the counters of generators |
 //! | [`response_counts`] | counts the responses whose duration the client and the server measure |
@@ -26,6 +28,7 @@
 
 pub mod compare;
 pub mod component_metrics;
+pub mod descriptor;
 pub mod estimate;
 pub mod histogram;
 pub mod interval_buffer;
@@ -40,6 +43,7 @@ pub mod report_builder;
 pub mod response_counts;
 pub mod run_warnings;
 pub mod series_aggregation;
+pub mod series_class;
 pub mod statistics;
 pub mod table;
 pub mod terminal_summary;

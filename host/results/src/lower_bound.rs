@@ -3,7 +3,10 @@
 use kperf_report::{Metric, Report};
 use run_result::{experiment::Bound, names::metric::COMPONENT_RESTARTS};
 
-use crate::names::metric;
+use crate::{
+    descriptor::host_metrics::{Kind, is_kind},
+    names::metric,
+};
 
 /// Label of a metric for which only a bound is known. Its value is `above` or one of the constants below.
 pub const BOUND_LABEL: &str = "bound";
@@ -50,18 +53,6 @@ pub(crate) fn has_unscraped_server(report: &Report) -> bool {
     run_result::named(report, metric::SERVER_UNSCRAPED_SHARE).any(|share| share.value > 0.0)
 }
 
-/// The metrics of an API server that describe an instant, or the scrapes themselves.
-const UNAFFECTED_BY_RESTARTS: [&str; 8] = [
-    metric::SERVER_CORES.as_str(),
-    metric::SERVER_MEMORY.as_str(),
-    metric::SERVER_OBJECTS.as_str(),
-    metric::SERVER_OBSERVED_SINCE.as_str(),
-    metric::SERVER_OBSERVED_TIME.as_str(),
-    metric::SERVER_RESTARTED.as_str(),
-    metric::SERVER_SEATS.as_str(),
-    metric::SERVER_STORAGE_SIZE.as_str(),
-];
-
 /// True if the metric covers an API server that has restarted, and has thereby lost everything since its last scrape.
 pub(crate) fn lacks_time_before_restart(metric: &Metric, report: &Report) -> bool {
     let is_covered = |restart: &Metric| {
@@ -71,6 +62,6 @@ pub(crate) fn lacks_time_before_restart(metric: &Metric, report: &Report) -> boo
             && (instance.is_none() || instance == restart.label("instance"))
     };
     metric.name.starts_with("server_")
-        && !UNAFFECTED_BY_RESTARTS.contains(&&*metric.name)
+        && !is_kind(Kind::Instant, &metric.name)
         && run_result::named(report, metric::SERVER_RESTARTED).any(is_covered)
 }

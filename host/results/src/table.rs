@@ -125,7 +125,7 @@ impl TableBuilder {
         }
         Some(
             self.columns
-                .iter()
+                .iter_mut()
                 .map(|column| column.read(report))
                 .collect(),
         )
@@ -172,7 +172,7 @@ impl TableBuilder {
         for (index, column) in self.columns.iter().enumerate() {
             let mut records = self.variants.values().flatten();
             match records.find_map(|(_, readings)| readings.get(index)?.as_ref()) {
-                Some(reading) => columns.push((column.spec.measure(&reading.unit), &*column.title)),
+                Some(reading) => columns.push((column.measure(&reading.unit), &*column.title)),
                 // Without a value, the measure of the user's column is unknown.
                 None if index < self.chosen => return Vec::new(),
                 None => {}
@@ -263,10 +263,10 @@ impl TableBuilder {
         let has_error_ratio = self
             .columns
             .iter()
-            .any(|column| column.spec.measure("") == Measure::ErrorRatio);
+            .any(|column| column.measure("") == Measure::ErrorRatio);
         let mut effects = Vec::new();
         for (index, column) in self.columns.iter().enumerate() {
-            let ColumnSpec { spec, title } = column;
+            let ColumnSpec { spec, title, .. } = column;
             let readings_of = |row: &Row| {
                 let records = self.variants[&row.levels].iter();
                 records
@@ -288,7 +288,7 @@ impl TableBuilder {
                 continue;
             }
             let unit = values.first().map_or("", |reading| &reading.unit);
-            let measure = spec.measure(unit);
+            let measure = column.measure(unit);
             // Such a column would count the tolerated errors again.
             let repeats_errors = tolerates_failures(&self.tolerances)
                 && !values.is_empty()

@@ -28,13 +28,12 @@
 use kperf_report::{Histogram, Report, Series, Threshold};
 
 use self::{
-    evaluation::Evaluation,
-    load_metric_names::status_of,
-    measurement::Measurement,
-    missing_samples::Failures,
-    parse::Limit,
-    selector::{Selector, names_match},
-    unit::Unit,
+    evaluation::Evaluation, load_metric_names::status_of, measurement::Measurement,
+    missing_samples::Failures, parse::Limit, selector::Selector, unit::Unit,
+};
+use crate::descriptor::{
+    Descriptors, MetricDescriptor,
+    host_metrics::{self, Kind, Source},
 };
 
 pub(crate) mod advice;
@@ -65,9 +64,7 @@ pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
 pub(crate) use column::ColumnValue;
 pub(crate) use live_results::remove_findings;
 pub use live_results::{add_part_results, add_results};
-pub use load_metric_names::{
-    LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
-};
+pub use load_metric_names::{is_series_counter, is_workflow_result};
 pub(crate) use load_scope::is_load_distribution;
 pub use load_scope::{add_load_distributions, load_distributions};
 pub(crate) use missing_samples::{
@@ -78,7 +75,6 @@ pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
 pub use parse::ParseError;
 pub(crate) use parse::quote;
-pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
 
 /// A parsed threshold expression.
 #[derive(Clone, Debug, PartialEq)]
@@ -208,6 +204,18 @@ impl ThresholdSpec {
         ))
     }
 
+    fn is_kind(&self, kind: Kind) -> bool {
+        self.metric_name()
+            .is_some_and(|name| host_metrics::is_kind(kind, name))
+    }
+
+    /// The descriptor of the threshold's metric or distribution.
+    pub(crate) fn descriptor(&self, report: &Report) -> MetricDescriptor {
+        let name = self.metric_name();
+        name.map(|name| Descriptors::from_report(report).get(name).clone())
+            .unwrap_or_default()
+    }
+
     /// True if the threshold refers to a server-side metric.
     pub fn is_server_threshold(&self) -> bool {
         self.metric_name().is_some_and(run_result::is_server_metric)
@@ -227,11 +235,9 @@ impl ThresholdSpec {
             Statistic::Value => {
                 self.is_server_threshold()
                     || status_of(name).is_some()
-                    || LOAD_METRICS.iter().any(|known| names_match(known, name))
+                    || host_metrics::has(Source::Load, name)
             }
-            _ => LOAD_DISTRIBUTIONS
-                .iter()
-                .any(|known| names_match(known, name)),
+            _ => host_metrics::has(Source::LoadDistribution, name),
         };
         (!is_known).then_some(name)
     }

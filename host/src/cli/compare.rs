@@ -241,10 +241,10 @@ pub struct CompareArgs {
     /// Tolerated regression, such as 5% or 'p99 10%'.
     ///
     /// Without a measure, the tolerance applies to every measure except `failed`. The measures are together (overall
-    /// latency), p50, p99, mean, failed, rate, cpu, memory, throughput and requests. For `failed` the tolerance is
-    /// absolute: 'failed 1%' allows one more failure per 100 requests. Other percentiles such as p90, min, max, and the
-    /// informational measures cores, etcd-cpu, size and value affect the result only if a tolerance names them.
-    /// Repeatable.
+    /// latency), p50, p99, mean, failed, rate, cpu, memory, throughput and requests, and cost and score for the
+    /// metrics of a benchmark. For `failed` the tolerance is absolute: 'failed 1%' allows one more failure per 100
+    /// requests. Other percentiles such as p90, min, max, and the informational measures cores, etcd-cpu, size and value
+    /// affect the result only if a tolerance names them. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT")]
     pub tolerances: Vec<Tolerance>,
     /// Exit with code 3 if a regression cannot be ruled out.

@@ -11,8 +11,8 @@ use std::{
 
 use clap::Args;
 use kperf_cluster::{provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper};
-use kperf_results::names::metric;
 use kperf_text::TextBuilder;
+use run_result::names::metric;
 use serde_json::{Value, json};
 
 use crate::{

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use kperf_report::{Finding, Report};
 use kperf_results::{
+    descriptor::host_metrics::{self, Source},
     names::code,
-    threshold::{LOAD_METRICS, SERVER_METRICS, ThresholdSpec},
+    threshold::ThresholdSpec,
 };
 use run_result::experiment::Table;
 
@@ -46,12 +47,14 @@ impl MetricNames {
         let name = name.unwrap_or("response").replace('-', "_");
         let on_server = spec
             .as_ref()
-            .filter(|_| SERVER_METRICS.contains(&name.as_str()));
+            .filter(|_| host_metrics::has(Source::Server, &name));
         if let Some(problem) = on_server.and_then(|spec| host_metric_problem(spec, &name, false)) {
             return problem;
         }
-        let mut known: Vec<&str> = distributions().chain(LOAD_METRICS).collect();
-        known.extend(SERVER_METRICS);
+        let mut known: Vec<&str> = distributions()
+            .chain(host_metrics::names(Source::Load))
+            .collect();
+        known.extend(host_metrics::names(Source::Server));
         known.push("run_duration");
         known.extend(self.0.iter().map(String::as_str));
         match closest_match(&name, known) {

@@ -167,13 +167,14 @@ impl LiveThresholds {
         self.state.lock().monitor.clone().finish(report);
     }
 
-    /// Adds the distributions that `specs` need.
+    /// Adds the classes of the series, and the distributions that `specs` need.
     pub fn add_distributions(
         &self,
         report: &mut Report,
         phases: &[MeasuredPhase],
         specs: &[ThresholdSpec],
     ) {
+        self.classes.add_to(report);
         let kind_of = |series: &str| self.classes.kind(series);
         if specs.iter().any(ThresholdSpec::needs_api_calls) {
             threshold::add_api_calls(report, &kind_of);

@@ -16,15 +16,9 @@ use kperf_cluster::{
     observe::ComponentSpec,
 };
 use kperf_engine::request::ShardContext;
-use kperf_formats::report_names::MetricName;
 use kperf_results::{
-    component_metrics,
-    names::metric,
-    threshold::{
-        LOAD_DISTRIBUTIONS, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec,
-        is_series_counter,
-    },
-    user_results::{USER_LABEL, is_user_result},
+    descriptor::host_metrics::{self, HostMetric, Source},
+    threshold::{ThresholdSpec, is_series_counter},
 };
 
 pub(crate) use self::{components::component_problem, warnings::threshold_warnings};
@@ -49,7 +43,7 @@ const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) fn distributions() -> impl Iterator<Item = &'static str> {
     ["response", "service", "errors"]
         .into_iter()
-        .chain(LOAD_DISTRIBUTIONS)
+        .chain(host_metrics::names(Source::LoadDistribution))
 }
 
 /// Examples of thresholds, each with the names that other tools give to its metric.
@@ -174,11 +168,7 @@ impl<'a> PlannedLoad<'a> {
     fn metric_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
         let is_group_metric = self.has_runners
             && !threshold.has_statistic()
-            && (name.starts_with("runner")
-                || matches!(
-                    &MetricName(name),
-                    metric::START_SKEW | metric::LONGEST_RUNNER
-                ));
+            && host_metrics::has(Source::Merge, name);
         if is_host_metric(threshold, name) {
             host_metric_problem(threshold, name, self.has_runners)
         } else if is_group_metric {
@@ -228,7 +218,7 @@ impl<'a> PlannedLoad<'a> {
 
 /// True if the threshold is on the requests, on another result of a load, or on a metric of the API server.
 pub(crate) fn is_host_metric(threshold: &ThresholdSpec, name: &str) -> bool {
-    threshold.is_load_threshold() || SERVER_METRICS.contains(&name)
+    threshold.is_load_threshold() || host_metrics::has(Source::Server, name)
 }
 
 /// Checks the statistic, the labels and the unit of a threshold for which [`is_host_metric`] is true.
@@ -240,7 +230,7 @@ pub(crate) fn host_metric_problem(
     if threshold.metric_name().is_none() {
         return series_label_problem(threshold);
     }
-    if SERVER_METRICS.contains(&name) && threshold.has_statistic() {
+    if host_metrics::has(Source::Server, name) && threshold.has_statistic() {
         let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "< 1s");
         return Some(format!(
             "`{name}` takes no statistic; select a percentile with a label, as in `{example}`"
@@ -250,25 +240,20 @@ pub(crate) fn host_metric_problem(
 }
 
 fn label_problem(threshold: &ThresholdSpec, name: &str, has_runners: bool) -> Option<String> {
-    let label =
-        threshold
-            .required_labels()
-            .find(|label| match label.replace('-', "_").as_str() {
-                USER_LABEL => !is_user_result(name),
-                "name" => {
-                    !(is_series_counter(name)
-                        || threshold.is_on_workflows()
-                        || name == metric::GENERATOR_COUNTER)
-                }
-                "series" => !is_series_counter(name),
-                "reason" if name == metric::WORKFLOW_FAILED => false,
-                "verb" | "resource" | "scope" if name == metric::API_CALL_LATENCY => false,
-                "component" | "load" if name == metric::ADDED_LATENCY => false,
-                "component" | "load" | "detail" if name == metric::ADDED_LATENCY_DETAIL => false,
-                "shard" => !name.starts_with("shard_"),
-                "runner" | "run" | "of_runners" | "load" => !has_runners,
-                label => !(SERVER_METRICS.contains(&name) && SERVER_LABELS.contains(&label)),
-            })?;
+    let is_known = |label: &str| {
+        let has_label = |metric: &HostMetric| metric.labels.iter().any(|known| known == label);
+        match label {
+            "runner" | "run" | "of_runners" | "load" if has_runners => true,
+            "name" | "series" if is_series_counter(name) => true,
+            // Several server-side metrics get labels that the reference does not list, such as `bound`.
+            _ if host_metrics::has(Source::Server, name) => {
+                host_metrics::from_source(Source::Server).any(has_label)
+            }
+            _ => host_metrics::get(name).is_some_and(has_label),
+        }
+    };
+    let mut labels = threshold.required_labels();
+    let label = labels.find(|label| !is_known(&label.replace('-', "_")))?;
     Some(format!("`{name}` has no label `{label}`; {REFERENCE}"))
 }
 
@@ -282,12 +267,11 @@ pub(crate) fn window_problem(threshold: &ThresholdSpec, interval: Duration) -> O
 }
 
 fn describe_unknown_metric(threshold: &ThresholdSpec, name: &str) -> String {
-    let metrics = LOAD_METRICS.map(|metric| metric.replace('-', "_"));
     if distributions().any(|distribution| distribution == name) {
         let example = threshold.example(&format!("{name} p99"), "< 1s");
         return format!("`{name}` needs a statistic, as in `{example}`");
     }
-    if metrics.iter().any(|metric| metric == name) || is_series_counter(name) {
+    if host_metrics::has(Source::Load, name) || is_series_counter(name) {
         let example = threshold.example(name, "<= 10");
         return format!("`{name}` is a single value; remove the statistic, as in `{example}`");
     }
@@ -298,12 +282,10 @@ fn describe_unknown_metric(threshold: &ThresholdSpec, name: &str) -> String {
             .is_some_and(|digits| digits.parse::<f64>().is_ok());
     let synonym = if is_statistic { "latency" } else { &lowercase };
     let example = SYNONYMS.iter().find(|(_, names)| names.contains(&synonym));
-    let candidates = metrics
-        .iter()
-        .map(String::as_str)
-        .chain(distributions().map(|name| -> &str { name }))
-        .chain(component_metrics::names())
-        .chain(SERVER_METRICS);
+    let candidates = [Source::Load, Source::Component, Source::Server]
+        .into_iter()
+        .flat_map(host_metrics::names)
+        .chain(distributions().map(|name| -> &str { name }));
     let hint = match (example, closest_match(name, candidates)) {
         (Some(((subject, comparison), _)), _) => format!(
             "write it like `{}`;",

@@ -22,7 +22,7 @@ pub mod time_series;
 pub mod user;
 pub mod workflow;
 
-use kperf_report::{Distribution, EndState, Metric, Outcome, Report, Threshold};
+use kperf_report::{Distribution, Document, EndState, Metric, Outcome, Report, Threshold};
 
 use self::names::code;
 pub use self::{
@@ -68,6 +68,11 @@ pub const GENERATOR_SATURATED: &str = "the load generator was saturated or late"
 pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {
     let metrics = report.metrics.iter();
     metrics.filter(move |metric| metric.name == name)
+}
+
+/// Returns true for a document that describes the report itself. Exporters must not write it as a file of another tool.
+pub fn is_host_document(document: &Document) -> bool {
+    document.name.starts_with("kperf-host.io/")
 }
 
 /// Returns whether the report has a finding with this code.

@@ -7,11 +7,11 @@ use run_result::experiment::Bound;
 
 use super::{
     Measure,
-    capacity::{CAPACITIES, Capacity},
+    capacity::Capacity,
     component_rows,
     metric_extraction::{loads, observations},
 };
-use crate::names::code;
+use crate::{descriptor::is_search, names::code};
 
 /// The prefix of the entries in a report's `environment` that describe the configuration of a benchmark.
 pub const SETTING_PREFIX: &str = "setting/";
@@ -89,15 +89,13 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 };
                 record(&mut settings, peak.measure.title(&peak.name), side, value);
             }
-            for names in CAPACITIES {
-                if let Some(Capacity { unit, .. }) = Capacity::from_report(report, names) {
-                    record(
-                        &mut settings,
-                        "the unit of the capacity".to_owned(),
-                        side,
-                        unit,
-                    );
-                }
+            if let Some(Capacity { unit, .. }) = Capacity::from_report(report) {
+                record(
+                    &mut settings,
+                    "the unit of the capacity".to_owned(),
+                    side,
+                    unit,
+                );
             }
             let components = measured_components(report);
             record(
@@ -159,9 +157,7 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
 pub fn chosen_settings(report: &Report) -> kperf_report::Labels {
     let mut settings = kperf_report::labels(benchmark_settings(report));
     // A search chooses the settings of its later steps itself.
-    let is_search = report
-        .metric(run_result::names::metric::SEARCH_STEP)
-        .is_some();
+    let is_search = is_search(report);
     for name in SETTINGS {
         let loads = loads(report).take(if is_search { 1 } else { usize::MAX });
         let mut values: Vec<&str> = loads.filter_map(|(_, load)| load.setting(name)).collect();

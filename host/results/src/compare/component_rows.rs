@@ -2,10 +2,10 @@
 
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
-use run_result::{comparison::RowKind, component, named, names::metric};
+use run_result::{comparison::RowKind, component, names::metric};
 
 use super::Measure;
-use crate::component_metrics::component_of;
+use crate::{component_metrics::component_of, descriptor::Descriptors};
 
 /// False for a value that describes only one step of a search, or one of several merged runs.
 pub(super) fn covers_whole_run(metric: &Metric) -> bool {
@@ -14,13 +14,14 @@ pub(super) fn covers_whole_run(metric: &Metric) -> bool {
 }
 
 pub(super) fn from_report(report: &Report) -> impl Iterator<Item = (String, Measure, &Metric)> {
-    // An operator's controller has rows of its own.
-    let has_controller_rows = [
-        metric::CONTROLLER_PEAK_MEMORY,
-        metric::CONTROLLER_CPU_PER_OBJECT,
-    ]
-    .into_iter()
-    .any(|name| named(report, name).count() > 0);
+    // A benchmark may have rows of its own for the resource usage of a component.
+    let descriptors = Descriptors::from_report(report);
+    let described = Vec::from_iter(report.metrics.iter().filter_map(|metric| {
+        let descriptor = descriptors.get(&metric.name);
+        let (component, _) = descriptor.row.as_ref()?.split_once(": ")?;
+        matches!(descriptor.measure()?, Measure::Cpu | Measure::Memory)
+            .then(|| component.to_owned())
+    }));
     report
         .metrics
         .iter()
@@ -28,7 +29,7 @@ pub(super) fn from_report(report: &Report) -> impl Iterator<Item = (String, Meas
         .filter_map(move |metric| {
             let component = component_of(metric, &report.metrics)?;
             let (name, measure) = describe(metric)?;
-            let is_repeated = has_controller_rows && component == "controller";
+            let is_repeated = described.iter().any(|name| name == component);
             (!is_repeated).then(|| (format!("{component}: {name}"), measure, metric))
         })
 }

@@ -30,7 +30,11 @@ impl Row {
 
     /// True for the metrics that the test itself measures.
     pub fn is_main(&self) -> bool {
-        self.is_primary || self.measure == Measure::Throughput
+        self.is_primary
+            || matches!(
+                self.measure,
+                Measure::Throughput | Measure::Cost | Measure::Score
+            )
     }
 
     /// Names the row in the result line, which must be short and must not quote reports.
@@ -61,7 +65,7 @@ impl Measure {
             Self::Memory => "memory usage",
             Self::Requests => "requests per object",
             Self::Size => "size",
-            Self::Value => "a metric",
+            Self::Value | Self::Cost | Self::Score => "a metric",
         }
     }
 }

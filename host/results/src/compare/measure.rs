@@ -4,7 +4,8 @@ use std::{fmt, str::FromStr};
 
 use super::Tolerance;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(try_from = "String")]
 pub enum Measure {
     /// Geometric mean of p50 and p99 over all loads and distributions, in seconds.
     #[default]
@@ -35,6 +36,10 @@ pub enum Measure {
     Size,
     /// A metric that the user selected from a component's endpoint.
     Value,
+    /// A benchmark's metric for which lower is better.
+    Cost,
+    /// A benchmark's metric for which higher is better.
+    Score,
 }
 
 /// Converts a relative change in latency to an equally important change in the error ratio: 0.1 percentage points more
@@ -44,7 +49,7 @@ const ERROR_RATIO_SCALE: f64 = 0.02;
 const MILLION: u32 = 1_000_000;
 
 impl Measure {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 16] = [
         Self::OverallLatency,
         Self::P50,
         Self::P99,
@@ -59,6 +64,8 @@ impl Measure {
         Self::EtcdCpu,
         Self::Size,
         Self::Value,
+        Self::Cost,
+        Self::Score,
     ];
 
     /// The measure of a latency's quantile, which is between 0 and 1.
@@ -109,6 +116,8 @@ impl Measure {
             Self::EtcdCpu => "etcd-cpu",
             Self::Size => "size",
             Self::Value => "value",
+            Self::Cost => "cost",
+            Self::Score => "score",
         }
     }
 
@@ -119,7 +128,7 @@ impl Measure {
             Self::Rate => "requests-per-second",
             Self::Memory | Self::Size => "bytes",
             Self::Cores => "cores",
-            Self::Value => "",
+            Self::Value | Self::Cost | Self::Score => "",
             Self::Throughput => "objects-per-second",
             Self::Requests => "requests",
             _ => "seconds",
@@ -141,7 +150,7 @@ impl Measure {
     }
 
     fn is_higher_better(self) -> bool {
-        matches!(self, Self::Rate | Self::Throughput)
+        matches!(self, Self::Rate | Self::Throughput | Self::Score)
     }
 
     /// The factor that makes a regression positive: -1 if higher is better, otherwise 1.
@@ -200,6 +209,14 @@ impl fmt::Display for Measure {
             }
             _ => f.write_str(self.name()),
         }
+    }
+}
+
+impl TryFrom<String> for Measure {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
     }
 }
 

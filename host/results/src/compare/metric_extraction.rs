@@ -4,7 +4,7 @@ pub(crate) mod benchmark_results;
 mod explanatory_rows;
 mod scraped_metrics;
 
-use std::{collections::BTreeMap, iter::zip};
+use std::collections::BTreeMap;
 
 use kperf_formats::report_names::{FindingCode, MetricName};
 use kperf_report::{Distribution, Finding, Metric, Phase, Report, Series};
@@ -12,22 +12,22 @@ use run_result::{
     comparison::RowKind,
     expected_statuses,
     experiment::Bound,
+    is_host_document,
     missing_objects::{COSTS_PER_OBJECT, count_incomplete},
     rates::{Rates, measured},
     workflow::{self, Workflow},
 };
 
-use self::explanatory_rows::{
-    is_disruption, is_incident, is_partial_latency, is_search, is_threshold_copy,
-};
+use self::explanatory_rows::{is_disruption, is_partial_latency, is_threshold_copy};
 use super::{
     Measure, Tolerance,
-    capacity::{CAPACITIES, Capacity},
+    capacity::Capacity,
     effect::MATERIAL_ERROR_INCREASE,
     samples::{Sample, has_only_jitter, is_saturated},
 };
 use crate::{
     component_metrics::{component_of, components},
+    descriptor::{Descriptors, has_disruption, is_search},
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
     histogram::quantile_seconds,
     names::{code, metric},
@@ -111,7 +111,8 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
     for (name, phase) in loads(report) {
         let first = collector.0.len();
         collector.add_phase(&name, phase, percentiles, report);
-        collector.mark_explanatory(first, |_| is_disruption(phase, report));
+        let is_disruption = is_disruption(phase, report);
+        collector.mark_explanatory(first, |_| is_disruption);
     }
     if !has_success(report) {
         // Without a successful request, the latencies only show when requests were abandoned.
@@ -121,6 +122,7 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
     }
     // The results by user repeat the requests of the loads, and further metrics would widen all confidence intervals.
     let workflows = Workflow::from_metrics(&report.metrics);
+    let descriptors = Descriptors::from_report(report);
     let distributions = report.distributions.iter();
     for distribution in distributions.filter(|distribution| !is_user_result(&distribution.name)) {
         let labels = format_labels(&distribution.labels);
@@ -129,7 +131,9 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
         let first = collector.0.len();
         let generator = generator_of(distribution, report);
         collector.add_quantiles(&name, &population, percentiles, generator, true);
-        collector.mark_explanatory(first, |_| is_partial_latency(distribution, report));
+        collector.mark_explanatory(first, |_| {
+            is_partial_latency(distribution, &descriptors, report)
+        });
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
                 && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
@@ -150,13 +154,15 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
     let first_scraped = collector.0.len();
     collector.add_server_metrics(report);
     // The bulks of an incident are disruptions, and the server's latencies and costs include those of the disruptions.
+    let has_disruption = has_disruption(report);
     collector.mark_explanatory(first, |measure| {
-        is_incident(report) && measure != Measure::Memory
+        has_disruption && measure != Measure::Memory
     });
-    collector.add_controller_metrics(report);
+    collector.add_named_rows(report, &descriptors);
     collector.add_component_metrics(report);
     // These values cover all steps, and a search takes higher steps on a better server.
-    collector.mark_explanatory(first_scraped, |_| is_search(report));
+    let is_search = is_search(report);
+    collector.mark_explanatory(first_scraped, |_| is_search);
     collector.add_benchmark_results(report);
     collector.0
 }
@@ -180,10 +186,17 @@ pub(super) fn required_metrics(
                 ..metric.clone()
             })
             .collect(),
+        documents: Vec::from_iter(
+            report
+                .documents
+                .iter()
+                .filter(|document| is_host_document(document))
+                .cloned(),
+        ),
         ..Report::default()
     };
     let mut collector = Collector(Vec::new());
-    collector.add_controller_metrics(&nonzero);
+    collector.add_named_rows(&nonzero, &Descriptors::from_report(report));
     collector.add_component_metrics(&nonzero);
     // An error counter may not exist until the first error, and the throughput is not scraped.
     collector.0.retain(|Observation { measure, .. }| {
@@ -293,11 +306,9 @@ impl Collector {
 
     /// Returns `None` unless the run is a search.
     fn add_capacity(&mut self, report: &Report) -> Option<()> {
-        let (names, measure) = zip(CAPACITIES, [Measure::Rate, Measure::Throughput])
-            .find(|(names, _)| names.iter().any(|name| report.metric(name).is_some()))?;
-        let capacity = Capacity::from_report(report, names)?;
+        let capacity = Capacity::from_report(report)?;
         let name = RowKind::CAPACITY.in_scope(CAPACITY_SCOPE);
-        let observation = self.add(&name, measure, capacity.estimate.value, true)?;
+        let observation = self.add(&name, capacity.measure, capacity.estimate.value, true)?;
         observation.estimate = capacity.estimate;
         observation.set_unit(capacity.unit);
         Some(())

@@ -1,11 +1,10 @@
 //! Distinguishes the server-side latencies of a run's own requests from those of the server's background traffic.
 //!
-//! The server's metrics do not identify clients, so they are matched with the series of the report, whose names have
-//! the form `VERB PATH`. A series with any other name, and an APF priority level, is matched by its request count.
+//! The server's metrics do not identify clients, so they are matched with the classes of the report's series.
+//! A series without a class, and an APF priority level, is matched by its request count.
 
 use std::collections::BTreeMap;
 
-use kperf_engine::request::ApiPath;
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
 use run_result::rates::measured;
@@ -13,6 +12,7 @@ use run_result::rates::measured;
 use crate::{
     lower_bound::has_unscraped_server,
     names::{code, metric},
+    series_class::{Access, SeriesClass, StoredClasses, canonical_verb},
 };
 
 /// A server-side metric that counts less than this fraction of the matching requests has another source. For example,
@@ -20,7 +20,7 @@ use crate::{
 const MIN_COUNT_RATIO: f64 = 0.05;
 /// A priority level belongs to a load if it served at least this fraction of the load's request count.
 const MIN_PRIORITY_LEVEL_RATIO: f64 = 0.5;
-/// A series with a custom name can be of a request type that counts at least this fraction of its requests.
+/// A series without a class can be of a request type that counts at least this fraction of its requests.
 const MIN_NAMED_SERIES_RATIO: f64 = 0.5;
 /// Findings which show that the server's CPU time covers other requests than the report.
 const OTHER_REQUESTS: [&str; 3] = [
@@ -32,24 +32,17 @@ const OTHER_REQUESTS: [&str; 3] = [
 /// The requests that a run sent.
 pub(super) struct OwnTraffic<'a> {
     report: &'a Report,
-    by_type: BTreeMap<RequestType<'a>, f64>,
-    /// The number of requests in series whose names do not show the request type.
+    by_type: BTreeMap<SeriesClass, f64>,
+    /// The number of requests in series without a class.
     unclassified: f64,
-}
-
-/// A request type in the terms of the server's metrics.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct RequestType<'a> {
-    verb: &'a str,
-    /// For example `pods`, or `deployments.apps/scale`.
-    resource: String,
 }
 
 impl<'a> OwnTraffic<'a> {
     pub(super) fn from_report(report: &'a Report) -> Self {
         let (mut by_type, mut unclassified) = (BTreeMap::new(), 0.0);
+        let classes = StoredClasses::from_report(report);
         for series in measured::phases(&report.phases).flat_map(|phase| &phase.series) {
-            match RequestType::from_series_name(&series.name) {
+            match classes.request_type(&series.name) {
                 Some(request) => *by_type.entry(request).or_default() += series.sent as f64,
                 None => unclassified += series.sent as f64,
             }
@@ -86,7 +79,7 @@ impl<'a> OwnTraffic<'a> {
         (sent > 0.0 && !covers_other_requests && !may_overlap).then(|| seconds / sent)
     }
 
-    /// Omits the series whose names do not show the request type, and which may therefore explain any metric.
+    /// Omits the series without a class, which may explain any metric.
     pub(super) fn classified(&self) -> Self {
         Self {
             report: self.report,
@@ -106,7 +99,7 @@ impl<'a> OwnTraffic<'a> {
             metric::SERVER_ETCD_LATENCY => {
                 self.explains(metric::SERVER_ETCD_REQUESTS, latency, |request| {
                     request.resource.split('/').next() == Some(label("type"))
-                        && request.uses_etcd_operation(label("operation"))
+                        && uses_etcd_operation(request, label("operation"))
                 })
             }
             metric::SERVER_QUEUE_WAIT => self.uses_priority_level(label("priority_level")),
@@ -119,7 +112,7 @@ impl<'a> OwnTraffic<'a> {
         &self,
         counter: &str,
         latency: &Metric,
-        is_match: impl Fn(&RequestType<'_>) -> bool,
+        is_match: impl Fn(&SeriesClass) -> bool,
     ) -> bool {
         let count = self.metrics(counter).find(|count| {
             let mut labels = count.labels.iter();
@@ -166,38 +159,17 @@ impl<'a> OwnTraffic<'a> {
     }
 }
 
-impl<'a> RequestType<'a> {
-    /// Parses a name such as `LIST /apis/apps/v1/deployments?limit=500`.
-    fn from_series_name(name: &'a str) -> Option<Self> {
-        let (verb, target) = name.split_once(' ')?;
-        let path = ApiPath::parse(target.split(' ').next()?)?;
-        let mut resource = path.resource.to_owned();
-        if !path.group.is_empty() {
-            resource.extend([".", path.group]);
-        }
-        if !path.subresource.is_empty() {
-            resource.extend(["/", path.subresource]);
-        }
-        let verb = match canonical_verb(verb) {
-            "GET" if path.name.is_none() => "LIST",
-            verb @ ("GET" | "LIST" | "WATCH" | "POST" | "PUT" | "PATCH" | "DELETE") => verb,
-            _ => return None,
-        };
-        Some(Self { verb, resource })
-    }
-
-    fn uses_etcd_operation(&self, operation: &str) -> bool {
-        // A POST to a subresource, such as a binding or an eviction, modifies an existing object.
-        let is_create = self.verb == "POST" && !self.resource.contains('/');
-        let is_write = !matches!(self.verb, "GET" | "LIST" | "WATCH");
-        match operation {
-            "create" => is_write && self.verb != "DELETE",
-            "update" => is_write && !is_create,
-            "delete" => is_write && !is_create && !matches!(self.verb, "PUT" | "PATCH"),
-            // Modifications read the object first, and consistent lists read the current revision.
-            "get" => !is_create,
-            _ => matches!(self.verb, "LIST" | "WATCH" | "DELETE"),
-        }
+fn uses_etcd_operation(request: &SeriesClass, operation: &str) -> bool {
+    let (verb, is_write) = (request.verb.as_str(), request.access == Access::Write);
+    // A POST to a subresource, such as a binding or an eviction, modifies an existing object.
+    let is_create = verb == "POST" && !request.resource.contains('/');
+    match operation {
+        "create" => is_write && verb != "DELETE",
+        "update" => is_write && !is_create,
+        "delete" => is_write && !is_create && !matches!(verb, "PUT" | "PATCH"),
+        // Modifications read the object first, and consistent lists read the current revision.
+        "get" => !is_create,
+        _ => matches!(verb, "LIST" | "WATCH" | "DELETE"),
     }
 }
 
@@ -205,40 +177,15 @@ impl<'a> RequestType<'a> {
 pub(crate) fn is_own_request_type(report: &Report, requests: &Metric) -> bool {
     let verb = canonical_verb(requests.label("verb").unwrap_or_default());
     let resource = requests.label("resource").unwrap_or_default();
+    let classes = StoredClasses::from_report(report);
     measured::phases(&report.phases)
         .flat_map(|phase| &phase.series)
-        .any(|series| match RequestType::from_series_name(&series.name) {
+        .any(|series| match classes.get(&series.name) {
             Some(request) => request.verb == verb && request.resource == resource,
-            // The report has no server-side metrics for non-resource paths such as `/version`.
-            None if series.name.starts_with("GET /") => false,
             None => {
                 verb != "WATCH" && requests.value >= series.sent as f64 * MIN_NAMED_SERIES_RATIO
             }
         })
-}
-
-/// Returns whether a series has this verb and resource, or `None` if its name does not show the request type.
-pub(crate) fn has_request_type(
-    series_name: &str,
-    verb: Option<&str>,
-    resource: Option<&str>,
-) -> Option<bool> {
-    let request = RequestType::from_series_name(series_name)?;
-    let has_verb = verb.is_none_or(|verb| request.verb == canonical_verb(verb));
-    Some(has_verb && resource.is_none_or(|resource| request.resource == resource))
-}
-
-/// Unifies the verbs for which series names and the server's metrics differ.
-fn canonical_verb(verb: &str) -> &str {
-    match verb {
-        "APPLY" => "PATCH",
-        "CREATE" => "POST",
-        "DELETECOLLECTION" => "DELETE",
-        "POD_LOG" => "GET",
-        "UPDATE" => "PUT",
-        "WATCHLIST" => "WATCH",
-        _ => verb,
-    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! Accumulates reports into the merged report.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+};
 
 use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Outcome, Phase, Plugin,
@@ -22,11 +25,13 @@ use super::{
     worst_thresholds::WorstThresholds,
 };
 use crate::{
+    descriptor::Descriptors,
     histogram::DecodeCache,
     names::{code, metric},
     ordered_map::OrderedMap,
     report_builder::{Totals, derived_findings, is_derived_finding, rfc3339},
     series_aggregation::HistogramSum,
+    series_class::StoredClasses,
     threshold::missing_sample_documents,
     workflow_results,
 };
@@ -58,6 +63,9 @@ pub(super) struct Accumulator {
     /// Keyed by name, and by occurrence for phases with the same name.
     phases: OrderedMap<(String, usize), PhaseAccumulator>,
     metrics: Metrics,
+    /// Borrowed as long as no report has descriptors of its own.
+    descriptors: Option<Cow<'static, Descriptors>>,
+    classes: StoredClasses,
     breakdown: MeanBreakdown,
     /// Keyed by name and labels. The `u64` counts objects without a measured latency.
     distributions: OrderedMap<(String, Labels), (HistogramSum, u64)>,
@@ -85,6 +93,13 @@ impl Accumulator {
         self.outcomes.add(runner, &report);
         self.missing_samples
             .extend(missing_sample_documents(&report));
+        match (&mut self.descriptors, Descriptors::from_report(&report)) {
+            (None | Some(Cow::Borrowed(_)), released @ Cow::Borrowed(_)) => {
+                self.descriptors = Some(released)
+            }
+            (known, added) => known.get_or_insert_default().to_mut().merge(&added),
+        }
+        self.classes.merge(StoredClasses::from_report(&report));
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
         report.environment.remove(run_result::INPUT_NAME_KEY);
@@ -183,7 +198,10 @@ impl Accumulator {
         metrics.push(Metric::new(metric::RUNNERS, reports as f64, "count"));
         metrics.extend(start_skew);
         metrics.push(self.periods.longest_runner());
-        metrics.extend(self.metrics.finish(reports));
+        let descriptors = self
+            .descriptors
+            .unwrap_or(Cow::Borrowed(Descriptors::released()));
+        metrics.extend(self.metrics.finish(reports, &descriptors));
         metrics.extend(self.breakdown.finish());
         metrics.extend(workflow_results::run_metrics(&merged_phases));
         findings.extend(derived_findings(&overall, &merged_phases));
@@ -206,7 +224,7 @@ impl Accumulator {
                     missing,
                 });
         let start_unix_us = self.periods.start_unix_us();
-        let report = Report {
+        let mut report = Report {
             schema: SCHEMA.to_owned(),
             run_id: options
                 .run_id
@@ -238,6 +256,10 @@ impl Accumulator {
             // Results, object tables and other tools' documents belong to a single run, so they are not merged.
             ..Report::default()
         };
+        report.documents.extend(self.classes.to_document());
+        if let Cow::Owned(descriptors) = descriptors {
+            descriptors.add_to(&mut report);
+        }
         let mut runners = self.runners;
         let earliest = runners.iter().map(|runner| runner.start_unix_us).min();
         for runner in &mut runners {

@@ -1,71 +1,24 @@
-//! Merges metrics, with an aggregation that depends on the metric.
+//! Merges metrics, with an aggregation from the descriptor of each metric.
 //!
 //! CPU time and counts are summed. Quantiles, such as those of the send lag, cannot be summed, so the maximum is reported with its
 //! runner. Rates and ratios are recomputed from the sums.
 //!
-//! Other metrics have unknown semantics and are not summed; for example, several runners may report the memory of the
+//! Metrics without an aggregation are not summed; for example, several runners may report the memory of the
 //! same API server. A value that all runners report is reported once. A few different values are all reported, each
 //! with the label `runner`. Many different values are reduced to the minimum, mean and maximum, with the label
 //! `of_runners`.
 
-use kperf_formats::report_names::MetricName;
 use kperf_report::{Labels, Metric};
-use run_result::workflow;
 
-use crate::{names::metric, ordered_map::OrderedMap, user_results::is_user_result};
+use crate::{
+    descriptor::{Aggregation, Descriptors, host_metrics},
+    ordered_map::OrderedMap,
+};
 
 /// Maximum number of individual values to store per metric.
 const MAX_VALUES: usize = 16;
 /// Maximum number of distinct metrics; further metrics are only counted.
 const MAX_METRICS: usize = 20_000;
-
-/// How a metric is merged.
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Aggregation {
-    Sum,
-    Max,
-    PerRunner,
-    /// Recomputed from the merged data.
-    Derived,
-}
-
-fn aggregation(name: &str) -> Aggregation {
-    match &MetricName(name) {
-        metric::COLLECTION_RUNNERS
-        | metric::CPU
-        | metric::OBJECTS_CREATED
-        | metric::OBJECTS_UNTRACKED => Aggregation::Sum,
-        metric::SEND_LAG_P50
-        | metric::SEND_LAG_P99
-        | metric::SEND_LAG_MAX
-        | metric::SHARD_CPU
-        | metric::SEND_LAG_MEAN
-        | metric::SHARD_WITHOUT_CORE
-        | metric::STREAM_WAIT_P50
-        | metric::STREAM_WAIT_P99
-        | metric::STREAM_WAIT_MAX
-        | metric::STREAM_WAIT_MEAN
-        | metric::CREDENTIAL_WAIT_MAX
-        | metric::CONTINUED_GAP
-        | metric::LONGEST_GAP => Aggregation::Max,
-        metric::ACHIEVED_RATE | metric::RECEIVED_RATE | metric::REQUEST_THROUGHPUT => {
-            Aggregation::Derived
-        }
-        metric::ARRIVAL_PERIOD | metric::COMPLETION_PERIOD | metric::CPU_PER_REQUEST => {
-            Aggregation::Derived
-        }
-        metric::RUNNERS | metric::START_SKEW | metric::LONGEST_RUNNER => Aggregation::Derived,
-        metric::WORKFLOW_ERROR_RATIO | metric::ITERATION_RATE => Aggregation::Derived,
-        metric::GENERATOR_COUNTER => Aggregation::Sum,
-        _ if workflow::is_count(name) || is_user_result(name) => Aggregation::Sum,
-        _ if name.starts_with("runner_") => Aggregation::Derived,
-        _ => Aggregation::PerRunner,
-    }
-}
-
-pub(super) fn is_per_runner(name: &str) -> bool {
-    aggregation(name) == Aggregation::PerRunner
-}
 
 /// All metrics of a run or a phase.
 #[derive(Debug, Default)]
@@ -88,7 +41,7 @@ struct Values {
 impl Metrics {
     pub(super) fn add(&mut self, runner: &str, metrics: Vec<Metric>) {
         for metric in metrics {
-            if metric.value.is_nan() || aggregation(&metric.name) == Aggregation::Derived {
+            if metric.value.is_nan() || host_metrics::is_derived(&metric.name) {
                 continue;
             }
             let key = (metric.name, metric.unit, metric.labels);
@@ -110,14 +63,18 @@ impl Metrics {
     }
 
     /// The merged metrics, except for those that are computed from sums. `runners` is the number of reports.
-    pub(super) fn finish(self, runners: usize) -> impl Iterator<Item = Metric> {
+    pub(super) fn finish(
+        self,
+        runners: usize,
+        descriptors: &Descriptors,
+    ) -> impl Iterator<Item = Metric> {
         self.by_key
             .entries
             .into_iter()
             .flat_map(move |((name, unit, labels), values)| {
                 let mut sum = Metric::new(&name, values.sum, &unit);
                 sum.labels = labels;
-                values.finish(&sum, runners)
+                values.finish(&sum, runners, descriptors.get(&name).merge)
             })
     }
 }
@@ -133,7 +90,7 @@ impl Values {
         }
     }
 
-    fn finish(&self, sum: &Metric, runners: usize) -> Vec<Metric> {
+    fn finish(&self, sum: &Metric, runners: usize, aggregation: Aggregation) -> Vec<Metric> {
         let with_value = |value: f64, labels: &[(&str, &str)]| {
             let mut metric = sum.clone();
             metric.value = value;
@@ -156,9 +113,10 @@ impl Values {
         let (Some(min), Some(max)) = (min, max) else {
             return Vec::new();
         };
-        match aggregation(&sum.name) {
+        match aggregation {
             Aggregation::Sum => vec![sum.clone()],
             Aggregation::Max if runners > 1 => vec![for_runner(max, &[])],
+            Aggregation::Min if runners > 1 => vec![for_runner(min, &[])],
             _ if min.0 == max.0 && self.count >= runners => vec![with_value(min.0, &[])],
             _ if self.count <= MAX_VALUES => self
                 .per_runner

@@ -13,6 +13,7 @@ use super::{
     raw_samples,
 };
 use crate::{
+    descriptor::Descriptors,
     histogram::DecodeCache,
     names::metric,
     report_builder::{add_rates, cpu_per_request},
@@ -128,7 +129,8 @@ impl PhaseAccumulator {
         let cpu = self.metrics.sum(metric::CPU);
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));
         metrics.extend([self.periods.start_skew(), self.periods.longest_runner()]);
-        metrics.extend(self.metrics.finish(self.runners));
+        // Only the host reports the metrics of a phase.
+        metrics.extend(self.metrics.finish(self.runners, &Descriptors::default()));
         let workflows = Workflow::from_metrics(&metrics);
         metrics.extend(workflows.iter().filter_map(workflow_results::error_ratio));
         self.raw.iter_mut().for_each(raw_samples::sort);

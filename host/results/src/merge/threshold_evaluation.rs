@@ -2,8 +2,9 @@
 
 use kperf_report::{Finding, Report, Threshold};
 
-use super::{Merged, RunnerSummary, metrics::is_per_runner, runner_summaries};
+use super::{Merged, RunnerSummary, runner_summaries};
 use crate::{
+    descriptor::Aggregation,
     names::code,
     threshold::{self, ThresholdSpec},
 };
@@ -122,10 +123,8 @@ impl Merged {
 /// True for a metric that the merge does not pool, such as a query's result.
 fn applies_to_each_run(spec: &ThresholdSpec, report: &Report) -> bool {
     !spec.is_load_threshold()
-        && report
-            .metrics
-            .iter()
-            .any(|metric| spec.is_on(&metric.name) && is_per_runner(&metric.name))
+        && report.metrics.iter().any(|metric| spec.is_on(&metric.name))
+        && spec.descriptor(report).merge == Aggregation::PerRun
 }
 
 impl EvaluatedReport {

@@ -8,13 +8,15 @@ use run_result::{experiment::Bound, named, names::metric, rates::measured};
 use super::{duration::measured_seconds, footnote::Footnote};
 use crate::{
     compare::{
-        capacity::{CAPACITIES, Capacity},
+        Measure,
+        capacity::{Capacity, CapacityMetrics},
         metric_extraction::{
             benchmark_results::is_benchmark_metric, incomplete_share_of_cost, loads,
         },
         samples::{Sample, has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
+    descriptor::{Descriptors, MetricDescriptor, MetricRole, has_disruption, is_search},
     estimate::{Estimate, Uncertainty, served_rate},
     lower_bound::is_lower_bound,
     names::metric::{ITERATION_RATE, SERVER_TOTAL_CORES_USED},
@@ -25,21 +27,13 @@ use crate::{
 pub(super) const RUN_DURATION: &str = "run_duration";
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
-/// A default column does not gate these metrics: times since the start of the run include the set-up, a threshold is a
-/// setting, and the gate's comparison tests a recovery time within its resolution.
-const NON_RESULTS: [&str; 6] = [
-    metric::INCIDENT_RECOVERY.as_str(),
-    metric::JOB_START.as_str(),
-    metric::STEP_START.as_str(),
-    metric::CHURN_START.as_str(),
-    metric::CHURN_END.as_str(),
-    metric::THRESHOLD.as_str(),
-];
 
 #[derive(Clone, Debug)]
 pub struct ColumnSpec {
     pub(super) spec: ThresholdSpec,
     pub(super) title: String,
+    /// From the first report that describes the metric.
+    descriptor: MetricDescriptor,
 }
 
 /// The value of a column in one run.
@@ -107,12 +101,20 @@ impl ColumnSpec {
             || title(&spec),
             |(_, title)| title.trim().trim_matches('"').to_owned(),
         );
-        Ok(Self { spec, title })
+        Ok(Self {
+            spec,
+            title,
+            descriptor: MetricDescriptor::default(),
+        })
     }
 
     /// Adds a limit that no value reaches. Returns `None` for the names that only columns can use.
     pub fn into_threshold(self) -> Option<ThresholdSpec> {
-        let mut names = CAPACITIES.as_flattened().iter().chain(&[RUN_DURATION]);
+        // No plugin is loaded yet. The capacity of any other search is one of its declared results.
+        let described = Descriptors::released().named();
+        let capacities = described
+            .filter_map(|(name, descriptor)| Some([name, descriptor.lowest_failing.as_ref()?]));
+        let mut names = capacities.flatten().chain([RUN_DURATION]);
         let spec = Some(self.spec).filter(|spec| !names.any(|name| spec.is_on(name)))?;
         let subject = spec.without_load();
         let parse = |limit| ThresholdSpec::parse(&format!("{} <= {limit}", subject.expression()));
@@ -126,13 +128,22 @@ impl ColumnSpec {
 
     /// False for the default columns that a gate ignores, whatever the tolerances.
     pub(super) fn is_result(&self) -> bool {
-        !NON_RESULTS.into_iter().any(|name| self.spec.is_on(name))
+        !self.descriptor.ungated
     }
 
-    pub(super) fn read(&self, report: &Report) -> Option<Reading> {
+    pub(super) fn measure(&self, unit: &str) -> Measure {
+        self.spec.measure(&self.descriptor, unit)
+    }
+
+    pub(super) fn read(&mut self, report: &Report) -> Option<Reading> {
         let spec = &self.spec;
-        if let Some(names) = CAPACITIES.iter().find(|[name, _]| spec.is_on(name)) {
-            return capacity(report, *names);
+        if self.descriptor == MetricDescriptor::default() {
+            self.descriptor = spec.descriptor(report);
+        }
+        if self.descriptor.lowest_failing.is_some() {
+            return CapacityMetrics::from_report(report)
+                .filter(|names| spec.is_on(&names.passed))
+                .and_then(|_| capacity(report));
         }
         if spec.is_on(RUN_DURATION) && report.metric(RUN_DURATION).is_none() {
             return Some(Reading::exact(measured_seconds(report), "seconds"));
@@ -205,12 +216,13 @@ fn without_jitter(estimate: Estimate, report: &Report) -> Estimate {
     }
 }
 
-fn capacity(report: &Report, names: [&'static str; 2]) -> Option<Reading> {
+fn capacity(report: &Report) -> Option<Reading> {
     let Capacity {
         estimate,
         unit,
         bound,
-    } = Capacity::from_report(report, names)?;
+        ..
+    } = Capacity::from_report(report)?;
     let cause = named(report, metric::LATENCY_CAUSE)
         .find_map(|cause| Component::parse(cause.label("component")?));
     let bottleneck = cause.map_or("unknown", Component::title).to_owned();
@@ -252,11 +264,10 @@ fn title(spec: &ThresholdSpec) -> String {
 
 /// Returns the columns that show failures. Searches and incidents cause failures on purpose.
 pub(super) fn error_columns(report: &Report) -> Vec<String> {
-    let has = |name| report.metric(name).is_some();
     let mut columns = Vec::new();
-    if !has(metric::SEARCH_STEP) && !has(metric::INCIDENT_BEGIN) && report.overall.sent > 0 {
+    if !is_search(report) && !has_disruption(report) && report.overall.sent > 0 {
         columns.push("errors ratio".to_owned());
-        if has(metric::WORKFLOW_STARTED) {
+        if report.metric(metric::WORKFLOW_STARTED).is_some() {
             columns.push("workflow_error_ratio as workflow errors".to_owned());
         }
     }
@@ -266,27 +277,27 @@ pub(super) fn error_columns(report: &Report) -> Vec<String> {
 /// Returns what the test measures, then its failures, then the resource usage.
 pub(super) fn default_columns(report: &Report) -> Vec<String> {
     let has = |name: &str| report.metric(name).is_some();
-    if let Some([name, _]) = CAPACITIES
-        .iter()
-        .find(|names| names.iter().copied().any(has))
-    {
-        return vec![format!("{name} as capacity")];
+    if let Some(capacity) = CapacityMetrics::from_report(report) {
+        return vec![format!("{} as capacity", capacity.passed)];
     }
     if run_result::is_check(report) {
         return check_columns(report);
     }
-    let mut columns = Vec::new();
-    for slowdown in named(report, metric::INCIDENT_SLOWDOWN).take(MAX_SUBJECTS) {
-        let load = slowdown.label("load").unwrap_or_default();
-        let (label, phase) = (quote(load), quote(&format!("{load} during")));
-        columns.extend([
-            format!("incident_slowdown{{load={label}}} as {load} slowdown"),
-            format!("incident_recovery{{load={label}}} as {load} recovery"),
-            format!("errors ratio in {phase} as {load} errors"),
-        ]);
-    }
+    let descriptors = Descriptors::from_report(report);
+    let metrics = report.metrics.iter();
+    let mut columns: Vec<String> = metrics
+        .map(|metric| {
+            (
+                descriptors.get(&metric.name),
+                metric.label("load").unwrap_or_default(),
+            )
+        })
+        .filter(|(descriptor, _)| !descriptor.load_columns.is_empty())
+        .take(MAX_SUBJECTS)
+        .flat_map(|(descriptor, load)| descriptor.columns_for_load(load))
+        .collect();
     if columns.is_empty() {
-        columns = workload_columns(report);
+        columns = workload_columns(report, &descriptors);
         // The response to a watch request does not show how fast its events arrive.
         let has_events = report.distributions.iter().any(|latency| {
             latency.name == crate::names::metric::WATCH_DELIVERY && latency.times.count > 0
@@ -295,6 +306,7 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
             columns.extend(["p50", "p99"].map(|q| format!("watch_delivery {q}")));
         }
     }
+    columns.extend(declared_columns(report, &descriptors));
     columns.extend(error_columns(report));
     let without_usage = columns.len();
     for name in components(&report.metrics).take(MAX_SUBJECTS).map(quote) {
@@ -341,7 +353,21 @@ fn check_columns(report: &Report) -> Vec<String> {
         .collect()
 }
 
-fn workload_columns(report: &Report) -> Vec<String> {
+/// Returns the columns that the descriptors ask for. The table drops those that it already has.
+fn declared_columns(report: &Report, descriptors: &Descriptors) -> Vec<String> {
+    let latencies = report
+        .distributions
+        .iter()
+        .map(|latency| (&latency.name, " p50"));
+    let metrics = report.metrics.iter().map(|metric| (&metric.name, ""));
+    latencies
+        .chain(metrics)
+        .filter(|(name, _)| descriptors.get(name).column)
+        .map(|(name, statistic)| format!("{name}{statistic}"))
+        .collect()
+}
+
+fn workload_columns(report: &Report, descriptors: &Descriptors) -> Vec<String> {
     let quantiles = |subject: &str| vec![format!("{subject} p50"), format!("{subject} p99")];
     let loads: Vec<_> = loads(report).map(|(_, load)| load).collect();
     if loads.is_empty() {
@@ -351,10 +377,14 @@ fn workload_columns(report: &Report) -> Vec<String> {
             .filter(|latency| !is_user_result(&latency.name));
         // The other distributions of a benchmark are usually stages on the way to readiness.
         let latency = latencies.min_by_key(|latency| {
-            latency.name != metric::POD_STARTUP && !latency.name.ends_with("ready")
+            descriptors.get(&latency.name).role != Some(MetricRole::MainLatency)
         });
         let mut columns = latency.map_or_else(
             || {
+                let declared = declared_columns(report, descriptors);
+                if !declared.is_empty() {
+                    return declared;
+                }
                 report
                     .metrics
                     .iter()
@@ -370,15 +400,6 @@ fn workload_columns(report: &Report) -> Vec<String> {
             },
         );
         columns.push(RUN_DURATION.to_owned());
-        let later_stages = [metric::UPDATE_TO_RECONCILED, metric::DELETE_TO_GONE]
-            .into_iter()
-            .filter(|name| {
-                report
-                    .distributions
-                    .iter()
-                    .any(|latency| latency.name == *name)
-            });
-        columns.extend(later_stages.map(|name| format!("{name} p50")));
         return columns;
     }
     if (2..=MAX_SUBJECTS).contains(&loads.len()) {

@@ -2,10 +2,11 @@
 
 use kperf_report::{Phase, Report};
 use run_result::{
-    is_benchmark, named,
-    names::metric::{JOB_ELAPSED, JOB_START},
+    is_benchmark,
     rates::{measured, total_length_ns},
 };
+
+use crate::descriptor::{MetricRole, with_role};
 
 /// Excludes the start of the plugin, the set-up and the cleanup. Includes the waits between and after the measured phases,
 /// because a benchmark waits for its objects there.
@@ -28,14 +29,14 @@ pub(super) fn measured_seconds(report: &Report) -> f64 {
         .filter(|start| *start > last_start);
     let end = cleanup.fold(seconds(report.length_ns), f64::min);
 
-    // kube-burner cleans up between its jobs, and may wait for all objects after the last job.
-    let values = |name: &'static str| named(report, name).map(|metric| metric.value);
-    let jobs = values(JOB_START).zip(values(JOB_ELAPSED));
+    // A benchmark may clean up between its jobs, and wait for all objects after the last job.
+    let values = |role| with_role(report, role).map(|metric| metric.value);
+    let jobs = values(MetricRole::WorkStart).zip(values(MetricRole::WorkDuration));
     if let Some(last_end) = jobs
         .map(|(start, elapsed)| start + elapsed)
         .reduce(f64::max)
     {
-        return values(JOB_ELAPSED).sum::<f64>() + (end - last_end).max(0.0);
+        return values(MetricRole::WorkDuration).sum::<f64>() + (end - last_end).max(0.0);
     }
     let setup_ends = unmeasured.map(|phase| offset(phase) + seconds(phase.length_ns));
     let start = starts().reduce(f64::min).or(setup_ends.reduce(f64::max));

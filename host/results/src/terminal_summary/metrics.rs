@@ -3,56 +3,31 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, component, names::metric as benchmark_metric, workflow};
+use run_result::{Breakdown, Impact, Step, component, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
     network, number_format, runners, server_metrics,
 };
-use crate::{names::metric, user_results::is_user_result};
+use crate::{
+    descriptor::{Descriptors, Visibility},
+    names::metric,
+    user_results::is_user_result,
+};
 
 const MAX_METRICS: usize = 12;
 const MAX_METRICS_PER_NAME: usize = 4;
 const MAX_DISTRIBUTIONS: usize = 16;
 
-/// Metrics that repeat the rate of the loads or the conclusion, or that exist for exporters: limits, the durations of test
-/// cases, and the start and the end of a period.
-const DETAIL_METRICS: &[&str] = &[
-    benchmark_metric::HIGHEST_RATE.as_str(),
-    benchmark_metric::HIGHEST_COUNT.as_str(),
-    benchmark_metric::LOWEST_RATE_MISSED.as_str(),
-    benchmark_metric::LOWEST_COUNT_MISSED.as_str(),
-    benchmark_metric::INCIDENT_BEGIN.as_str(),
-    benchmark_metric::INCIDENT_END.as_str(),
-    benchmark_metric::INCIDENT_SLOWDOWN.as_str(),
-    benchmark_metric::INCIDENT_RECOVERY.as_str(),
-    benchmark_metric::JOB_START.as_str(),
-    benchmark_metric::JOB_PROBLEMS.as_str(),
-    benchmark_metric::STEP_START.as_str(),
-    benchmark_metric::CHURN_START.as_str(),
-    benchmark_metric::CHURN_END.as_str(),
-    benchmark_metric::WATCH_EVENTS.as_str(),
-    metric::COLLECTION_RUNNERS.as_str(),
-    metric::OBJECTS_REMAINING.as_str(),
-    metric::OBJECTS_CREATED.as_str(),
-    metric::OBJECTS_UNTRACKED.as_str(),
-    metric::ACHIEVED_RATE.as_str(),
-    metric::ITERATION_RATE.as_str(),
-    metric::RECEIVED_RATE.as_str(),
-    metric::REQUEST_THROUGHPUT.as_str(),
-    metric::THRESHOLD.as_str(),
-    metric::LATENCY_THRESHOLD.as_str(),
-    metric::CASE.as_str(),
-];
-
 pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
+    let descriptors = Descriptors::from_report(report);
     let mut distributions: Vec<&Distribution> = report
         .distributions
         .iter()
         .filter(|distribution| !is_user_result(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
-        .filter(|distribution| out.is_verbose() || !is_detail(distribution))
+        .filter(|distribution| out.is_verbose() || !is_detail(distribution, &descriptors))
         .collect();
     if !out.is_verbose() {
         // Some of ClusterLoader2's latencies lie between the same two events.
@@ -86,8 +61,9 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
 }
 
 /// The thresholds show the latencies of the API call SLOs. A latency that is always 0 is below the resolution of its clock.
-fn is_detail(latency: &Distribution) -> bool {
-    latency.name == metric::API_CALL_LATENCY
+fn is_detail(latency: &Distribution, descriptors: &Descriptors) -> bool {
+    descriptors.get(&latency.name).summary == Visibility::Verbose
+        || latency.name == metric::API_CALL_LATENCY
         || latency.times.max_ns == 0 && latency.missing == 0
         || is_subset(&latency.labels)
 }
@@ -95,12 +71,13 @@ fn is_detail(latency: &Distribution) -> bool {
 /// Writes the metrics that no other block shows.
 pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     let is_search = report.metrics.iter().any(Step::covers);
+    let descriptors = Descriptors::from_report(report);
     let is_detail = |metric: &Metric| {
-        DETAIL_METRICS.contains(&metric.name.as_str())
+        let visibility = descriptors.get(&metric.name).summary;
+        visibility == Visibility::Verbose
             // The metrics of single steps would displace the result of a search.
             || is_search && metric.label("part").is_some()
-            || metric.name == benchmark_metric::WATCH_RECONNECTS && metric.value == 0.0
-            || metric.name == metric::ADDED_LATENCY_DETAIL
+            || visibility == Visibility::Nonzero && metric.value == 0.0
             || is_subset(&metric.labels)
             || network::is_network_metric(report, metric)
     };

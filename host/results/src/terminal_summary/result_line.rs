@@ -1,16 +1,15 @@
 //! The last line of the output, such as `RESULT: FAIL (1 of 2 thresholds failed, exit code 3)`.
 
 use kperf_report::{Outcome, Report};
-use run_result::{
-    RunResult, ThresholdRow, ThresholdStatus, has_finding, is_benchmark, names::metric,
-};
+use run_result::{RunResult, ThresholdRow, ThresholdStatus, has_finding, is_benchmark};
 
 use super::{
     layout::{Style, Tone},
     number_format,
 };
 use crate::{
-    compare::stored_result_reason,
+    compare::{Measure, capacity::CapacityMetrics, stored_result_reason},
+    descriptor::{MetricRole, is_search, with_role},
     names::code,
     overall_result::{no_success_outcome, no_successful_request, unfinished_workflow},
 };
@@ -129,7 +128,7 @@ fn load_result(report: &Report) -> Option<String> {
 
 /// Only thresholds fail an incident, so an incident passes although it has degraded a load.
 fn degraded_loads(report: &Report) -> Option<String> {
-    let loads = run_result::named(report, metric::INCIDENT_DEGRADED);
+    let loads = with_role(report, MetricRole::Degraded);
     let degraded = loads.filter(|load| load.value > 0.0).count();
     let loads = kperf_text::count(degraded, "load");
     (degraded > 0).then(|| format!("{loads} degraded, but only a threshold can fail an incident"))
@@ -141,7 +140,7 @@ fn inconclusive_reason(report: &Report) -> &'static str {
         "every operation is denied"
     } else if no_successful_request(report).is_some() {
         "no request succeeded"
-    } else if report.metric(metric::SEARCH_STEP).is_some() {
+    } else if is_search(report) {
         "the search did not find the capacity"
     } else if has_finding(report, code::BENCHMARK_FAILED) {
         "the benchmark has too little evidence"
@@ -186,14 +185,18 @@ fn count_thresholds(report: &Report, status: ThresholdStatus, verb: &str) -> Opt
 
 /// Returns `None` unless the report has exactly one result of a search. Merged searches have one for each run.
 fn search_result(report: &Report) -> Option<String> {
-    let value = |name| match Vec::from_iter(run_result::named(report, name)).as_slice() {
-        [highest] => Some(highest.value),
-        _ => None,
+    let capacity = CapacityMetrics::from_report(report)?;
+    let [highest] = Vec::from_iter(run_result::named(report, &capacity.passed))[..] else {
+        return None;
     };
-    if let Some(rate) = value(metric::HIGHEST_RATE) {
-        let rate = number_format::value(rate, "");
-        return Some(format!("highest passing rate {rate}/s"));
-    }
-    let count = number_format::count(value(metric::HIGHEST_COUNT)? as u64);
-    Some(format!("highest passing count {count}"))
+    Some(match capacity.measure {
+        Measure::Rate => format!(
+            "highest passing rate {}/s",
+            number_format::value(highest.value, "")
+        ),
+        _ => format!(
+            "highest passing count {}",
+            number_format::count(highest.value as u64)
+        ),
+    })
 }

@@ -1,15 +1,12 @@
 //! The left side of a threshold as a column of a table.
 
 use kperf_report::Report;
-use run_result::{
-    experiment::Bound,
-    names::metric::{HIGHEST_COUNT, HIGHEST_RATE},
-    workflow::Workflow,
-};
+use run_result::{experiment::Bound, workflow::Workflow};
 
 use super::{Failures, Limit, ParseError, Statistic, Subject, ThresholdSpec, parse};
 use crate::{
     compare::Measure,
+    descriptor::MetricDescriptor,
     estimate::{Estimate, Uncertainty},
     lower_bound::bound_of,
 };
@@ -37,13 +34,25 @@ impl ThresholdSpec {
     pub(crate) fn known_measure(&self) -> Option<Measure> {
         let is_duration = matches!(self.subject, Subject::Latency(..)) || self.is_on("workflow");
         match self.subject {
-            Subject::Errors(_) if self.statistic != Statistic::Rate => Some(self.measure("")),
-            _ => (is_duration && self.is_latency()).then(|| self.measure("seconds")),
+            Subject::Errors(_) if self.statistic != Statistic::Rate => Some(self.infer_measure("")),
+            _ => (is_duration && self.is_latency()).then(|| self.infer_measure("seconds")),
         }
     }
 
     /// The measure that determines the direction and the tolerance of values in `unit`.
-    pub(crate) fn measure(&self, unit: &str) -> Measure {
+    pub(crate) fn measure(&self, descriptor: &MetricDescriptor, unit: &str) -> Measure {
+        let described = descriptor.measure().filter(|_| !self.has_statistic());
+        match (described, self.infer_measure(unit)) {
+            // The released tolerance of a column with a duration is that of the overall latency.
+            (Some(Measure::Value | Measure::Mean), Measure::OverallLatency) => {
+                Measure::OverallLatency
+            }
+            (described, inferred) => described.unwrap_or(inferred),
+        }
+    }
+
+    /// For a metric without a direction, such as the result of a Prometheus query.
+    fn infer_measure(&self, unit: &str) -> Measure {
         let name = self.metric_name().unwrap_or_default();
         let statistic = match self.label("quantile") {
             Some("mean") => Statistic::Mean,
@@ -67,9 +76,7 @@ impl ThresholdSpec {
                 Measure::Requests
             }
             ("requests-per-second" | "iterations-per-second", _) => Measure::Rate,
-            _ if self.is_on(HIGHEST_RATE) => Measure::Rate,
             ("objects-per-second" | "bits-per-second", _) => Measure::Throughput,
-            _ if self.is_on(HIGHEST_COUNT) => Measure::Throughput,
             _ => Measure::Value,
         }
     }
@@ -113,7 +120,9 @@ impl ThresholdSpec {
         let matches = values.len();
         values.retain(|measurement| measurement.value().is_finite());
         let has_unknown = values.len() < matches;
-        let sign = self.measure(&values.first()?.unit).sign();
+        let sign = self
+            .measure(&self.descriptor(report), &values.first()?.unit)
+            .sign();
         let worst = values
             .into_iter()
             .max_by(|a, b| (sign * a.value()).total_cmp(&(sign * b.value())))?;
@@ -138,7 +147,7 @@ impl ThresholdSpec {
         }
         let mut unit = worst.unit;
         // Counters have no unit.
-        if self.measure(&unit) == Measure::Size && unit == "count" {
+        if self.infer_measure(&unit) == Measure::Size && unit == "count" {
             "bytes".clone_into(&mut unit);
         }
         let bound = metrics.clone().find_map(|metric| {

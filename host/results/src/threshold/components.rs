@@ -3,11 +3,10 @@
 use kperf_report::{Metric, Report};
 use run_result::names::metric;
 
-use super::{
-    Evaluation, Failures, Measurement, Statistic, Subject, ThresholdSpec, selector::names_match,
-};
+use super::{Evaluation, Failures, Measurement, Statistic, Subject, ThresholdSpec};
 use crate::{
-    component_metrics::{DEFINITIONS, Definition, component_of, components},
+    component_metrics::{component_of, components},
+    descriptor::host_metrics::{self, HostMetric, Source},
     estimate::{Decision, GeneratorEffect},
 };
 
@@ -22,16 +21,14 @@ impl Subject {
     }
 
     /// A quoted name, as in the thresholds of a queries file, never refers to a component.
-    pub(super) fn component_metric(&self, expression: &str) -> Option<Definition> {
+    pub(super) fn component_metric(&self, expression: &str) -> Option<&'static HostMetric> {
         let name = match self {
             Self::Named(selector) if !expression.trim_start().starts_with('"') => {
                 selector.name.as_ref()?
             }
             _ => return None,
         };
-        DEFINITIONS
-            .into_iter()
-            .find(|(known, ..)| names_match(known, name))
+        host_metrics::find(Source::Component, name)
     }
 }
 
@@ -43,23 +40,24 @@ impl ThresholdSpec {
 
     /// Returns the reason why the threshold can apply to no component.
     pub fn component_problem(&self) -> Option<String> {
-        let (name, unit, statistics) = self.subject.component_metric(&self.expression)?;
+        let defined = self.subject.component_metric(&self.expression)?;
+        let (name, unit, statistics) = (&defined.name, defined.unit(), &defined.statistics);
         let statistic = self.statistic_label();
         let is_on_instances = name.starts_with("component_instance_");
         let unknown_label = self.required_labels().find(|label| match *label {
             "component" | "statistic" | "part" | "runner" => false,
-            "instance" if is_on_instances || name == metric::COMPONENT_LEADER => false,
-            _ => name != metric::COMPONENT_METRIC && name != metric::COMPONENT_BUCKET_BOUNDARY,
+            "instance" if is_on_instances || *name == metric::COMPONENT_LEADER => false,
+            _ => *name != metric::COMPONENT_METRIC && *name != metric::COMPONENT_BUCKET_BOUNDARY,
         });
         let problem = if statistics.is_empty() && !statistic.is_empty() {
             "is a single value; remove the statistic".to_owned()
-        } else if !statistics.is_empty() && !statistics.contains(&&*statistic) {
+        } else if !statistics.is_empty() && !statistics.contains(&statistic) {
             format!("needs one of these statistics: {}", statistics.join(", "))
         } else if let Some(unit) = unit.filter(|unit| self.unit_mismatch(unit).is_some()) {
             format!("has the unit {unit}, not {}", self.unit.as_str())
         } else if let Some(label) = unknown_label {
             format!("has no label `{label}`")
-        } else if name == metric::COMPONENT_METRIC && self.label("metric").is_none() {
+        } else if *name == metric::COMPONENT_METRIC && self.label("metric").is_none() {
             "needs the label `metric`".to_owned()
         } else if is_on_instances && !self.is_upper_bound() && self.label("instance").is_none() {
             "has only the largest instances, so a lower limit needs the label `instance`".to_owned()

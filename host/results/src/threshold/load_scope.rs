@@ -9,6 +9,7 @@ use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
 use crate::{
     names::metric,
     report_builder::{self, ExtraResults, MeasuredPhase, Totals},
+    series_class::StoredClasses,
     user_results::is_user_result,
     workflow_results,
 };
@@ -107,6 +108,7 @@ impl ThresholdSpec {
             ended: report.ended.clone(),
             verdict: report.verdict.clone(),
             findings: findings.cloned().collect(),
+            documents: Vec::from_iter(StoredClasses::from_report(report).to_document()),
             ..Report::default()
         })
     }

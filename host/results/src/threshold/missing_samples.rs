@@ -26,6 +26,7 @@ use crate::{
     estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
     histogram,
     names::metric,
+    series_class::{Access, StoredClasses},
 };
 
 /// Up to this ratio of failures does not affect latency thresholds.
@@ -313,8 +314,12 @@ impl ThresholdSpec {
                 _ => NEGLIGIBLE_FAILURES,
             };
             // A read causes no event, but a watch may depend on it.
-            let is_read =
-                |series: &Series| matches!(series.name.split_once(" /"), Some(("GET" | "LIST", _)));
+            let classes = StoredClasses::from_report(report);
+            let is_read = |series: &Series| {
+                classes
+                    .get(&series.name)
+                    .is_some_and(|class| class.access == Access::Read)
+            };
             let ratios = measured::series(report)
                 .filter(|series| !is_read(series) || error_ratio(series) > MAJORITY)
                 .map(error_ratio);

@@ -2,7 +2,6 @@
 
 use std::{fmt, time::Duration};
 
-use kperf_engine::phase_result::counter;
 use kperf_formats::go_duration;
 
 use super::{
@@ -10,23 +9,7 @@ use super::{
     load_metric_names::{is_series_counter, is_workflow_result},
     selector::names_match,
 };
-use crate::names::metric;
-
-const RATES: [&str; 4] = [
-    metric::ACHIEVED_RATE.as_str(),
-    metric::RECEIVED_RATE.as_str(),
-    metric::REQUEST_THROUGHPUT.as_str(),
-    metric::ITERATION_RATE.as_str(),
-];
-/// The counters that each interval has for the whole load, but not for each series.
-const INTERVAL_COUNTERS: [&str; 6] = [
-    counter::SCHEDULED,
-    counter::DROPPED,
-    counter::GOAWAYS,
-    counter::REDIALS,
-    counter::RESENT,
-    counter::FEED_STARVED,
-];
+use crate::{descriptor::host_metrics::Kind, names::metric};
 
 /// `Display` writes the options as the suffix of an expression, such as ` over 30s abort after 1m`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -113,7 +96,7 @@ impl ThresholdSpec {
                 self.is_rate()
                     || is_series_counter(name)
                     || is_workflow_result(name)
-                    || INTERVAL_COUNTERS.iter().any(|known| self.is_on(known))
+                    || self.is_kind(Kind::IntervalCounter)
             }
         };
         if !is_in_intervals {
@@ -190,7 +173,7 @@ impl ThresholdSpec {
     }
 
     pub(super) fn is_rate(&self) -> bool {
-        RATES.iter().any(|rate| self.is_on(rate))
+        self.is_kind(Kind::Rate)
     }
 
     pub(super) fn is_min_throughput(&self) -> bool {

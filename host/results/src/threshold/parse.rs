@@ -400,7 +400,7 @@ impl<'a> Parser<'a> {
             (unit, self.position) = ("", unit_start);
         }
         let component_metric = subject.component_metric(self.text);
-        let is_cores = matches!(component_metric, Some((_, Some("cores"), _)))
+        let is_cores = component_metric.is_some_and(|metric| metric.unit() == Some("cores"))
             && statistic != Statistic::Value
             || matches!(subject, Subject::Named(selector) if selector.name.as_deref().is_some_and(Unit::is_server_cores));
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.

@@ -6,7 +6,10 @@ use kperf_report::{Report, Series};
 use run_result::{named, rates::measured};
 
 use super::ThresholdSpec;
-use crate::{compare::own_traffic::has_request_type, names::metric};
+use crate::{
+    names::metric,
+    series_class::{StoredClasses, canonical_verb},
+};
 
 impl ThresholdSpec {
     /// The error ratio of the requests with the threshold's `verb` and `resource`, or else of all requests.
@@ -23,11 +26,16 @@ impl ThresholdSpec {
             return error_ratio(&[&report.overall], |series| series.failed);
         }
         let (mut selected, mut unclassified) = (Vec::new(), Vec::new());
+        let classes = StoredClasses::from_report(report);
         for series in measured::series(report) {
-            match has_request_type(&series.name, verb, resource) {
-                Some(true) => selected.push(series),
-                Some(false) => {}
-                None => unclassified.push(series),
+            let Some(class) = classes.request_type(&series.name) else {
+                unclassified.push(series);
+                continue;
+            };
+            if verb.is_none_or(|verb| class.verb == canonical_verb(verb))
+                && resource.is_none_or(|resource| class.resource == resource)
+            {
+                selected.push(series);
             }
         }
         error_ratio(&selected, |series| series.failed)
@@ -35,7 +43,7 @@ impl ThresholdSpec {
             .max(self.scraped_error_ratio(&unclassified, report))
     }
 
-    /// For series whose names do not show the request type, such as the steps of a workflow. A status that the server
+    /// For series without a class, such as those with several request types. A status that the server
     /// counted is a failure only as often as these series failed with it.
     fn scraped_error_ratio(&self, unclassified: &[&Series], report: &Report) -> f64 {
         let mut selector = self.selector().clone();

@@ -1,10 +1,10 @@
 //! Extends the bounds of server-side metrics by the time and the requests that the scrapes have missed.
 
-use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
 
 use super::ThresholdSpec;
 use crate::{
+    descriptor::host_metrics::Kind,
     estimate::{Estimate, MissingCause, Uncertainty},
     lower_bound::{BOUND_LABEL, LOAD_BEFORE_SCRAPE, UNCOUNTED_LOAD, has_unscraped_server},
     names::metric,
@@ -12,22 +12,6 @@ use crate::{
 
 /// A larger fraction of uncounted requests may also be the share of an API server that was never scraped.
 const MAX_UNCOUNTED_LOAD: f64 = 0.2;
-/// The metrics that are sums over the time between two scrapes.
-const TOTALS: [&MetricName; 13] = [
-    metric::SERVER_ANSWERED,
-    metric::SERVER_CPU,
-    metric::SERVER_ETCD_REQUESTS,
-    metric::SERVER_REJECTED,
-    metric::SERVER_REJECTED_SUM,
-    metric::SERVER_REQUESTS,
-    metric::SERVER_REQUESTS_FAILED,
-    metric::SERVER_TERMINATED_WATCHERS,
-    metric::SERVER_TOTAL_CPU,
-    metric::SERVER_WATCH_CACHE_INITIALIZATIONS,
-    metric::SERVER_WEBHOOK_CALLS,
-    metric::SERVER_WEBHOOK_FAILED_OPEN,
-    metric::SERVER_WEBHOOK_TIME,
-];
 
 impl ThresholdSpec {
     pub(super) fn bound_by_scrapes(&self, mut estimate: Estimate, report: &Report) -> Estimate {
@@ -49,7 +33,7 @@ impl ThresholdSpec {
         let may_have_unscraped = ratio(UNCOUNTED_LOAD) > MAX_UNCOUNTED_LOAD;
         if may_have_unscraped && !precedes_run && self.label("instance").is_none() {
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::LateScrape);
-        } else if TOTALS.iter().any(|total| self.is_on(total)) {
+        } else if self.is_kind(Kind::Total) {
             // This extrapolation assumes a steady load.
             let covered = (1.0 - ratio(LOAD_BEFORE_SCRAPE)).max(f64::EPSILON);
             estimate = estimate.widen(value, value / covered, Uncertainty::LateScrape);

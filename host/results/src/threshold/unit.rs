@@ -1,9 +1,10 @@
 //! Units of thresholds, and conversion of measured values to them.
 
-use kperf_formats::report_names::MetricName;
-
 use super::ThresholdSpec;
-use crate::names::metric;
+use crate::descriptor::{
+    Descriptors,
+    host_metrics::{self, Source},
+};
 
 /// Base unit of a threshold's limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -20,11 +21,8 @@ pub(super) enum Unit {
 impl Unit {
     /// True for the metrics of a server that count CPU cores.
     pub(super) fn is_server_cores(name: &str) -> bool {
-        let name = name.replace('-', "_");
-        name.starts_with("server_")
-            && ["_cores", "_cores_used", "_without_core"]
-                .iter()
-                .any(|suffix| name.ends_with(suffix))
+        host_metrics::find(Source::Server, name)
+            .is_some_and(|metric| metric.unit() == Some("cores"))
     }
 
     /// The divisor that converts a value in `unit` to this unit; `None` if the units are incompatible.
@@ -64,39 +62,22 @@ impl Unit {
 }
 
 impl ThresholdSpec {
+    /// Returns a problem if the limit has another unit than a benchmark has declared for its metric.
+    pub fn declared_unit_problem(&self, descriptors: &Descriptors) -> Option<String> {
+        let name = self
+            .metric_name()
+            .filter(|name| !self.has_statistic() && host_metrics::get(name).is_none())?;
+        let unit = descriptors.get(name).unit.as_ref()?;
+        self.unit_mismatch(unit)
+            .map(|_| self.unit.describe_mismatch(unit))
+    }
+
     /// Returns a problem if the limit has another unit than its metric, which must be one of a load or of the API server.
     pub fn unit_problem(&self) -> Option<String> {
-        let name = self.metric_name()?.replace('-', "_");
-        let is_wait = name.starts_with("send_lag_") || name.starts_with("stream_wait_");
-        let unit = match &MetricName(&name) {
-            // The parser checks the unit of a statistic.
-            _ if self.has_statistic() => return None,
-            _ if is_wait || self.is_on_server_latency() => "seconds",
-            _ if Unit::is_server_cores(&name) => "cores",
-            metric::ARRIVAL_PERIOD
-            | metric::COMPLETION_PERIOD
-            | metric::CPU
-            | metric::CPU_PER_REQUEST
-            | metric::CONTINUED_GAP
-            | metric::LONGEST_GAP
-            | metric::ROUND_TRIP
-            | metric::SERVER_BUCKET_BOUNDARY
-            | metric::SERVER_CORE_WAIT
-            | metric::SERVER_CPU
-            | metric::SERVER_OBSERVED_SINCE
-            | metric::SERVER_OBSERVED_TIME
-            | metric::SERVER_TOTAL_CPU
-            | metric::SERVER_WEBHOOK_TIME => "seconds",
-            metric::SERVER_LOAD_SHARE
-            | metric::SERVER_SEATS_USED
-            | metric::SERVER_THROTTLED
-            | metric::SERVER_UNSCRAPED_SHARE
-            | metric::SHARD_CPU
-            | metric::SHARD_WITHOUT_CORE
-            | metric::WORKFLOW_ERROR_RATIO => "ratio",
-            metric::SERVER_INTERVAL_MEMORY
-            | metric::SERVER_MEMORY
-            | metric::SERVER_STORAGE_SIZE => "bytes",
+        // The parser checks the unit of a statistic.
+        let name = self.metric_name().filter(|_| !self.has_statistic())?;
+        let unit = match host_metrics::get(name).and_then(|metric| metric.unit()) {
+            Some(unit @ ("seconds" | "ratio" | "bytes" | "cores")) => unit,
             _ => "a plain number",
         };
         self.unit_mismatch(unit)

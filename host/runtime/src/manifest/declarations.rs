@@ -21,6 +21,8 @@ pub struct Declarations {
     pub grants: Option<Result<Vec<String>, String>>,
     /// `x-results`: the names of all metrics and distributions that a benchmark reports. Empty if undeclared.
     pub results: Vec<String>,
+    /// `x-metrics`: the descriptors of a benchmark's results. The plan of a run validates them.
+    pub metrics: Option<Value>,
     /// `x-result-keys`: results, each with the configuration key without which the benchmark does not report it.
     result_keys: BTreeMap<String, String>,
     /// `x-live-results`: the distributions that a benchmark passes to `tracker.monitor-latency`.
@@ -151,6 +153,7 @@ impl Declarations {
             order: schema["x-order"].as_u64(),
             grants: schema.get("x-grants").map(grant_patterns),
             results: strings(&schema["x-results"]).unwrap_or_default(),
+            metrics: schema.get("x-metrics").cloned(),
             result_keys: serde_json::from_value(schema["x-result-keys"].clone())
                 .unwrap_or_default(),
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),

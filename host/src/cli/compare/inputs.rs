@@ -105,8 +105,9 @@ fn read_report(path: &Path) -> anyhow::Result<Report> {
     }
     // A cancelled run is an invalid run, which must not prevent the comparison of the others.
     let was_cancelled = report.end_state() == Some(kperf_report::EndState::Interrupted);
-    let has_timer = report.metric(run_result::names::metric::TIMER).is_some();
-    if !has_timer && report.phases.is_empty() && report.distributions.is_empty() && !was_cancelled {
+    let has_results = kperf_results::compare::has_described_results(&report);
+    if !has_results && report.phases.is_empty() && report.distributions.is_empty() && !was_cancelled
+    {
         bail!(
             "the report contains no measurements; if it is a comparison or a table, keep it apart from the reports of runs"
         );

@@ -8,7 +8,11 @@ use kperf_engine::request::{
     ApiPath, Batch, Creation, ExchangeKind, NextStep, Outcomes, Source, SourceError, SourceFactory,
     StepOutcome, Template,
 };
-use kperf_results::threshold::{ApiCall, Scope, SeriesKind};
+use kperf_report::Report;
+use kperf_results::{
+    series_class::{self, StoredClasses, split_name},
+    threshold::{ApiCall, Scope, SeriesKind},
+};
 use parking_lot::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +70,16 @@ impl SeriesClasses {
         }
     }
 
+    /// Stores the class of each series in the report.
+    pub(crate) fn add_to(&self, report: &mut Report) {
+        StoredClasses::add_to(report, |series| match self.get(series)? {
+            SeriesClass::Uniform(key) => {
+                series_class::SeriesClass::new(&key.verb, key.qualified_resource())
+            }
+            SeriesClass::Mixed => None,
+        });
+    }
+
     fn record(&self, series: &str, key: Option<&RequestKey>, scope: Scope) {
         let mut scopes = self.scopes.lock();
         let widest = scopes.entry(series.to_owned()).or_insert(scope);
@@ -96,7 +110,7 @@ impl SeriesClasses {
             return kind.clone();
         }
         let inspected = self.scopes.lock().get(series).copied();
-        let scope = inspected.or_else(|| Some(scope(series.split_once(' ')?.1)));
+        let scope = inspected.or_else(|| Some(scope(split_name(series)?.1)));
         let (Some(mut key), Some(scope)) = (self.key(series), scope) else {
             return SeriesKind::Other;
         };
@@ -259,7 +273,7 @@ const PROXIED_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforward",
 /// Classifies a series by its name, if the name has kperf's form: `LIST /api/v1/pods?limit=500`. Returns `None` for a
 /// PATCH, which may also be an apply.
 pub(super) fn classify_by_name(series: &str) -> Option<RequestKey> {
-    let (verb, path) = series.split_once(' ')?;
+    let (verb, path) = split_name(series)?;
     let method = match verb {
         "GET" | "LIST" | "WATCHLIST" => Method::GET,
         "POST" => Method::POST,

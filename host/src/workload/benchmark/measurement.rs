@@ -156,6 +156,7 @@ impl Measurement for BenchmarkMeasurement {
         }
         let facts = run_facts(run, host, &run_info);
         let mut report = report_builder::build(&facts, &phases, results);
+        host.thresholds.planned.describe_metrics(&mut report);
         run.add_threshold_data(&mut report, &phases);
         run.add_target_to_runner_advice(&mut report);
         let mut exit = if outcome.is_invalid_config() {

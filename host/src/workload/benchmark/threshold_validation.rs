@@ -4,10 +4,14 @@ use std::time::Duration;
 
 use anyhow::bail;
 use kperf_cluster::observe::ComponentSpec;
+use kperf_report::Report;
 use kperf_results::{
-    component_metrics,
+    descriptor::{
+        Descriptors,
+        host_metrics::{self, Source},
+    },
     names::metric,
-    threshold::{SERVER_METRICS, ThresholdSpec},
+    threshold::ThresholdSpec,
 };
 use kperf_runtime::{Declarations, Plugin};
 
@@ -19,27 +23,14 @@ use crate::{
     },
 };
 
-/// The metrics that the host adds to a benchmark's report, other than those of loads and servers.
-const HOST_RESULTS: [&str; 11] = [
-    metric::API_RETRIES.as_str(),
-    metric::BASELINE_LATENCY.as_str(),
-    metric::COLLECTION_RUNNERS.as_str(),
-    metric::LATENCY_CAUSE.as_str(),
-    metric::LONGEST_RUNNER.as_str(),
-    metric::OBJECTS_CREATED.as_str(),
-    metric::OBJECTS_REMAINING.as_str(),
-    metric::OBJECTS_UNTRACKED.as_str(),
-    metric::OBJECTS_WITHOUT_TIMES.as_str(),
-    "runner*",
-    metric::START_SKEW.as_str(),
-];
-
 /// A benchmark, as far as it determines which results exist.
 #[derive(Clone, Debug)]
 pub(super) struct PlannedBenchmark {
     /// Empty if the plugin does not declare its results. A final `*` stands for any text.
     results: Vec<String>,
     live_results: Vec<String>,
+    /// `None` if the plugin declares none.
+    descriptors: Option<Descriptors>,
     pub(super) components: Vec<ComponentSpec>,
     /// The components that the plugin observes itself, declared as the results `component:NAME`.
     plugin_components: Vec<String>,
@@ -56,6 +47,10 @@ impl PlannedBenchmark {
         Self {
             results: normalise(&declarations.results),
             live_results: normalise(&declarations.live_results),
+            descriptors: declarations
+                .metrics
+                .as_ref()
+                .map(Descriptors::from_declaration),
             components: job.observe.clone(),
             plugin_components: declarations
                 .results
@@ -64,6 +59,13 @@ impl PlannedBenchmark {
                 .collect(),
             interval: job.load.interval,
             has_queries: job.prometheus.is_some(),
+        }
+    }
+
+    /// Stores the plugin's descriptors in the report of the run, or of a part.
+    pub(super) fn describe_metrics(&self, report: &mut Report) {
+        if let Some(descriptors) = &self.descriptors {
+            descriptors.add_to(report);
         }
     }
 
@@ -108,7 +110,11 @@ impl PlannedBenchmark {
                 self.hint(name)
             ));
         }
-        let may_exist = may_be_foreign || HOST_RESULTS.into_iter().any(matches);
+        let may_exist = may_be_foreign
+            || name == metric::OBJECTS_WITHOUT_TIMES.as_str()
+            || [Source::Benchmark, Source::Merge]
+                .into_iter()
+                .any(|source| host_metrics::has(source, name));
         (!may_exist).then(|| {
             format!(
                 "the benchmark does not measure `{name}`; {}",
@@ -118,8 +124,12 @@ impl PlannedBenchmark {
     }
 
     fn hint(&self, name: &str) -> String {
-        let mut candidates: Vec<&str> = distributions().chain(SERVER_METRICS).collect();
-        candidates.extend(component_metrics::names());
+        let mut candidates: Vec<&str> = distributions().collect();
+        candidates.extend(
+            [Source::Server, Source::Component]
+                .into_iter()
+                .flat_map(host_metrics::names),
+        );
         candidates.extend(self.results.iter().map(String::as_str));
         match closest_match(name, candidates) {
             Some(closest) if closest != name => format!("did you mean `{closest}`?"),

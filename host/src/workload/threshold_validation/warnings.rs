@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use kperf_results::{
+    descriptor::host_metrics::{self, Source},
     names::metric,
-    threshold::{SERVER_METRICS, ThresholdSpec},
+    threshold::ThresholdSpec,
 };
 
 use super::PlannedLoad;
@@ -49,7 +50,7 @@ fn window_warning(threshold: &ThresholdSpec, interval: Duration) -> Option<Strin
 fn server_metric_warning(threshold: &ThresholdSpec, scrapes: ServerMetrics) -> Option<String> {
     threshold
         .metric_name()
-        .filter(|name| SERVER_METRICS.contains(&&*name.replace('-', "_")))?;
+        .filter(|name| host_metrics::has(Source::Server, name))?;
     let quantiles = [&QUANTILES.map(|(_, label)| label)[..], &["mean"]].concat();
     let reason = if scrapes == ServerMetrics::Off {
         "--server-metrics is off".to_owned()

@@ -91,7 +91,7 @@ pub fn row_title(number: &str, measure: &str) -> String {
     }
     let quantity = match measure {
         "together" => return "overall latency".to_owned(),
-        "value" => return number.to_owned(),
+        "value" | "cost" | "score" => return number.to_owned(),
         "failed" => "error ratio",
         "rate" => "throughput",
         "mean" => "mean latency",

@@ -1,15 +1,16 @@
-//! Extracts the throughputs, percentiles and recovery times that a benchmark has computed itself.
+//! Extracts the metrics that a benchmark has computed itself.
 //!
-//! Their resolution is unknown: a value may be interpolated in a bucket, or counted in whole intervals. Runs that happen
-//! to fall on either side of such a step do not vary, so a test would take the step for a regression. Only a large change
-//! therefore counts.
+//! The resolution of a throughput or a percentile without a descriptor is unknown: a value may be interpolated in a bucket,
+//! or counted in whole intervals. Runs that happen to fall on either side of such a step do not vary, so a test would take
+//! the step for a regression. Only a large change therefore counts.
 
 use kperf_report::{Metric, Report};
-use run_result::names::metric::{INCIDENT_RECOVERY, TIMER};
 
-use super::{Collector, HALF_A_SECOND, Role, is_search, percentiles};
+use super::{Collector, Observation, Role, percentiles};
 use crate::{
-    compare::Measure, names::metric, terminal_summary::number_format::labels as format_labels,
+    compare::Measure,
+    descriptor::{Aggregation, Descriptors, MetricDescriptor, is_search},
+    terminal_summary::number_format::labels as format_labels,
     threshold::ThresholdSpec,
 };
 
@@ -17,8 +18,8 @@ use crate::{
 const MIN_FACTOR: f64 = 2.0;
 /// Up to this latency in seconds, the buckets of Kubernetes components are wider than [`MIN_FACTOR`].
 const MIN_LATENCY_CHANGE: f64 = 0.025;
-/// Each of two recovery times is known only to a second.
-const MIN_RECOVERY_CHANGE: f64 = 2.0;
+/// Stands for 0, so that a cost that appears or a score that disappears is a regression.
+const DEFAULT_FLOOR: f64 = 1e-9;
 
 /// True for a metric that a benchmark has reported, as opposed to those of loads, servers and components.
 pub(crate) fn is_benchmark_metric(metric: &Metric) -> bool {
@@ -27,33 +28,100 @@ pub(crate) fn is_benchmark_metric(metric: &Metric) -> bool {
             .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
 }
 
+/// True if the report has a metric whose descriptor makes it comparable.
+pub fn has_described_results(report: &Report) -> bool {
+    let descriptors = Descriptors::from_report(report);
+    let mut metrics = report.metrics.iter();
+    metrics.any(|metric| descriptors.get(&metric.name).measure().is_some())
+}
+
 impl Collector {
+    /// Adds the metrics whose descriptors name a row, such as those of a controller.
+    pub(super) fn add_named_rows(&mut self, report: &Report, descriptors: &Descriptors) {
+        // The steps of a search have different rates in each run.
+        let metrics = || {
+            report
+                .metrics
+                .iter()
+                .filter(|metric| metric.label("part").is_none())
+        };
+        for metric in metrics() {
+            let descriptor = descriptors.get(&metric.name);
+            if let Some(row) = &descriptor.row
+                && let Some(observation) =
+                    self.add_described(&row_name(row, metric), metric, descriptor)
+            {
+                observation.set_bounds(metric, report);
+            }
+        }
+        let totals = || metrics().filter(|metric| metric.labels.is_empty());
+        for failed in totals() {
+            let descriptor = descriptors.get(&failed.name);
+            if let Some((row, name)) = descriptor.row.as_ref().zip(descriptor.out_of.as_ref())
+                && let Some(all) = totals().find(|metric| metric.name == *name)
+            {
+                let all = all.value as u64;
+                self.add_error_ratio(row, all.min(failed.value as u64), all, false);
+            }
+        }
+    }
+
     pub(super) fn add_benchmark_results(&mut self, report: &Report) {
-        // Searches, phases and controllers have rows of their own.
+        // Searches and phases have rows of their own.
         if is_search(report) {
             return;
         }
-        let mut results = Vec::from_iter(report.metrics.iter().filter(|result| {
-            result.name != metric::RECONCILE_THROUGHPUT
-                && result.label("phase").or(result.label("part")).is_none()
-        }));
+        let descriptors = Descriptors::from_report(report);
+        let results = report.metrics.iter();
+        let mut results = Vec::from_iter(
+            results.filter(|result| result.label("phase").or(result.label("part")).is_none()),
+        );
         // The first value of a row counts. A row for each series would widen all other intervals, and a low percentile of
         // a throughput falls if the same work is done in bursts.
         results.sort_by(|a, b| a.name.cmp(&b.name).then(b.value.total_cmp(&a.value)));
         let groups = results.chunk_by(|a, b| a.name == b.name);
         let groups = groups.filter(|group| is_benchmark_metric(group[0]));
         for result in groups.flatten() {
-            self.add_benchmark_result(result);
+            let descriptor = descriptors.get(&result.name);
+            let observation = match descriptor.measure() {
+                _ if descriptor.row.is_some() || descriptor.lowest_failing.is_some() => None,
+                Some(_) => {
+                    self.add_described(&default_row_name(result, descriptor), result, descriptor)
+                }
+                None => self.add_undescribed(result),
+            };
+            if let Some(observation) = observation {
+                observation.role = Role::BenchmarkResult;
+                // A load that does not recover has no recovery time, and a throughput of 0 has no row.
+                observation.is_expected = true;
+            }
         }
     }
 
-    /// Returns `None` unless it is known which direction is better.
-    fn add_benchmark_result(&mut self, result: &Metric) -> Option<()> {
-        let is_recovery = result.name == INCIDENT_RECOVERY;
+    fn add_described(
+        &mut self,
+        name: &str,
+        result: &Metric,
+        descriptor: &MetricDescriptor,
+    ) -> Option<&mut Observation> {
+        let measure = descriptor.measure()?;
+        let default_floor =
+            matches!(measure, Measure::Cost | Measure::Score).then_some(DEFAULT_FLOOR);
+        let floor = descriptor
+            .floor
+            .or(default_floor)
+            .filter(|floor| result.value < *floor);
+        let observation = self.add(name, measure, floor.unwrap_or(result.value), false)?;
+        observation.set_unit(&result.unit);
+        observation.set_min_effect(descriptor.min_change, descriptor.min_factor);
+        observation.details.substituted = floor.and(Some(result.value));
+        Some(observation)
+    }
+
+    /// Returns `None` unless the unit shows which direction is better.
+    fn add_undescribed(&mut self, result: &Metric) -> Option<&mut Observation> {
         let (measure, min_change) = match result.unit.as_str() {
             "objects-per-second" => (Measure::Throughput, 0.0),
-            "seconds" if is_recovery => (Measure::Value, MIN_RECOVERY_CHANGE),
-            "seconds" if result.name == TIMER => (Measure::Value, MIN_LATENCY_CHANGE),
             "seconds" => {
                 let quantile: f64 = result.label("quantile")?.parse().ok()?;
                 let (measure, _) = percentiles(&[]).into_iter().find(|(_, q)| *q == quantile)?;
@@ -61,19 +129,39 @@ impl Collector {
             }
             _ => return None,
         };
-        let name = match measure == Measure::Value {
-            true => format!("{}{}", result.name, format_labels(&result.labels)),
-            false => format!("highest {}", result.name),
-        };
-        let substituted = (is_recovery && result.value < HALF_A_SECOND).then_some(result.value);
-        let value = substituted.map_or(result.value, |_| HALF_A_SECOND);
-        let observation = self.add(&name, measure, value, false)?;
-        observation.set_unit(&result.unit);
-        observation.role = Role::BenchmarkResult;
-        // A load that does not recover has no recovery time, and a throughput of 0 has no row.
-        observation.is_expected = true;
-        observation.details.substituted = substituted;
-        observation.details.min_effect = (1.0 + min_change / value).max(MIN_FACTOR).ln();
-        Some(())
+        let observation = self.add(
+            &format!("highest {}", result.name),
+            measure,
+            result.value,
+            false,
+        )?;
+        observation.set_min_effect(min_change, MIN_FACTOR);
+        Some(observation)
     }
+}
+
+impl Observation {
+    fn set_min_effect(&mut self, min_change: f64, min_factor: f64) {
+        self.details.min_effect = (1.0 + min_change / self.estimate.value)
+            .max(min_factor)
+            .ln();
+    }
+}
+
+/// Replaces each `{KEY}` with the value of that label, or with `all` if the metric lacks the label.
+fn row_name(template: &str, metric: &Metric) -> String {
+    let substitute = |part: &str| match part.split_once('}') {
+        Some((key, rest)) => [metric.label(key).unwrap_or("all"), rest].concat(),
+        None => part.to_owned(),
+    };
+    template.split('{').map(substitute).collect()
+}
+
+fn default_row_name(metric: &Metric, descriptor: &MetricDescriptor) -> String {
+    let mut labels = metric.labels.clone();
+    // Another run has the extreme value in each merged report.
+    if descriptor.merge != Aggregation::PerRun {
+        labels.remove("runner");
+    }
+    format!("{}{}", metric.name, format_labels(&labels))
 }

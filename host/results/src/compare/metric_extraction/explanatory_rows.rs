@@ -1,13 +1,14 @@
 //! Identifies the metrics that a comparison shows, but does not gate.
 
 use kperf_report::{Distribution, Phase, Report};
-use run_result::{
-    named,
-    names::metric::{INCIDENT_BEGIN, SEARCH_STEP},
-};
 
 use super::{Collector, Role};
-use crate::{compare::Measure, names::metric, threshold::is_load_distribution};
+use crate::{
+    compare::Measure,
+    descriptor::{Descriptors, MetricRole, has_disruption, with_role},
+    names::metric,
+    threshold::is_load_distribution,
+};
 
 impl Collector {
     /// Applies to the observations from the index `first`.
@@ -21,31 +22,23 @@ impl Collector {
     }
 }
 
-pub(super) fn is_search(report: &Report) -> bool {
-    report.metric(SEARCH_STEP).is_some()
-}
-
-pub(super) fn is_incident(report: &Report) -> bool {
-    report.metric(INCIDENT_BEGIN).is_some()
-}
-
 /// A server that protects the measured loads of an incident makes the disruptions slower.
 pub(super) fn is_disruption(phase: &Phase, report: &Report) -> bool {
-    let impacts = Vec::from_iter(named(report, metric::IMPACT_ERROR_RATIO));
+    let impacts = Vec::from_iter(with_role(report, MetricRole::PhaseImpact));
     let is_measured = impacts
         .iter()
         .any(|impact| impact.label("phase") == Some(&phase.name));
-    is_incident(report) && !impacts.is_empty() && !is_measured
+    !impacts.is_empty() && !is_measured && has_disruption(report)
 }
 
-/// Latencies of objects are named `ORIGIN_to_STATE`. The earliest origin of a tracker is `sent`, so the latency from any
-/// other origin is a part of the latency from `sent`. It rises if the other part falls.
-pub(super) fn is_partial_latency(distribution: &Distribution, report: &Report) -> bool {
-    let Some((_, state)) = distribution.name.split_once("_to_") else {
-        return false;
-    };
-    let whole = format!("sent_to_{state}");
-    distribution.name != whole && report.distributions.iter().any(|other| other.name == whole)
+/// A part of another latency rises if the remaining part falls.
+pub(super) fn is_partial_latency(
+    distribution: &Distribution,
+    descriptors: &Descriptors,
+    report: &Report,
+) -> bool {
+    let whole = descriptors.whole_of(&distribution.name);
+    whole.is_some_and(|whole| report.distributions.iter().any(|other| other.name == whole))
 }
 
 /// These distributions repeat the requests of other rows, and exist only if a threshold or a column needs them.

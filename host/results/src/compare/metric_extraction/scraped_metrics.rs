@@ -1,6 +1,5 @@
-//! Extracts the metrics that a run scraped from the API server, a controller and the observed components.
+//! Extracts the metrics that a run scraped from the API server and the observed components.
 
-use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
 use run_result::comparison::{RowKind, apf_queue_row};
 
@@ -12,7 +11,7 @@ use crate::{
 };
 
 impl Observation {
-    fn set_bounds(&mut self, metric: &Metric, report: &Report) {
+    pub(super) fn set_bounds(&mut self, metric: &Metric, report: &Report) {
         self.bound = bound_of(metric, report);
         self.details.incomplete_share =
             incomplete_share_of_cost(|name| metric.name == name, report);
@@ -20,58 +19,6 @@ impl Observation {
 }
 
 impl Collector {
-    /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,
-    /// and the queue wait shows the same backlog.
-    pub(super) fn add_controller_metrics(&mut self, report: &Report) {
-        // The steps of a search have different rates in each run.
-        for metric in report
-            .metrics
-            .iter()
-            .filter(|metric| metric.label("part").is_none())
-        {
-            let (name, measure) = match &MetricName(&metric.name) {
-                metric::RECONCILE_THROUGHPUT => (
-                    metric
-                        .label("operation")
-                        .unwrap_or(RowKind::CONTROLLER_THROUGHPUT.subject()),
-                    Measure::Throughput,
-                ),
-                metric::CONTROLLER_CPU_PER_OBJECT => {
-                    (RowKind::CONTROLLER_CPU.subject(), Measure::Cpu)
-                }
-                metric::CONTROLLER_REQUESTS_PER_OBJECT => {
-                    (RowKind::CONTROLLER_REQUESTS.subject(), Measure::Requests)
-                }
-                metric::CONTROLLER_PEAK_MEMORY => {
-                    (RowKind::CONTROLLER_MEMORY.subject(), Measure::Memory)
-                }
-                metric::CONTROLLER_QUEUE_WAIT => {
-                    (RowKind::CONTROLLER_QUEUE_WAIT.subject(), Measure::Mean)
-                }
-                _ => continue,
-            };
-            let name = format!("controller: {name}");
-            if let Some(observation) = self.add(&name, measure, metric.value, false) {
-                observation.set_bounds(metric, report);
-            }
-        }
-        let count = |name| {
-            let mut metrics = report.metrics.iter();
-            let total = metrics.find(|metric| metric.name == name && metric.labels.is_empty());
-            total.map(|metric| metric.value as u64)
-        };
-        if let Some((failed, all)) =
-            count(metric::CONTROLLER_RECONCILE_ERRORS).zip(count(metric::CONTROLLER_RECONCILES))
-        {
-            self.add_error_ratio(
-                &RowKind::RECONCILE_ERRORS.in_scope("controller"),
-                failed.min(all),
-                all,
-                false,
-            );
-        }
-    }
-
     pub(super) fn add_server_metrics(&mut self, report: &Report) {
         let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
         let named = |name: &'static str| {

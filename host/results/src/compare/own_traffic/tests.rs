@@ -19,7 +19,7 @@ fn parses_request_types_from_series_names() {
             "PATCH deployments.apps/scale",
         ),
     ] {
-        let RequestType { verb, resource } = RequestType::from_series_name(name).unwrap();
+        let SeriesClass { verb, resource, .. } = SeriesClass::from_name(name).unwrap();
         assert_eq!(format!("{verb} {resource}"), expected);
     }
     for name in [
@@ -29,7 +29,7 @@ fn parses_request_types_from_series_names() {
         "GET /api/v1",
         "BIND /api/v1/pods",
     ] {
-        assert_eq!(RequestType::from_series_name(name), None, "{name}");
+        assert_eq!(StoredClasses::default().request_type(name), None, "{name}");
     }
 }
 

@@ -6,14 +6,16 @@ fn merged(per_runner: &[&str]) -> Vec<String> {
         let metrics: Vec<Metric> = serde_json::from_str(json).unwrap();
         accumulator.add(&format!("r{index}"), metrics);
     }
-    let lines = accumulator.finish(per_runner.len()).map(|metric| {
-        let labels: Vec<String> = metric
-            .labels
-            .iter()
-            .map(|(key, value)| format!("{key}={value}"))
-            .collect();
-        format!("{} {} {}", metric.name, metric.value, labels.join(","))
-    });
+    let lines = accumulator
+        .finish(per_runner.len(), Descriptors::released())
+        .map(|metric| {
+            let labels: Vec<String> = metric
+                .labels
+                .iter()
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect();
+            format!("{} {} {}", metric.name, metric.value, labels.join(","))
+        });
     lines.collect()
 }
 

@@ -30,13 +30,14 @@ impl ThresholdSpec {
                     .iter()
                     .any(|limit| limit.is_on_errors() && limit.includes(series))
         };
+        let failures = self.descriptor(report).failures;
         let is_limited = if self.is_on_workflows() {
             limits.iter().any(|limit| limit.is_on_workflow_failures())
                 && !unlimited
                     .iter()
                     .any(|workflow| workflow.failed() > 0 && self.counts_unfinished(workflow))
         } else {
-            let spans_series = self.needs_api_calls() || self.failure_metric().is_some();
+            let spans_series = self.needs_api_calls() || failures.is_some();
             let is_relevant =
                 |series: &&Series| series.failed > 0 && (spans_series || self.includes(series));
             !limits.is_empty()
@@ -44,7 +45,12 @@ impl ThresholdSpec {
                     .filter(is_relevant)
                     .all(is_series_limited)
         };
-        if is_limited || specs.iter().any(|spec| self.has_failures_limited_by(spec)) {
+        let has_limit = |name: String| {
+            specs
+                .iter()
+                .any(|spec| self.has_failures_limited_by(spec, &name))
+        };
+        if is_limited || failures.is_some_and(has_limit) {
             Failures::EvaluatedElsewhere
         } else {
             Failures::CountAsSlow

@@ -1,16 +1,10 @@
 //! Latencies whose failed requests are in another metric of the report, not in a series.
 
-use kperf_formats::report_names::MetricName;
 use kperf_report::{Distribution, Report};
-use run_result::{
-    names::metric::INCIDENT_SLOWDOWN,
-    user::{self, User},
-};
+use run_result::user::{self, User};
 
 use super::{MAJORITY, NEGLIGIBLE_FAILURES, Population, never_sent_ratio};
 use crate::{names::metric, threshold::ThresholdSpec};
-
-const NETWORK_LATENCY_PREFIX: &str = "network_latency_";
 
 impl<'a> Population<'a> {
     pub(super) fn from_user(latency: &'a Distribution, report: &Report) -> Self {
@@ -29,23 +23,10 @@ impl<'a> Population<'a> {
 }
 
 impl ThresholdSpec {
-    /// The metric that has the failures of this latency's requests, with the same labels.
-    pub(super) fn failure_metric(&self) -> Option<&'static str> {
-        let name = self.metric_name()?.replace('-', "_");
-        let failures = match &MetricName(&name) {
-            metric::USER_RESPONSE => metric::USER_FAILED,
-            metric::RUNNER_P99 => metric::RUNNER_FAILED,
-            metric::IMPACT_LATENCY | INCIDENT_SLOWDOWN => metric::IMPACT_ERROR_RATIO,
-            _ if name.starts_with(NETWORK_LATENCY_PREFIX) => metric::NETWORK_ERROR_RATIO,
-            _ => return None,
-        };
-        Some(failures.as_str())
-    }
-
-    /// True if `limit` is an upper limit on the failure metric, for all of this latency's requests.
-    pub(super) fn has_failures_limited_by(&self, limit: &Self) -> bool {
+    /// True if `limit` is an upper limit on the metric `failures`, for all of this latency's requests.
+    pub(super) fn has_failures_limited_by(&self, limit: &Self, failures: &str) -> bool {
         let mut labels = limit.selector().labels.iter();
-        self.failure_metric().is_some_and(|name| limit.is_on(name))
+        limit.is_on(failures)
             && limit.is_upper_bound()
             && labels.all(|label| self.selector().labels.contains(label))
     }
@@ -53,13 +34,13 @@ impl ThresholdSpec {
     /// For a latency that is a metric without a histogram, returns the highest error ratio of its requests, and the error
     /// ratio that it tolerates.
     pub(super) fn error_ratio_of_metric(&self, report: &Report) -> Option<(f64, f64)> {
-        let name = self.failure_metric().filter(|_| !self.has_statistic())?;
+        let descriptor = self.descriptor(report);
+        let name = descriptor.failures.filter(|_| !self.has_statistic())?;
         let mut selector = self.selector().clone();
-        let is_median = self.is_on("network_latency_p50_seconds")
-            || self.is_on(INCIDENT_SLOWDOWN)
+        let is_median = descriptor.median
             || (selector.labels.iter()).any(|(key, value)| key == "quantile" && value == "0.5");
         selector.labels.retain(|(key, _)| key != "quantile");
-        let ratios = run_result::named(report, name)
+        let ratios = run_result::named(report, &name)
             .filter(|failures| selector.has_labels(&failures.labels))
             .map(|failures| {
                 if !self.is_on(metric::RUNNER_P99) {

@@ -1,26 +1,27 @@
 //! Classifies the objects of a benchmark that have no sample in a distribution.
 
 use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
-use kperf_report::{Distribution, Document, EndState, Report, labels};
+use kperf_report::{Distribution, Document, EndState, Metric, Report, labels};
 use run_result::missing_objects::{INFERRED_LABEL, descriptions};
 
 use super::{MAJORITY, Population};
-use crate::names::{code, metric};
+use crate::{
+    descriptor::{MetricRole, with_role},
+    names::{code, metric},
+};
 
 /// The labels of this document select the distributions that a benchmark has computed from the timestamps of objects.
 const WHOLE_SECONDS_DOCUMENT: &str = "whole-seconds";
 
 impl<'a> Population<'a> {
     pub(super) fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
-        let find = |name: &str| {
-            report.metrics.iter().find(|metric| {
-                metric.name == name
-                    && metric.label("transition") == Some(&latency.name)
-                    && (latency.labels.iter()).all(|(key, value)| metric.label(key) == Some(value))
-            })
+        let is_about_latency = |metric: &&Metric| {
+            metric.label("transition") == Some(&latency.name)
+                && (latency.labels.iter()).all(|(key, value)| metric.label(key) == Some(value))
         };
         // The bound of one run does not apply to the other runs of a merged report.
-        let reported_bound = find(metric::UNTIMED_UPPER_BOUND)
+        let reported_bound = with_role(report, MetricRole::UntimedBound)
+            .find(is_about_latency)
             .filter(|bound| run_result::run_of(bound).is_none())
             .map(|bound| bound.value);
         let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
@@ -35,7 +36,7 @@ impl<'a> Population<'a> {
         };
         let descriptions = descriptions(latency, report);
         if descriptions.is_empty() {
-            match find(metric::OBJECTS_WITHOUT_TIMES) {
+            match run_result::named(report, metric::OBJECTS_WITHOUT_TIMES).find(is_about_latency) {
                 Some(_) => population.unfinished = latency.missing,
                 None => population.untimed = latency.missing,
             }

@@ -4,7 +4,10 @@
 use std::{fs, sync::LazyLock};
 
 use kperf_tests::repo_root;
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{
+    Deserialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 
 const HOST_METRICS: &str = "host/results/src/descriptor/host-metrics.yaml";
 
@@ -41,8 +44,13 @@ pub(super) struct MetricSection {
     #[serde(default)]
     pub(super) labels: Vec<String>,
     metrics: Vec<MetricEntry>,
+    #[serde(default, rename = "source")]
+    _source: IgnoredAny,
+    #[serde(default, rename = "counters")]
+    _counters: IgnoredAny,
 }
 
+/// Only the host reads the keys that this type ignores.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct MetricEntry {
@@ -59,6 +67,18 @@ pub(super) struct MetricEntry {
     locations: Option<Vec<Location>>,
     /// Only for [`Location::Series`], whose exported names do not derive from the metric's name.
     pub(super) prometheus: Option<String>,
+    #[serde(default, rename = "source")]
+    _source: IgnoredAny,
+    #[serde(default, rename = "kind")]
+    _kind: IgnoredAny,
+    #[serde(default, rename = "statistics")]
+    _statistics: IgnoredAny,
+    #[serde(default, rename = "merge")]
+    _merge: IgnoredAny,
+    #[serde(default, rename = "summary")]
+    _summary: IgnoredAny,
+    #[serde(default, rename = "failures")]
+    _failures: IgnoredAny,
 }
 
 /// Where the report stores a metric.

@@ -95,7 +95,7 @@ fn assert_registered(path: &Path) {
     unregistered.extend(undocumented_families(&report));
     assert!(
         unregistered.is_empty(),
-        "docs/metrics_and_findings/ does not describe these parts of {}: {unregistered:#?}",
+        "the registry of metrics and findings does not describe these parts of {}: {unregistered:#?}",
         path.display()
     );
 }

@@ -1,11 +1,15 @@
 //! Checks that the registry has the same metrics and finding codes as the `names.rs` files, and that no source bypasses
 //! their constants.
 
-use std::{collections::HashMap, fs, sync::LazyLock};
+use std::{
+    collections::{HashMap, HashSet},
+    fs,
+    sync::LazyLock,
+};
 
 use kperf_tests::repo_root;
 
-use super::model::{FINDINGS, Location, metrics};
+use super::model::{FINDINGS, Location, Metric, metrics};
 
 /// A registered name without a placeholder.
 struct Entry {
@@ -137,7 +141,7 @@ fn every_constant_is_registered() {
             let is_internal = name == "self-check/source-failed";
             if !is_internal && !REGISTRY.iter().any(|entry| entry.name == name) {
                 problems.push(format!(
-                    "{path}: `{name}` is not in docs/metrics_and_findings"
+                    "{path}: `{name}` is not in docs/metrics_and_findings or host-metrics.yaml"
                 ));
             }
         }
@@ -252,6 +256,37 @@ fn attribute<'a>(before: &str, after: &'a str) -> Option<&'a str> {
     }
     let (severity, _) = FINDING_CALLS.iter().find(|(_, calls)| is_called(calls))?;
     Some(severity)
+}
+
+/// A plugin's metric gets its meaning from a descriptor, so that the metrics of third parties get the same treatment.
+#[test]
+fn results_crate_names_no_metric_of_a_plugin() {
+    let is_hosts = |name: &str| {
+        metrics().any(|metric| metric.name() == name && metric.by().iter().any(|by| by == "host"))
+    };
+    let names = Vec::from_iter(metrics().map(Metric::name).filter(|name| !is_hosts(name)));
+    assert!(names.contains(&"incident_recovery"), "{names:?}");
+    let sources = SOURCES
+        .iter()
+        .filter(|(path, _)| path.starts_with("host/results/"));
+    let mut problems = Vec::new();
+    for (path, code) in sources {
+        let words =
+            HashSet::<&str>::from_iter(code.split(|c: char| !c.is_alphanumeric() && c != '_'));
+        for name in &names {
+            // Without its placeholder, a name is a prefix or a suffix, such as `created_to_`.
+            let stem = name.trim_matches(char::is_uppercase);
+            // Messages use the names that are ordinary words, such as `threshold` and `pods`.
+            let is_literal = stem.contains('_') && code.contains(&format!("\"{stem}"));
+            let constant = name.to_uppercase();
+            let is_imported =
+                words.contains(&*constant) && !code.contains(&format!("const {constant}:"));
+            if is_literal || is_imported {
+                problems.push(format!("{path}: use a descriptor instead of `{name}`"));
+            }
+        }
+    }
+    assert_none(&problems);
 }
 
 /// The functions of the SDK take any string, so the compiler cannot check this.

@@ -2,7 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use kperf_results::threshold::{self, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec};
+use kperf_results::{
+    descriptor::{
+        self, Descriptors,
+        host_metrics::{self, Source},
+    },
+    threshold::{self, ThresholdSpec},
+};
 use kperf_tests::kperf;
 
 use super::{
@@ -35,41 +41,37 @@ fn threshold_parser_knows_exactly_the_registered_load_metrics() {
         .map(Metric::name)
         .filter(|name| *name != STATUS_COUNTER)
         .collect();
-    assert_eq!(registered, BTreeSet::from(LOAD_METRICS));
+    assert_eq!(registered, host_metrics::names(Source::Load).collect());
 }
 
+/// Reports of earlier releases and of this release must give the same results.
 #[test]
-fn threshold_check_knows_exactly_the_registered_server_metrics() {
-    let registered = || metrics().filter(|metric| metric.name().starts_with("server_"));
-    let names: BTreeSet<&str> = registered().map(Metric::name).collect();
-    assert_eq!(names, BTreeSet::from(SERVER_METRICS));
-    let labels: BTreeSet<&str> = registered()
-        .flat_map(|metric| &metric.entry.labels)
-        .map(String::as_str)
-        .collect();
-    assert_eq!(labels, BTreeSet::from(SERVER_LABELS));
-}
-
-#[test]
-fn threshold_check_knows_exactly_the_registered_component_metrics() {
-    let registered: BTreeSet<_> = metrics()
-        .filter(|metric| metric.name().starts_with("component_"))
-        .map(|metric| {
-            (
-                metric.name(),
-                metric.entry.unit.as_deref(),
-                metric.has_label("statistic"),
-            )
-        })
-        .collect();
-    let known = kperf_results::component_metrics::DEFINITIONS.map(|(name, unit, statistics)| {
-        (
-            name.as_str(),
-            unit.or(Some("varies")),
-            !statistics.is_empty(),
-        )
-    });
-    assert_eq!(registered, BTreeSet::from(known));
+fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
+    for plugin in builtin_plugins::of_kind("benchmark") {
+        let keyword = &plugin.schema["x-metrics"];
+        let results: Vec<String> =
+            serde_json::from_value(plugin.schema["x-results"].clone()).unwrap();
+        descriptor::validate(keyword, |name| results.iter().any(|result| result == name)).unwrap();
+        let declared = Descriptors::from_declaration(keyword);
+        for result in results
+            .iter()
+            .filter(|name| !name.starts_with("component:"))
+        {
+            // Only the latencies of a tracker have states, and other origins than `sent`.
+            let states: &[&str] = match result.ends_with("_to_*") {
+                true => &["running", "ready", "containers_ready"],
+                false => &["ingress"],
+            };
+            for name in states.iter().map(|state| result.replace('*', state)) {
+                let [mut declared, mut released] =
+                    [&declared, Descriptors::released()].map(|table| table.get(&name).clone());
+                if !name.starts_with("created_to_") {
+                    (declared.part_of, released.part_of) = (None, None);
+                }
+                assert_eq!(declared, released, "{}: {name}", plugin.name);
+            }
+        }
+    }
 }
 
 #[test]
