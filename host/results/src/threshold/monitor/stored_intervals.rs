@@ -16,9 +16,10 @@ use run_result::rates::{is_concurrent, measured};
 use self::workflows::{StoredWorkflows, UncountedFailures};
 use super::Monitor;
 use crate::{
+    descriptor::host_metrics::{self, Source},
     interval_state,
     names::metric,
-    threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec},
+    threshold::{SeriesKind, ThresholdSpec},
 };
 
 mod workflows;
@@ -281,7 +282,8 @@ fn with_min_and_mean(times: &report::Histogram) -> TimeHistogram {
 pub fn parse_counters(stored: &report::Counts) -> Counters {
     let known = stored.iter().filter_map(|(name, count)| {
         let status = counter::by_status(name);
-        let name = status.or_else(|| LOAD_METRICS.into_iter().find(|known| known == name))?;
+        let name =
+            status.or_else(|| host_metrics::names(Source::Load).find(|known| known == name))?;
         Some((name, MAX_COUNT.min(*count)))
     });
     known.collect()
