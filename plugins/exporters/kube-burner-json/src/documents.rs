@@ -193,10 +193,10 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
     }
     // Reports of the first release have no documents, so build them from the object tables.
     let tables = report.objects.iter().filter(|_| {
-        report
-            .documents
-            .iter()
-            .all(|document| document.name == run_result::time_series::DOCUMENT_NAME)
+        report.documents.iter().all(|document| {
+            run_result::is_host_document(document)
+                || document.name == run_result::time_series::DOCUMENT_NAME
+        })
     });
     for table in tables {
         if let Some(job) = table.name.strip_prefix("podLatency of ") {

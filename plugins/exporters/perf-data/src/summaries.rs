@@ -63,7 +63,8 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | kperf_formats::finding_subjects::DOCUMENT
                 | kperf_formats::missing_samples::DOCUMENT
                 | run_result::InvalidMeasurement::DOCUMENT
-        ) && run_result::time_series::Timeline::from_document(document).is_none()
+        ) && !run_result::is_host_document(document)
+            && run_result::time_series::Timeline::from_document(document).is_none()
     });
     summaries.extend(documents.map(|document| Summary {
         name: document.name.clone(),
