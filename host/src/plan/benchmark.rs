@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use kperf_cluster::access::grant::Grant;
-use kperf_runtime::Plugin;
+use kperf_results::descriptor::{self, Descriptors};
+use kperf_runtime::{Declarations, Plugin};
 use serde_json::Value;
 
 use super::{
@@ -118,9 +119,36 @@ impl Resolver<'_> {
         let setup =
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
         let job = self.job(&file.common, &files.for_host(), setup)?;
+        self.check_descriptors(plugin, &job)?;
         self.warn_about_unmeasured_results(plugin, &file.config, &job);
         self.warn_about_unknown_loads(plugin, &file.config, &job);
         Ok((job, file))
+    }
+
+    /// Validates `x-metrics`, and warns about thresholds in another unit than the declared one.
+    fn check_descriptors(&mut self, plugin: &Plugin, job: &Job) -> Result<(), ExitError> {
+        let (name, declarations) = (&plugin.manifest().name, &plugin.manifest().declarations);
+        let Some(keyword) = &declarations.metrics else {
+            return Ok(());
+        };
+        let is_result = |name: &str| {
+            let mut results = declarations.results.iter();
+            declarations.results.is_empty()
+                || results.any(|result| Declarations::matches_result(result, name))
+        };
+        if let Err(problem) = descriptor::validate(keyword, is_result) {
+            bail_usage!(
+                "the plugin {name} has an invalid `x-metrics`: {}",
+                kperf_text::one_line(&problem, 600)
+            );
+        }
+        let descriptors = Descriptors::from_declaration(keyword);
+        for threshold in &job.thresholds {
+            if let Some(problem) = threshold.declared_unit_problem(&descriptors) {
+                (self.warn)(Warning::General(threshold.rejection(&problem)));
+            }
+        }
+        Ok(())
     }
 
     /// If a file has named entries, as an incident does, the name of each load starts with the name of its entry.
