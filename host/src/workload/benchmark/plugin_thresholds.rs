@@ -100,6 +100,7 @@ impl PluginThresholds {
         }
         results.metrics.extend(extra_metrics);
         let mut report = report_builder::build_part(&phases, results);
+        self.planned.describe_metrics(&mut report);
         self.live.add_distributions(&mut report, &phases, &specs);
         let monitored = self.live.add_part_results(part, &mut report);
         if part.is_empty() {
