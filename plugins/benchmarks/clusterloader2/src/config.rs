@@ -37,7 +37,13 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
     "api_unavailable", "api_calls", "api_calls_slow", "api_call_latency", "scheduling_throughput", "scheduling_e2e",
     "scheduling_algorithm", "prometheus_latency", "prometheus_query", "system_pod_cpu", "system_pod_memory",
     "network_performance", "timer", "case",
-]))]
+], "x-metrics" = {
+    "pod_startup": {"role": "main-latency"},
+    "untimed_upper_bound": {"role": "untimed-bound"},
+    "timer": {"better": "lower", "measure": "value", "min_change": 0.025, "min_factor": 2},
+    "threshold": {"summary": "verbose", "ungated": true},
+    "case": {"summary": "verbose"},
+}))]
 pub struct Config {
     /// Path to a ClusterLoader2 test config, relative to the configuration file's directory. Template paths are
     /// relative to the test config. If omitted, `workload` defines the pods to create.

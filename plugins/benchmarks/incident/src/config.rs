@@ -33,7 +33,29 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 #[schemars(extend("x-results" = [
     "incident_begin", "incident_end", "incident_slowdown", "incident_degraded", "impact_latency", "impact_error_ratio",
     "impact_never_sent", "impact_longest_gap", "impact_pause", "incident_recovery", "latency_threshold",
-]))]
+], "x-metrics" = {
+    "incident_begin": {"role": "disruption-start", "summary": "verbose"},
+    "incident_end": {"summary": "verbose"},
+    "incident_degraded": {"role": "degraded"},
+    "incident_slowdown": {
+        "unit": "times", "summary": "verbose", "failures": "impact_error_ratio", "median": true,
+        "expected_with": "incident_degraded", "load_columns": [
+            r#"incident_slowdown{load="$load"} as $load slowdown"#,
+            r#"incident_recovery{load="$load"} as $load recovery"#,
+            r#"errors ratio in "$load during" as $load errors"#,
+        ],
+    },
+    // Each of two recovery times is known only to a second.
+    "incident_recovery": {
+        "unit": "seconds", "better": "lower", "summary": "verbose", "ungated": true,
+        "measure": "value", "min_change": 2, "min_factor": 2, "floor": 0.5,
+        "expected_with": "incident_degraded", "overstated_by": "impact_pause", "recovery_window": crate::recovery::WINDOW_SECONDS,
+    },
+    "impact_error_ratio": {"role": "phase-impact"},
+    "impact_latency": {"unit": "seconds", "failures": "impact_error_ratio", "expected_with": "impact_error_ratio"},
+    "impact_longest_gap": {"unit": "seconds", "expected_with": "impact_error_ratio", "overstated_by": "impact_pause"},
+    "latency_threshold": {"summary": "verbose"},
+}))]
 pub(crate) struct Config {
     /// A short description of the incident.
     incident: String,

@@ -3,7 +3,7 @@
 use kperf_sdk::benchmark::run::Second;
 
 /// A load has recovered when this many consecutive seconds are at the baseline.
-const WINDOW_SECONDS: usize = 3;
+pub(crate) const WINDOW_SECONDS: usize = 3;
 /// A second is at the baseline if its p50 is at most this multiple of the highest p50 before the incident, plus a margin.
 const P50_TOLERANCE: f64 = 1.1;
 const P50_MARGIN_NS: f64 = 2e6;

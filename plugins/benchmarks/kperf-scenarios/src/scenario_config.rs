@@ -28,6 +28,10 @@ impl<S: Scenario> JsonSchema for ScenarioConfig<S> {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut schema = S::Config::json_schema(generator);
         schema.insert("x-results".to_owned(), json!(RESULTS));
+        schema.insert(
+            "x-metrics".to_owned(),
+            json!({"watch_events": {"summary": "verbose"}}),
+        );
         if let Some(order) = S::ORDER {
             schema.insert("x-role".to_owned(), "scenario".into());
             schema.insert("x-order".to_owned(), order.into());

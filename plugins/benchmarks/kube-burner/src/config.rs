@@ -30,7 +30,19 @@ use serde_json::{Map, Value};
     "vmi_latency", "vmim_latency", "cudn_latency", "netpol_latency", "job_start", "job_elapsed", "job_problems",
     "creation_rate", "operations", "step_start", "step_elapsed", "churn_cycles", "churn_start", "churn_end",
     "sent_to_*", "created_to_*", "deletion", "watch_events", "watch_reconnects",
-]))]
+], "x-metrics" = {
+    "job_start": {"role": "work-start", "summary": "verbose", "ungated": true},
+    "job_elapsed": {"role": "work-duration"},
+    "job_problems": {"summary": "verbose"},
+    "step_start": {"summary": "verbose", "ungated": true},
+    "churn_start": {"summary": "verbose", "ungated": true},
+    "churn_end": {"summary": "verbose", "ungated": true},
+    "sent_to_*ready": {"role": "main-latency"},
+    "created_to_*ready": {"role": "main-latency", "part_of": "sent_to_*ready"},
+    "created_to_*": {"part_of": "sent_to_*"},
+    "watch_events": {"summary": "verbose"},
+    "watch_reconnects": {"summary": "nonzero"},
+}))]
 pub struct Config {
     /// Path of the kube-burner configuration file. Template paths are relative to its directory or to
     /// `workingDirectory`.

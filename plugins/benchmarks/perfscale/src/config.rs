@@ -27,7 +27,13 @@ use crate::validated_workload::Workload;
 ]))]
 #[schemars(extend("x-results" = [
     "creation_rate", "churn_cycles", "sent_to_*", "created_to_*", "deletion", "watch_events", "watch_reconnects",
-]))]
+], "x-metrics" = {
+    "sent_to_*ready": {"role": "main-latency"},
+    "created_to_*ready": {"role": "main-latency", "part_of": "sent_to_*ready"},
+    "created_to_*": {"part_of": "sent_to_*"},
+    "watch_events": {"summary": "verbose"},
+    "watch_reconnects": {"summary": "nonzero"},
+}))]
 pub struct Config {
     /// Rate limit shared by all requests.
     #[serde(default)]

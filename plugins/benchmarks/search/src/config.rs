@@ -4,6 +4,21 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::scale_step;
 
+fn metric_descriptors() -> Value {
+    let mut all = operator_workload::metric_descriptors();
+    all["pod_startup"] = json!({"role": "main-latency"});
+    all["search_step"] = json!({"role": "search-step"});
+    all["latency_threshold"] = json!({"summary": "verbose"});
+    for (passed, failed, measure) in [
+        ("highest_rate", "lowest_rate_missed", "rate"),
+        ("highest_count", "lowest_count_missed", "throughput"),
+    ] {
+        all[passed] = json!({"better": "higher", "measure": measure, "lowest_failing": failed, "summary": "verbose"});
+        all[failed] = json!({"summary": "verbose"});
+    }
+    all
+}
+
 /// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[schemars(extend("x-written-scalars" = true))]
@@ -14,7 +29,7 @@ use crate::scale_step;
     "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles", "controller_reconcile_errors",
     "controller_requests_per_object", "component:controller", "latency_threshold",
-], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"]))]
+], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"], "x-metrics" = metric_descriptors()))]
 pub struct Config {
     /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
     /// and connections as minimums.

@@ -26,6 +26,7 @@ const MAX_COUNT: u64 = 100_000;
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
     "controller_reconcile_errors", "controller_requests_per_object", "component:controller",
 ]))]
+#[schemars(extend("x-metrics" = crate::metric_descriptors()))]
 #[schemars(extend("x-result-keys" = {"update_to_reconciled": "update", "controller_*": "metrics"}))]
 #[schemars(extend("x-live-results" = ["create_to_ready", "update_to_reconciled", "delete_to_gone"]))]
 pub struct OperatorFile {

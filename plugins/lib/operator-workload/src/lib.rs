@@ -15,6 +15,7 @@
 
 mod backlog;
 mod controller_metrics;
+mod descriptors;
 mod file;
 mod lifecycle;
 pub mod names;
@@ -31,6 +32,7 @@ use workload::{dry_run_preview, namespaces};
 
 pub use backlog::added_delay_seconds;
 use controller_metrics::Controller;
+pub use descriptors::metric_descriptors;
 use file::Goal;
 pub use file::OperatorFile;
 pub use lifecycle::Measurement;
