@@ -1,5 +1,7 @@
 //! Parses columns, chooses the default columns of a run, and measures a column in a report.
 
+use std::borrow::Cow;
+
 use anyhow::anyhow;
 use kperf_formats::latency_component::Component;
 use kperf_report::Report;
@@ -306,7 +308,10 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
             columns.extend(["p50", "p99"].map(|q| format!("watch_delivery {q}")));
         }
     }
-    columns.extend(declared_columns(report, &descriptors));
+    // Earlier releases show only the loads of a benchmark that has any.
+    if matches!(descriptors, Cow::Owned(_)) || loads(report).next().is_none() {
+        columns.extend(declared_columns(report, &descriptors));
+    }
     columns.extend(error_columns(report));
     let without_usage = columns.len();
     for name in components(&report.metrics).take(MAX_SUBJECTS).map(quote) {
