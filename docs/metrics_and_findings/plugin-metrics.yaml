@@ -175,10 +175,8 @@
 
 - title: Metrics that benchmarks share
   reported_in: several benchmarks
-  example: objects_without_times == 0
   by: [plugins]
   metrics:
-    - {name: objects_without_times, by: [host, plugins], unit: objects, labels: [transition, part, job, condition, iterations, test, measurement, method, definition], meaning: "Objects without a sample in the distribution that `transition` names. It has the labels of that distribution, and equals its statistic `missing`."}
     - {name: latency_threshold, unit: seconds, labels: [expression, load], meaning: "The value of a latency threshold of a search or an incident, for charts."}
 
 - title: Network benchmarks

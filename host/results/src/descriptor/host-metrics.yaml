@@ -88,6 +88,15 @@
   metrics:
     - {name: credential_wait_max, unit: seconds, merge: max, meaning: "Maximum wait of a request for [renewed credentials](../guides/real-clusters.md#authentication)."}
 
+- title: Objects of a benchmark
+  reported_in: benchmarks that time objects
+  example: objects_without_times == 0
+  by: [host]
+  source: benchmark
+  in: [run]
+  metrics:
+    - {name: objects_without_times, unit: objects, labels: [transition, part, job, kind, workload, clock, condition, iterations, test, measurement, method, definition, set], summary: verbose, meaning: "Objects without a sample in the distribution that `transition` names, if there are any. It has the labels of that distribution, and equals its statistic `missing`."}
+
 - title: Objects of a load
   reported_in: runs whose loads create objects outside the run's namespaces
   by: [host]

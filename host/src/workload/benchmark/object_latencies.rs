@@ -16,6 +16,7 @@ use kperf_runtime::{
 };
 
 use super::result_recorder::Recorder;
+use crate::monitoring::server_metrics::request_labels::SeriesClasses;
 
 /// Benchmarks tolerate objects that already exist.
 const ALREADY_EXISTS: &str = "http/409";
@@ -133,17 +134,16 @@ fn count_creations(
         .flat_map(|phase| &phase.series);
     let mut related = RelatedCreations::default();
     for series in requests {
-        let (group, plural) = match Vec::from_iter(series.name.split('/'))[..] {
-            ["POST ", "api", .., plural] => ("", plural),
-            ["POST ", "apis", group, .., plural] => (group, plural),
-            _ => continue,
+        let key = SeriesClasses::default().key(&series.name);
+        let Some(key) = key.filter(|key| key.verb == "POST" && key.subresource.is_empty()) else {
+            continue;
         };
         let tolerated = series.errors.get(ALREADY_EXISTS).copied().unwrap_or(0);
         let counts = missing_samples::Creations {
             succeeded: series.succeeded,
             failed: series.failed.saturating_sub(tolerated),
         };
-        related.add(group, plural, &creations.plural, counts);
+        related.add(&key.group, &key.resource, &creations.plural, counts);
     }
     related
 }

@@ -111,7 +111,6 @@ impl PlannedBenchmark {
             ));
         }
         let may_exist = may_be_foreign
-            || name == metric::OBJECTS_WITHOUT_TIMES.as_str()
             || [Source::Benchmark, Source::Merge]
                 .into_iter()
                 .any(|source| host_metrics::has(source, name));

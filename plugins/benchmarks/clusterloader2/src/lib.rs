@@ -8,7 +8,7 @@
 //! | distribution | `create_to_schedule`, `schedule_to_run`, `run_to_watch`, `schedule_to_watch`, `pod_startup`, and with the definition `watch-2026` also `create_to_run` | `measurement`, `test`, `definition`, `set` |
 //! | metric, `objects` | `pods`: the number of pods observed | `measurement`, `test`, `definition`, `set` |
 //! | metric, `objects` | `pods_without_times`: pods omitted from a distribution because a timestamp is missing; reported only if non-zero | the same, and `transition` |
-//! | metric, `objects` | `objects_without_times`: the same for jobs, claims and load balancers | the distribution's labels, and `transition` |
+//! | metric, `objects` | `objects_without_times`: the same for any objects, from the host | the distribution's labels, and `transition` |
 //! | metric, `objects` | `pods_never_ran`: reported only if non-zero | `measurement`, `test`, `definition` |
 //! | metric, `seconds` | `threshold` of `pod_startup` | `measurement`, `test`, `definition`, and `percentile` (`50`, `90`, `99`) |
 //! | metric, `seconds` | `api_call_latency` of the measurement `APIResponsivenessPrometheus`, from the API servers' histograms | `measurement` (its `summaryName`), `test`, `verb`, `resource`, `subresource`, `scope`, `quantile` |

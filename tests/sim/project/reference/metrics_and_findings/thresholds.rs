@@ -167,8 +167,6 @@ fn benchmarks_declare_exactly_their_registered_metrics() {
         };
         let is_reported = |metric: &Metric| match metric.name() {
             "latency_threshold" => matches!(plugin.name, "incident" | "search"),
-            // The host accepts this name in every benchmark.
-            "objects_without_times" => false,
             _ => metric
                 .by()
                 .iter()
