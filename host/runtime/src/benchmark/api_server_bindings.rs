@@ -42,24 +42,10 @@ impl servers::HostReading for Guest {
         self.register_resource(reading)
     }
 
-    async fn answered(
-        &mut self,
-        reading: Resource<OpenReading>,
-    ) -> wasmtime::Result<Result<Vec<Answered>, Failure>> {
-        Ok(self.resource_mut(&reading)?.answered().await)
-    }
-
-    async fn measures(
-        &mut self,
-        reading: Resource<OpenReading>,
-    ) -> wasmtime::Result<Result<Vec<Measure>, Failure>> {
-        Ok(self.resource_mut(&reading)?.measures().await)
-    }
-
-    async fn drop(&mut self, reading: Resource<OpenReading>) -> wasmtime::Result<()> {
-        self.table.delete(reading)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenReading {
+        answered().await -> Result<Vec<Answered>, Failure>;
+        measures().await -> Result<Vec<Measure>, Failure>;
+    });
 }
 
 #[async_trait]
@@ -81,38 +67,12 @@ impl servers::HostObserver for Guest {
         self.register_resource(observer)
     }
 
-    async fn start(
-        &mut self,
-        observer: Resource<OpenObserver>,
-        part: Option<String>,
-    ) -> wasmtime::Result<Result<(), Failure>> {
-        Ok(self.resource_mut(&observer)?.start(part).await)
-    }
-
-    async fn stop(&mut self, observer: Resource<OpenObserver>) -> wasmtime::Result<()> {
-        self.resource_mut(&observer)?.stop();
-        Ok(())
-    }
-
-    async fn finish(
-        &mut self,
-        observer: Resource<OpenObserver>,
-        objects: Option<u64>,
-    ) -> wasmtime::Result<Observation> {
-        Ok(self.resource_mut(&observer)?.finish(objects).await)
-    }
-
-    async fn warning_codes(
-        &mut self,
-        observer: Resource<OpenObserver>,
-    ) -> wasmtime::Result<Vec<String>> {
-        Ok(self.resource_mut(&observer)?.warning_codes())
-    }
-
-    async fn drop(&mut self, observer: Resource<OpenObserver>) -> wasmtime::Result<()> {
-        self.table.delete(observer)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenObserver {
+        start(part: Option<String>).await -> Result<(), Failure>;
+        stop() -> ();
+        finish(objects: Option<u64>).await -> Observation;
+        warning_codes() -> Vec<String>;
+    });
 }
 
 /// A probe that is dropped must stop sending requests.
@@ -132,17 +92,8 @@ impl servers::HostProbe for Guest {
         self.register_resource(probe)
     }
 
-    async fn pause(&mut self, probe: Resource<OpenProbe>, paused: bool) -> wasmtime::Result<()> {
-        self.resource_mut(&probe)?.pause(paused);
-        Ok(())
-    }
-
-    async fn found(&mut self, probe: Resource<OpenProbe>) -> wasmtime::Result<Readiness> {
-        Ok(self.resource_mut(&probe)?.found())
-    }
-
-    async fn drop(&mut self, probe: Resource<OpenProbe>) -> wasmtime::Result<()> {
-        self.table.delete(probe)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenProbe {
+        pause(paused: bool) -> ();
+        found() -> Readiness;
+    });
 }

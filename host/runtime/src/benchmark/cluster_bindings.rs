@@ -119,23 +119,11 @@ impl cluster::HostWebhook for Guest {
         self.register_resource(webhook)
     }
 
-    async fn client_config(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<String> {
-        Ok(self.resource_mut(&webhook)?.client_config())
-    }
-
-    async fn delay(&mut self, webhook: Resource<OpenWebhook>, ms: u64) -> wasmtime::Result<()> {
-        self.resource_mut(&webhook)?.delay(ms);
-        Ok(())
-    }
-
-    async fn calls(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<u64> {
-        Ok(self.resource_mut(&webhook)?.calls())
-    }
-
-    async fn drop(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<()> {
-        self.table.delete(webhook)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenWebhook {
+        client_config() -> String;
+        delay(ms: u64) -> ();
+        calls() -> u64;
+    });
 }
 
 /// A call that is dropped must stop sending requests.
@@ -178,16 +166,7 @@ impl cluster::HostCall for Guest {
         self.register_resource(call)
     }
 
-    async fn next(
-        &mut self,
-        call: Resource<OpenCall>,
-        timeout_ms: u64,
-    ) -> wasmtime::Result<Result<Option<Reply>, Failure>> {
-        Ok(self.resource_mut(&call)?.next(timeout_ms).await)
-    }
-
-    async fn drop(&mut self, call: Resource<OpenCall>) -> wasmtime::Result<()> {
-        self.table.delete(call)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenCall {
+        next(timeout_ms: u64).await -> Result<Option<Reply>, Failure>;
+    });
 }

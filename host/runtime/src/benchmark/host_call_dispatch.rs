@@ -47,6 +47,21 @@ macro_rules! host_functions {
     };
 }
 
+/// Forwards the methods of a resource to the handle behind it, and drops that handle with the resource. `await` follows the
+/// parameters of a method that is asynchronous in the handle.
+macro_rules! forward_to_handle {
+    ($handle:ty { $($method:ident($($parameter:ident: $type:ty),* $(,)?)$(.$await:tt)? -> $output:ty;)* }) => {
+        $(async fn $method(&mut self, handle: Resource<$handle>, $($parameter: $type),*) -> wasmtime::Result<$output> {
+            Ok(self.resource_mut(&handle)?.$method($($parameter),*)$(.$await)?)
+        })*
+
+        async fn drop(&mut self, handle: Resource<$handle>) -> wasmtime::Result<()> {
+            self.table.delete(handle)?;
+            Ok(())
+        }
+    };
+}
+
 /// Supplies the failure for calls of functions that the host does not implement.
 pub trait UnsupportedCalls: Send + Sync {
     fn unsupported(&self, function: &str) -> Failure {

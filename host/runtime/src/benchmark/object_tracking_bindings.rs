@@ -30,22 +30,22 @@ pub trait TrackerHandle: Send + Sync {
     async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure>;
     fn objects(&self, offset: u64) -> Vec<Tracked>;
     fn records(&self, offset: u64) -> Vec<ObjectRecord>;
-    fn samples(&self, from: &str, to: &str, clock: &str) -> Result<LatencySamples, Failure>;
+    fn samples(&self, from: String, to: String, clock: String) -> Result<LatencySamples, Failure>;
     fn writes(&self, offset: u64) -> Vec<ObjectWrites>;
     fn report_latency(
         &self,
         name: String,
         labels: Vec<Label>,
-        from: &str,
-        to: &str,
-        clock: &str,
+        from: String,
+        to: String,
+        clock: String,
     ) -> Result<Latency, Failure>;
     fn monitor_latency(
         &self,
         name: String,
         part: Option<String>,
-        request: &str,
-        milestone: &str,
+        request: String,
+        milestone: String,
         planned: u64,
     ) -> Result<(), Failure>;
     fn report_objects(&self);
@@ -63,93 +63,16 @@ impl tracking::HostTracker for Guest {
         self.register_resource(tracker)
     }
 
-    async fn counts(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<TrackerCounts> {
-        Ok(self.resource_mut(&tracker)?.counts())
-    }
-
-    async fn wait(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        milestone: String,
-        count: u64,
-        timeout_ms: u64,
-    ) -> wasmtime::Result<Result<(), Failure>> {
-        let tracker = self.resource_mut(&tracker)?;
-        Ok(tracker.wait(milestone, count, timeout_ms).await)
-    }
-
-    async fn objects(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        offset: u64,
-    ) -> wasmtime::Result<Vec<Tracked>> {
-        Ok(self.resource_mut(&tracker)?.objects(offset))
-    }
-
-    async fn records(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        offset: u64,
-    ) -> wasmtime::Result<Vec<ObjectRecord>> {
-        Ok(self.resource_mut(&tracker)?.records(offset))
-    }
-
-    async fn samples(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        from: String,
-        to: String,
-        clock: String,
-    ) -> wasmtime::Result<Result<LatencySamples, Failure>> {
-        Ok(self.resource_mut(&tracker)?.samples(&from, &to, &clock))
-    }
-
-    async fn writes(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        offset: u64,
-    ) -> wasmtime::Result<Vec<ObjectWrites>> {
-        Ok(self.resource_mut(&tracker)?.writes(offset))
-    }
-
-    async fn report_latency(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        name: String,
-        labels: Vec<Label>,
-        from: String,
-        to: String,
-        clock: String,
-    ) -> wasmtime::Result<Result<Latency, Failure>> {
-        let tracker = self.resource_mut(&tracker)?;
-        Ok(tracker.report_latency(name, labels, &from, &to, &clock))
-    }
-
-    async fn monitor_latency(
-        &mut self,
-        tracker: Resource<OpenTracker>,
-        name: String,
-        part: Option<String>,
-        request: String,
-        milestone: String,
-        planned: u64,
-    ) -> wasmtime::Result<Result<(), Failure>> {
-        let tracker = self.resource_mut(&tracker)?;
-        Ok(tracker.monitor_latency(name, part, &request, &milestone, planned))
-    }
-
-    async fn report_objects(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
-        self.resource_mut(&tracker)?.report_objects();
-        Ok(())
-    }
-
-    async fn stop(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
-        self.resource_mut(&tracker)?.stop();
-        Ok(())
-    }
-
-    async fn drop(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
-        self.table.delete(tracker)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenTracker {
+        counts() -> TrackerCounts;
+        wait(milestone: String, count: u64, timeout_ms: u64).await -> Result<(), Failure>;
+        objects(offset: u64) -> Vec<Tracked>;
+        records(offset: u64) -> Vec<ObjectRecord>;
+        samples(from: String, to: String, clock: String) -> Result<LatencySamples, Failure>;
+        writes(offset: u64) -> Vec<ObjectWrites>;
+        report_latency(name: String, labels: Vec<Label>, from: String, to: String, clock: String) -> Result<Latency, Failure>;
+        monitor_latency(name: String, part: Option<String>, request: String, milestone: String, planned: u64) -> Result<(), Failure>;
+        report_objects() -> ();
+        stop() -> ();
+    });
 }

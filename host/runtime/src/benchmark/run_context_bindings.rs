@@ -132,16 +132,7 @@ impl run::HostProgram for Guest {
         self.register_resource(program)
     }
 
-    async fn wait(
-        &mut self,
-        program: Resource<OpenProgram>,
-        timeout_ms: u64,
-    ) -> wasmtime::Result<Result<ProgramEnd, Failure>> {
-        Ok(self.resource_mut(&program)?.wait(timeout_ms).await)
-    }
-
-    async fn drop(&mut self, program: Resource<OpenProgram>) -> wasmtime::Result<()> {
-        self.table.delete(program)?;
-        Ok(())
-    }
+    forward_to_handle!(OpenProgram {
+        wait(timeout_ms: u64).await -> Result<ProgramEnd, Failure>;
+    });
 }

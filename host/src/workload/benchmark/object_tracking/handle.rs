@@ -118,8 +118,8 @@ impl TrackerHandle for PluginTracker {
         records.collect()
     }
 
-    fn samples(&self, from: &str, to: &str, clock: &str) -> Result<LatencySamples, Failure> {
-        Ok(self.latency_samples(from, to, clock)?.0)
+    fn samples(&self, from: String, to: String, clock: String) -> Result<LatencySamples, Failure> {
+        Ok(self.latency_samples(&from, &to, &clock)?.0)
     }
 
     fn writes(&self, offset: u64) -> Vec<ObjectWrites> {
@@ -140,11 +140,11 @@ impl TrackerHandle for PluginTracker {
         &self,
         name: String,
         labels: Vec<Label>,
-        from: &str,
-        to: &str,
-        clock: &str,
+        from: String,
+        to: String,
+        clock: String,
     ) -> Result<Latency, Failure> {
-        let (samples, preexisting) = self.latency_samples(from, to, clock)?;
+        let (samples, preexisting) = self.latency_samples(&from, &to, &clock)?;
         let latencies = ObjectLatencies::new(samples, &self.recorder, self.period.epoch);
         let mut latency = latencies.report(&self.recorder, name, labels);
         latency.missing += preexisting;
@@ -155,11 +155,11 @@ impl TrackerHandle for PluginTracker {
         &self,
         name: String,
         part: Option<String>,
-        request: &str,
-        milestone: &str,
+        request: String,
+        milestone: String,
         planned: u64,
     ) -> Result<(), Failure> {
-        self.start_monitor(name, part, request, milestone, planned)
+        self.start_monitor(name, part, &request, &milestone, planned)
     }
 
     fn report_objects(&self) {
