@@ -12,8 +12,6 @@ use crate::{
     scale_step::LABEL,
 };
 
-/// The number of pods passed to the host in one call.
-const CHUNK_SIZE: usize = 100;
 /// The concurrency limit for creates is this value, or the pods of [`IN_FLIGHT_SECONDS`] if that is more.
 const MIN_IN_FLIGHT_LIMIT: f64 = 200.0;
 const IN_FLIGHT_SECONDS: f64 = 0.5;
@@ -197,19 +195,14 @@ impl PodWorkload {
     fn create(&self, rate: f64, name: &str, pods: u64) -> Result<BulkOutcome, Failure> {
         let in_flight = (rate * IN_FLIGHT_SECONDS).max(MIN_IN_FLIGHT_LIMIT) as u32;
         let bulk = Bulk::new(&BulkOptions::rate(name, rate).in_flight(in_flight));
-        let mut actions = Vec::new();
-        for index in 0..pods {
+        let creations = (0..pods).map(|index| {
             let mut pod = self.pod.clone();
             pod["metadata"]["name"] = json!(format!("{}-{index}", self.name));
             workload::manifest::add_labels(&mut pod, [(LABEL, self.name.as_str())]);
             pod["metadata"]["namespace"] = json!(self.namespace);
-            actions.push(Action::of(Operation::create(&pod)));
-            if actions.len() == CHUNK_SIZE || index + 1 == pods {
-                bulk.push(&actions)?;
-                actions.clear();
-            }
-        }
-        bulk.finish()
+            Ok(Operation::create(&pod))
+        });
+        workload::bulk_operations::run_all(&bulk, name, pods, creations)
     }
 
     /// Deletes the step's pods, so that the next step starts without them.
