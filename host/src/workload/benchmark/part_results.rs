@@ -1,4 +1,4 @@
-//! Remembers which parts of a benchmark had inconclusive thresholds. A verdict only says that the run has not passed.
+//! Remembers which parts of a benchmark had inconclusive thresholds. A verdict has no inconclusive result.
 
 use std::collections::BTreeMap;
 

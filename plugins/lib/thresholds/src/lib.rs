@@ -104,7 +104,7 @@ impl<'a> Period<'a> {
     /// Evaluates the thresholds and the additional metric `expressions`.
     pub fn evaluate(self, expressions: &[&str]) -> Result<Evaluation, Failure> {
         // The last values of a component can take seconds, which must not count for the API servers.
-        let mut results = judge(
+        let mut results = evaluate_all(
             self.part,
             self.thresholds,
             expressions,
@@ -124,10 +124,10 @@ impl<'a> Period<'a> {
         }
         for (threshold, result) in self.thresholds.iter().zip(&mut results) {
             if is_on_components(threshold)
-                && let Some(judged) =
+                && let Some(result_of_component) =
                     run::evaluate(self.part, std::slice::from_ref(threshold), None)?.pop()
             {
-                *result = judged;
+                *result = result_of_component;
             }
         }
         Ok(Evaluation {
@@ -143,11 +143,12 @@ pub fn evaluate(
     thresholds: &[String],
     expressions: &[&str],
 ) -> Result<Evaluation, Failure> {
-    judge(phase, thresholds, expressions, None).map(|results| summarise(thresholds, &results))
+    evaluate_all(phase, thresholds, expressions, None)
+        .map(|results| summarise(thresholds, &results))
 }
 
 /// Returns the results of the thresholds, the error ratio and the expressions.
-fn judge(
+fn evaluate_all(
     phase: &str,
     thresholds: &[String],
     expressions: &[&str],

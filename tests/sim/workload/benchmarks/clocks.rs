@@ -15,7 +15,7 @@ fn unix_time() -> f64 {
 }
 
 #[test]
-fn clocks_tell_the_real_time() {
+fn clocks_show_the_real_time() {
     let kperf = kperf!();
     for (threshold, code) in [("elapsed < 200ms", 3), ("elapsed < 1h", 0)] {
         let threshold = format!("--threshold={threshold}");
