@@ -146,7 +146,7 @@ fn access_settings_round_trip_through_json() {
 fn node_proxy_read_needs_grant_and_metrics_needs_built_in_plugin() {
     let gate = |grant: &str, is_trusted: bool| {
         let grants = vec![grant.parse().unwrap()];
-        let run = "run-1".parse().unwrap();
+        let run: RunId = "run-1".parse().unwrap();
         Gate::new(Access::for_benchmark(grants, (!is_trusted).then_some(&run)))
     };
     let summary = "/api/v1/nodes/a/proxy/stats/summary";
