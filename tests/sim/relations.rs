@@ -10,6 +10,7 @@ mod any_output;
 mod any_route;
 mod any_way_to_run;
 mod audit_log;
+mod built_in_or_installed;
 mod cluster;
 mod coverage;
 mod differences;
