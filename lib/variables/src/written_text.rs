@@ -1,7 +1,7 @@
 //! Keeps the text of a scalar that parsing would change, such as `1.30`, `1e3` or `False`.
 //!
 //! The value of such a variable is the mapping `{asWritten: "1.30", parsed: 1.3}`, so that both forms reach the
-//! built-in plugins. The mapping is internal: files have the plain scalar, and other plugins get the parsed value.
+//! generator `request` and benchmarks with `x-written-scalars`. Files have the plain scalar, and other plugins get the parsed value.
 
 use serde_json::{Value, json};
 
