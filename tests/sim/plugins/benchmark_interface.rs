@@ -152,7 +152,10 @@ fn dry_run_previews_declared_requests() {
     let (kperf, sim) = (kperf!(), Sim::start(SimConfig::default()).unwrap());
     kperf.write("kubeconfig", &sim.kubeconfig());
     let (text, _) = run_in(&kperf, &steps, &["--dry-run", "--kubeconfig=kubeconfig"]);
-    assert!(text.contains("cm-0") && text.contains("services"), "{text}");
+    assert!(
+        text.contains("delete configmaps ns-0/cm-0") && text.contains("create:services@ns-0"),
+        "{text}"
+    );
 }
 
 /// A string that only the host and the built-in plugins know would be a private interface.

@@ -90,7 +90,7 @@ pub fn declare_creations(manifest: &Value, namespace: &str, count: u64) {
     let object = json!({
         "apiVersion": manifest["apiVersion"],
         "kind": manifest["kind"],
-        "metadata": {"generateName": "dry-run-", "namespace": namespace},
+        "metadata": {"namespace": namespace},
         "spec": manifest["spec"],
     });
     cluster::declare_creations(&object.to_string(), count);

@@ -80,8 +80,10 @@ fn clusterloader2_suite_applies_overrides_per_test() {
         )
         .assert_exit_code(0);
     let report = kperf.json("r.json");
-    let subjects = report["documents"].as_array().unwrap().last().unwrap();
-    assert_eq!(subjects["name"], "finding-subjects");
+    let mut documents = report["documents"].as_array().unwrap().iter();
+    let subjects = documents
+        .find(|document| document["name"] == "finding-subjects")
+        .unwrap();
     let subjects = subjects["text"].as_str().unwrap();
     assert!(subjects.contains(r#":"DnsPropagation""#), "{subjects}");
     let junit = fs::read_to_string(kperf.path("junit.xml")).unwrap();
@@ -278,13 +280,14 @@ fn clusterloader2_probes_require_prometheus() {
         .iter()
         .map(|document| document["name"].as_str().unwrap())
         .collect();
-    // The last document has the names of the passed thresholds.
+    // `finding-subjects` has the names of the passed thresholds.
     assert_eq!(
         names,
         [
             "DnsLookupLatency",
             "NetworkProgrammingLatency",
-            "finding-subjects"
+            "finding-subjects",
+            "kperf-host.io/metrics"
         ]
     );
 }

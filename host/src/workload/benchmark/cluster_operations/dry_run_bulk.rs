@@ -37,16 +37,23 @@ impl Declarations {
 
     /// Ignores a malformed manifest, which the run could not send.
     pub(super) fn add_creations(&mut self, manifest: &str, count: u64) {
-        if let Ok(object) = serde_json::from_str::<Value>(manifest) {
-            let namespace = object["metadata"]["namespace"].as_str();
-            self.intents
-                .count_objects(namespace.unwrap_or_default(), &object, count);
-            self.intents
-                .add_operation(&kperf_cluster::Operation::from_manifest(
-                    OperationType::Create,
-                    manifest,
-                ));
-        }
+        let object: Value = serde_json::from_str(manifest).unwrap_or_default();
+        let [api_version, kind, namespace] =
+            ["/apiVersion", "/kind", "/metadata/namespace"].map(|pointer| {
+                object
+                    .pointer(pointer)
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+            });
+        self.intents.count_objects(namespace, &object, count);
+        let creation = kperf_cluster::Operation::for_object(
+            OperationType::Create,
+            api_version,
+            kind,
+            namespace,
+            "",
+        );
+        self.intents.add_operation(&creation);
     }
 }
 
