@@ -56,6 +56,13 @@ impl Period {
 
     /// Takes the baselines. They replace those of an earlier call.
     pub async fn open(&self, opening: Opening) {
+        self.open_provisionally(opening).await;
+        self.confirm_start();
+    }
+
+    /// Like [`Self::open`], if the next activity may still be set-up. Profiles and aborts wait until the start is
+    /// confirmed, or the period is opened again.
+    pub async fn open_provisionally(&self, opening: Opening) {
         let servers = self.servers.get();
         let mut scheduled = None;
         match opening {
@@ -79,12 +86,15 @@ impl Period {
             components.begin(scheduled).await;
         }
         self.bounds.lock().0 = SystemTime::now();
+    }
+
+    pub fn confirm_start(&self) {
         if let Some(components) = &self.components {
             components.confirm_start(&self.thresholds);
         }
     }
 
-    /// Suspends profiles and aborts until the next opening, because a set-up or a warm-up follows.
+    /// Undoes [`Self::confirm_start`] until the next opening, because a set-up or a warm-up follows.
     pub async fn cancel_start(&self) {
         if let Some(components) = &self.components {
             components.cancel_start().await;

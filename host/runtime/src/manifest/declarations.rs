@@ -96,6 +96,8 @@ pub struct SetupOptions {
     namespace_prefix: Option<String>,
     /// The plugin calls `run.apply-setup`, and a failed set-up is a failure of the plugin.
     pub deferred: bool,
+    /// The plugin marks its own set-up, so aborts and profiles wait for its measurement.
+    pub marked: bool,
     phase: Option<String>,
     /// The total size of the objects is not limited.
     pub unlimited: bool,
@@ -113,6 +115,7 @@ impl SetupOptions {
                 .filter(is_label)
                 .map(str::to_owned),
             deferred: keyword["deferred"] == true,
+            marked: keyword["marked"] == true,
             phase: keyword["phase"].as_str().map(str::to_owned),
             unlimited: keyword["unlimited"] == true,
         }

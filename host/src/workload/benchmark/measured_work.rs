@@ -64,8 +64,10 @@ impl Host {
         }
         self.session.retries().clear();
         self.work.has_unmeasured_work.store(false, Relaxed);
-        if *self.work.stage.lock() != Stage::SettingUp {
-            self.period.open(opening).await;
+        self.period.open_provisionally(opening).await;
+        let is_marked = self.benchmark.plugin.manifest().declarations.setup.marked;
+        if !is_marked && *self.work.stage.lock() != Stage::SettingUp {
+            self.period.confirm_start();
         }
     }
 
@@ -103,6 +105,8 @@ impl Host {
         } else if previous == Stage::CleaningUp {
             self.period.resume();
             self.add_unmeasured_work();
+        } else if previous != Stage::Measuring {
+            self.period.confirm_start();
         }
         MeasuredWork {
             period_to_open: opens.then(|| self.period.clone()),
@@ -190,7 +194,10 @@ impl Host {
 
     /// Follows the end of the plugin, when the period cannot be opened again.
     pub(super) fn report_unmeasured_work(&self) {
-        if self.period.is_monitored() && self.work.has_unmeasured_work.load(Relaxed) {
+        let is_only_setup = *self.work.stage.lock() == Stage::SettingUp;
+        if self.period.is_monitored()
+            && (is_only_setup || self.work.has_unmeasured_work.load(Relaxed))
+        {
             let message = "the scraped metrics of the whole run also cover unmeasured work, such as a warm-up or a deletion";
             self.recorder.add_finding_once(
                 Severity::Info,

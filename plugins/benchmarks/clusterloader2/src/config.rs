@@ -28,6 +28,7 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
         "suite": {"name": "identifier", "file": "configPath", "variables": "overridePaths"},
     },
 ]))]
+#[schemars(extend("x-setup" = {"marked": true}))]
 #[schemars(extend("x-results" = [
     "pod_startup", "create_to_schedule", "schedule_to_run", "run_to_watch", "schedule_to_watch", "create_to_run",
     "pods", "pods_without_times", "untimed_upper_bound",

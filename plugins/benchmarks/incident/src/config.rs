@@ -28,7 +28,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 ], "x-common-keys" = {
     "aliases": {"objects": "setup"}, "templates": ["incident", "loads", "quiet", "disruptions", "happens"],
 }, "x-setup" = {
-    "namespace_prefix": "incident", "deferred": true, "phase": "objects {entry}", "unlimited": true,
+    "marked": true, "namespace_prefix": "incident", "deferred": true, "phase": "objects {entry}", "unlimited": true,
 }, "$defs" = nested_schemas()))]
 #[schemars(extend("x-results" = [
     "incident_begin", "incident_end", "incident_slowdown", "incident_degraded", "impact_latency", "impact_error_ratio",

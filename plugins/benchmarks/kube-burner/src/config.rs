@@ -25,6 +25,7 @@ use serde_json::{Map, Value};
         "working_directory": "workingDirectory",
     },
 ]))]
+#[schemars(extend("x-setup" = {"marked": true}))]
 #[schemars(extend("x-results" = [
     "pod_latency", "job_latency", "node_latency", "svc_latency", "pvc_latency", "vs_latency", "dv_latency",
     "vmi_latency", "vmim_latency", "cudn_latency", "netpol_latency", "job_start", "job_elapsed", "job_problems",

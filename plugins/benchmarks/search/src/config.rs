@@ -23,6 +23,7 @@ fn metric_descriptors() -> Value {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[schemars(extend("x-written-scalars" = true))]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-setup" = {"marked": true}))]
 #[schemars(extend("x-results" = [
     "pod_startup", "reached", "highest_rate", "lowest_rate_missed", "highest_count", "lowest_count_missed",
     "search_step", "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
