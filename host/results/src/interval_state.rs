@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use kperf_engine::phase_result::LoadState;
+use kperf_engine::phase_result::{self, LoadState, counter};
 use kperf_report::{Counts, Interval};
 
 use crate::series_aggregation::add_counts;
@@ -52,6 +52,15 @@ pub(crate) fn sending_time(interval: &Interval) -> Option<Duration> {
 /// True if the load is known to have sent its last request. Such an interval may be shorter than the others.
 pub(crate) fn has_stopped_sending(interval: &Interval) -> bool {
     interval.counters.get(SENDING) == Some(&0)
+}
+
+/// Prepares the interval of a bulk for the windows of thresholds, live or stored. A busy bulk must not look idle, because idle
+/// windows are skipped, although an operation can stall before it is sent.
+pub fn set_bulk_arrivals(interval: &mut phase_result::Interval, is_busy: bool) {
+    let sent = interval.counters.get(counter::SENT).copied().unwrap_or(0);
+    interval
+        .counters
+        .insert(counter::SCHEDULED, sent.max(is_busy.into()));
 }
 
 /// Adds the counters of another runner for the same period.

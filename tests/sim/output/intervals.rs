@@ -142,6 +142,29 @@ fn intervals_charts_and_stored_windows_include_bulks() {
     }
 }
 
+#[test]
+fn pause_within_a_bulk_fails_live_and_stored_windows() {
+    let kperf = kperf!();
+    std::fs::copy(plugin_build::watch_propagation(), kperf.path("b.wasm")).unwrap();
+    let threshold = "--threshold=achieved_rate > 0.01 over 1s";
+    let command =
+        "run --plugin=./b.wasm --sim=pods=0 --set=objects=2 --set=ratePerSecond=0.3 -o r.json";
+    let live = kperf.run(&Vec::from_iter(command.split(' ').chain([threshold])));
+    assert!(live.stdout.contains("RESULT: FAIL"), "{live:?}");
+    let mut report = kperf.json("r.json");
+    report["thresholds"] = Value::Array(Vec::new());
+    kperf.write("stored.json", &report.to_string());
+    let stored = kperf.run(&[
+        "merge",
+        "stored.json",
+        "--threshold=achieved_rate > 0.02 over 1s",
+    ]);
+    assert!(
+        stored.stdout.contains("FAIL  achieved_rate > 0.02"),
+        "{stored:?}"
+    );
+}
+
 /// 100 actions in flight complete at most 200 of the 400 that are due in each second.
 #[test]
 fn bulk_reports_its_backlog() {

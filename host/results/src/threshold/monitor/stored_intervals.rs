@@ -243,6 +243,14 @@ fn interval(
         in_flight: in_flight.copied().unwrap_or(0),
         max_send_lag: Duration::ZERO,
     };
+    if report
+        .phases
+        .iter()
+        .any(|phase| phase.is_bulk() && phase.name == stored.phase)
+    {
+        let is_busy = !interval_state::has_stopped_sending(stored) || interval.in_flight > 0;
+        interval_state::set_bulk_arrivals(&mut interval, is_busy);
+    }
     interval.workflows = workflows.advance(stored, &interval);
     interval
 }

@@ -8,6 +8,7 @@ use std::{
 
 use kperf_cluster::session::bulk::{Bulk, BulkObserver};
 use kperf_engine::phase_result::{Interval, LoadState, counter};
+use kperf_results::interval_state;
 use parking_lot::Mutex;
 
 use crate::{
@@ -97,9 +98,7 @@ impl BulkIntervals {
         };
         self.exporters.send(&interval);
         if let Some(thresholds) = &self.thresholds {
-            // An operation can stall before it is sent. The bulk must not look idle, because idle windows are skipped.
-            let scheduled = sent.max(progress.unfinished.min(1));
-            interval.counters.insert(counter::SCHEDULED, scheduled);
+            interval_state::set_bulk_arrivals(&mut interval, progress.unfinished > 0);
             thresholds.observe(&interval);
         }
     }
