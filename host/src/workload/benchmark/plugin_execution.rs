@@ -138,12 +138,12 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
 }
 
 pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
-    // The plugin only passes on these errors of the host.
     let details = error.details();
     if let (Some("unreachable" | "setup"), Some(message)) =
         (details.plugin_code.as_deref(), &details.plugin_message)
     {
-        return message.clone();
+        // These errors are not the fault of the plugin.
+        return format!("{}: {message}", details.plugin);
     }
     match (config_location(error, benchmark), details.config_problem()) {
         (Some(location), Some(problem)) => format!("{location}: {problem}"),
@@ -229,7 +229,9 @@ impl PluginOutcome {
                 };
                 add_finding(severity, code, format!("{name}: {message}"));
                 let inconclusive = host.thresholds.parts.only_inconclusive();
-                if let Some(explanation) = inconclusive.filter(|_| !verdict.passed) {
+                if let Some(explanation) = inconclusive
+                    .filter(|_| !verdict.passed && host.recorder.failed_threshold().is_none())
+                {
                     let recorder = &host.recorder;
                     recorder.add_finding_once(
                         Severity::Info,

@@ -34,6 +34,8 @@ const MAX_NAME_BYTES: usize = 256;
 const MAX_LABELS: usize = 32;
 /// Across all object tables.
 const MAX_ROWS: usize = 1_000_000;
+/// A plugin must not replace the documents of the host, such as the validated descriptors.
+const HOST_DOCUMENT_PREFIX: &str = "kperf-host.io/";
 const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 /// Below the 1000 files that an exporter may write.
 const MAX_DOCUMENTS: usize = 900;
@@ -77,6 +79,8 @@ struct RecorderState {
     pending_thresholds: BTreeSet<String>,
     /// The message of the first of the plugin's own thresholds that has failed.
     failed_threshold: Option<String>,
+    /// Likewise, of the first that has neither passed nor failed. Both outlast the limit on findings.
+    unevaluated_threshold: Option<String>,
     values: usize,
     rows: usize,
     /// Per-second records, each with the name of its phase.
@@ -99,6 +103,10 @@ impl RecorderState {
     }
 
     fn add_finding(&mut self, finding: report::Finding, subject: Option<String>) {
+        if finding.code == code::THRESHOLD_NOT_EVALUATED {
+            self.unevaluated_threshold
+                .get_or_insert(finding.message.clone());
+        }
         if self.admit_entry(|state| state.results.findings.len()) {
             // The key must equal the message in the final report.
             let entry = subject.map(|subject| {
@@ -163,6 +171,7 @@ impl Recorder {
         let mut state = self.state.lock();
         match &*name {
             NEXT_SUBJECT => state.next_subject = Some(text),
+            reserved if reserved.starts_with(HOST_DOCUMENT_PREFIX) => {}
             _ => state.add_document(name, truncate_labels(labels), text),
         }
     }

@@ -53,6 +53,36 @@ fn drops_excess_findings_but_keeps_benchmark_failure_finding() {
 }
 
 #[test]
+fn unreported_threshold_outlasts_the_limit_on_findings() {
+    let recorder = Recorder::default();
+    recorder.announce_threshold("startup".to_owned());
+    for _ in 0..MAX_ENTRIES {
+        recorder.add_finding(Severity::Info, "c", "m".to_owned());
+    }
+    assert_eq!(recorder.unevaluated_threshold(), None);
+    recorder.report_pending_thresholds();
+    assert!(
+        recorder
+            .unevaluated_threshold()
+            .unwrap()
+            .contains("`startup`")
+    );
+}
+
+#[test]
+fn plugin_cannot_write_a_document_of_the_host() {
+    let recorder = Recorder::default();
+    for name in ["kperf-host.io/metrics", "metrics"] {
+        recorder.add_document(name.to_owned(), [], "{}".to_owned());
+    }
+    let (_, results, _) = recorder.take(Duration::ZERO, EndReason::Completed);
+    assert_eq!(
+        Vec::from_iter(results.documents.iter().map(|document| &document.name)),
+        ["metrics"]
+    );
+}
+
+#[test]
 fn benchmark_metadata_parses_as_json_and_never_overwrites_host_metadata() {
     let recorder = Recorder::default();
     for (name, value) in [

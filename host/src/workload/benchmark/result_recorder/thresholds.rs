@@ -60,10 +60,7 @@ impl Recorder {
 
     /// Returns the message of the first threshold that has neither passed nor failed.
     pub(crate) fn unevaluated_threshold(&self) -> Option<String> {
-        let state = self.state.lock();
-        let mut findings = state.results.findings.iter();
-        let finding = findings.find(|finding| finding.code == code::THRESHOLD_NOT_EVALUATED)?;
-        Some(finding.message.clone())
+        self.state.lock().unevaluated_threshold.clone()
     }
 
     /// Lists the thresholds that the plugin has announced, but not evaluated.
