@@ -277,7 +277,7 @@ fn kube_burner_measures_network_policy_latency() {
     assert!(not_measured.contains("2 of 6 policies"), "{not_measured}");
     let violation = finding(&report, "threshold-exceeded").unwrap();
     assert!(
-        violation.contains("cannot confirm that Max of Ready is within its threshold"),
+        violation.contains("2 of 6 objects did not finish"),
         "{violation}"
     );
     assert_eq!(distribution(&report, "netpol_latency")["missing"], 2);

@@ -90,7 +90,6 @@
 
 - title: Objects of a benchmark
   reported_in: benchmarks that time objects
-  example: objects_without_times == 0
   by: [host]
   source: benchmark
   in: [run]

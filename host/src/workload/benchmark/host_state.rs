@@ -6,7 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    time::Instant,
+    time::{Instant, SystemTime},
 };
 
 use anyhow::{Context as _, anyhow};
@@ -58,6 +58,8 @@ pub(super) struct Host {
     pub(super) targets_simulator: bool,
     /// The origin of the timestamps that the plugin sees.
     pub(super) epoch: Instant,
+    /// The same instant on the clock of the report.
+    pub(super) start: SystemTime,
     pub(super) server_version: Option<(String, String)>,
     /// Set once the benchmark has modified the cluster or sent a load.
     pub(super) has_started: AtomicBool,
@@ -144,6 +146,7 @@ impl Host {
             target,
             targets_simulator,
             epoch: run.epoch,
+            start: run.start,
             server_version,
             has_started: AtomicBool::new(false),
             webhook_limits: WebhookLimits::default(),

@@ -3,7 +3,7 @@
 
 mod thresholds;
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_formats::{
     missing_samples::{self, MissingSamples, RelatedCreations},
@@ -32,15 +32,15 @@ pub(super) struct ObjectLatencies {
 }
 
 impl ObjectLatencies {
-    /// `epoch` is the origin of the plugin's timestamps.
-    pub(super) fn new(samples: LatencySamples, recorder: &Recorder, epoch: Instant) -> Self {
+    /// `run_start` is the origin of the plugin's timestamps.
+    pub(super) fn new(samples: LatencySamples, recorder: &Recorder, run_start: SystemTime) -> Self {
         let mut latencies = Self::from_objects(&samples.objects);
         let absent = &mut latencies.absent;
         (absent.uncreated, absent.failed) = (samples.uncreated, samples.failed);
         if let Some(creations) = samples.creations {
             let existing = samples.objects.len() as u64;
             let RelatedCreations { known, possible } =
-                recorder.with_phases(|phases| count_creations(phases, &creations, epoch));
+                recorder.with_phases(|phases| count_creations(phases, &creations, run_start));
             absent.possibly_failed = possible.possibly_absent_objects(existing);
             if creations.is_filtered {
                 absent.possibly_failed += known.possibly_absent_objects(existing);
@@ -121,12 +121,10 @@ impl ObjectLatencies {
 fn count_creations(
     phases: &[MeasuredPhase],
     creations: &Creations,
-    epoch: Instant,
+    run_start: SystemTime,
 ) -> RelatedCreations {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    let since = now.saturating_sub(epoch.elapsed()) + Duration::from_nanos(creations.since_ns);
+    let since = run_start.duration_since(UNIX_EPOCH).unwrap_or_default()
+        + Duration::from_nanos(creations.since_ns);
     let requests = phases
         .iter()
         .map(|phase| &phase.report)

@@ -7,7 +7,7 @@ mod spec;
 
 use std::{
     sync::Arc,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use kperf_cluster::{
@@ -54,7 +54,7 @@ impl TrackingHost for Host {
         labels: Vec<Label>,
         samples: LatencySamples,
     ) -> Latency {
-        ObjectLatencies::new(samples, &self.recorder, self.epoch).report(
+        ObjectLatencies::new(samples, &self.recorder, self.start).report(
             &self.recorder,
             name,
             labels,
@@ -66,7 +66,7 @@ impl TrackingHost for Host {
         samples: LatencySamples,
         thresholds: Vec<LatencyThreshold>,
     ) -> Vec<ThresholdResult> {
-        ObjectLatencies::new(samples, &self.recorder, self.epoch)
+        ObjectLatencies::new(samples, &self.recorder, self.start)
             .evaluate(&thresholds, &self.recorder)
     }
 
@@ -105,6 +105,7 @@ impl TrackingHost for Host {
         Ok(Box::new(PluginTracker {
             named,
             listed_ns,
+            run_start: self.start,
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
@@ -301,6 +302,7 @@ struct PluginTracker {
     named: Arc<NamedTracker>,
     /// When the initial list was requested.
     listed_ns: u64,
+    run_start: SystemTime,
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,
@@ -361,8 +363,6 @@ impl Drop for PluginTracker {
 
 #[cfg(test)]
 mod tests {
-    use std::time::SystemTime;
-
     use super::*;
 
     #[tokio::test]

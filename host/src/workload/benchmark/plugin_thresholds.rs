@@ -23,7 +23,7 @@ use super::{
 use crate::run::LiveThresholds;
 
 /// The host stores these thresholds until the run ends.
-const MAX_THRESHOLDS: usize = 4096;
+pub(super) const MAX_THRESHOLDS: usize = 4096;
 /// The report truncates longer names of phases.
 const MAX_PART_BYTES: usize = 256;
 

@@ -16,11 +16,12 @@ use kperf_text::Amount;
 use run_result::rates::measured;
 
 use super::ObjectLatencies;
-use crate::workload::benchmark::result_recorder::Recorder;
+use crate::workload::benchmark::{plugin_thresholds::MAX_THRESHOLDS, result_recorder::Recorder};
 
 /// Finite latencies in ascending order, and the number of objects that are slower than any limit.
 struct Ranking {
     sorted_ns: Vec<u64>,
+    sum_ns: f64,
     slow: u64,
 }
 
@@ -28,6 +29,7 @@ impl Ranking {
     fn new(mut latencies_ns: Vec<u64>, slow: u64) -> Self {
         latencies_ns.sort_unstable();
         Self {
+            sum_ns: latencies_ns.iter().map(|ns| *ns as f64).sum(),
             sorted_ns: latencies_ns,
             slow,
         }
@@ -40,13 +42,14 @@ impl Ranking {
     /// Returns the statistic in nanoseconds, or `None` if there are no objects.
     fn statistic(&self, statistic: Statistic) -> Option<f64> {
         let count = self.count() as f64;
-        let latencies = || self.sorted_ns.iter().map(|ns| *ns as f64);
         (count > 0.0).then(|| match statistic {
             Statistic::Mean if self.slow > 0 => f64::INFINITY,
-            Statistic::Mean => latencies().sum::<f64>() / count,
+            Statistic::Mean => self.sum_ns / count,
             Statistic::Percentile(percent) => {
                 let rank = (count * percent / 100.0).ceil().max(1.0).min(count);
-                latencies().nth(rank as usize - 1).unwrap_or(f64::INFINITY)
+                self.sorted_ns
+                    .get(rank as usize - 1)
+                    .map_or(f64::INFINITY, |ns| *ns as f64)
             }
         })
     }
@@ -70,7 +73,14 @@ impl ObjectLatencies {
         let values = Ranking::new(self.collect_ns(|latency| latency.value_ns), 0);
         let lower = Ranking::new(lower_ns, slow);
         let upper = Ranking::new(upper_ns, slow.saturating_add(unbounded));
-        let results = thresholds.iter().map(|threshold| {
+        let results = thresholds.iter().enumerate().map(|(index, threshold)| {
+            if let Some(problem) = problem(threshold, index) {
+                let message = format!("cannot evaluate {}: {problem}", threshold.name);
+                return ThresholdResult {
+                    status: ThresholdStatus::Inconclusive,
+                    message,
+                };
+            }
             let [value, lowest, highest] =
                 [&values, &lower, &upper].map(|ranking| ranking.statistic(threshold.statistic));
             let estimate = highest.map(|upper| Estimate {
@@ -100,9 +110,6 @@ impl ObjectLatencies {
             return result(ThresholdStatus::NoSamples, message);
         };
         let value = Amount::distinct_from(estimate.value / 1e9, limit_ns / 1e9, "seconds");
-        let unconfirmed = |reason| {
-            format!("cannot confirm that {name} is within its threshold of {limit}: {reason}")
-        };
         match estimate.decide(|ns| ns <= limit_ns) {
             Decision::Pass if estimate.value <= limit_ns => result(
                 ThresholdStatus::Passed,
@@ -114,12 +121,18 @@ impl ObjectLatencies {
             ),
             Decision::Inconclusive => result(
                 ThresholdStatus::Inconclusive,
-                unconfirmed(self.describe_bounds()),
+                format!(
+                    "cannot confirm that {name} is within its threshold of {limit}: {}",
+                    self.describe_bounds()
+                ),
             ),
             Decision::Fail => {
                 let violation = match estimate.value > limit_ns {
                     true => format!("{name} is {value}, above its threshold of {limit}"),
-                    false => unconfirmed(self.describe_slow_objects(total)),
+                    false => format!(
+                        "{name} is above its threshold of {limit}, because {}",
+                        self.describe_slow_objects(total)
+                    ),
                 };
                 if !report_explaining_pause(recorder, estimate.lower / 1e9, limit_ns / 1e9) {
                     return result(ThresholdStatus::Failed, violation);
@@ -154,6 +167,16 @@ impl ObjectLatencies {
                 kperf_text::count(count, "object")
             ),
         }
+    }
+}
+
+fn problem(threshold: &LatencyThreshold, index: usize) -> Option<String> {
+    match threshold.statistic {
+        Statistic::Percentile(percent) if !(0.0..=100.0).contains(&percent) => {
+            Some(format!("the percentile {percent} is not between 0 and 100"))
+        }
+        _ => (index >= MAX_THRESHOLDS)
+            .then(|| format!("the limit is {MAX_THRESHOLDS} thresholds in one call")),
     }
 }
 

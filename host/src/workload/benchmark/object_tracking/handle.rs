@@ -145,7 +145,7 @@ impl TrackerHandle for PluginTracker {
         clock: String,
     ) -> Result<Latency, Failure> {
         let (samples, preexisting) = self.latency_samples(&from, &to, &clock)?;
-        let latencies = ObjectLatencies::new(samples, &self.recorder, self.period.epoch);
+        let latencies = ObjectLatencies::new(samples, &self.recorder, self.run_start);
         let mut latency = latencies.report(&self.recorder, name, labels);
         latency.missing += preexisting;
         Ok(latency)

@@ -30,7 +30,7 @@ enum Clock {
 /// For how long a plugin has observed and awaited the objects of a tracker.
 pub(super) struct TrackingPeriod {
     /// The origin of the timestamps.
-    pub(super) epoch: Instant,
+    epoch: Instant,
     start_ns: u64,
     end: OnceLock<Instant>,
     /// For each milestone, the number of objects that had been seen when a wait last failed.

@@ -91,7 +91,7 @@ fn objects_that_do_not_exist_count_against_the_threshold() {
         ),
         ([0, 2, 0], Failed, "2 of 102 objects do not exist"),
         ([0, 0, 2], Inconclusive, "2 objects may be missing"),
-        ([u64::MAX, u64::MAX, 1], Failed, "cannot confirm"),
+        ([u64::MAX, u64::MAX, 1], Failed, "is above"),
     ] {
         let mut latencies = hundred_with(&[]);
         let absent = &mut latencies.absent;
@@ -130,6 +130,19 @@ fn threshold_without_objects_has_no_samples() {
         &Recorder::default(),
     );
     assert_eq!(result.status, NoSamples);
+}
+
+#[test]
+fn invalid_percentile_does_not_pass() {
+    for percent in [f64::NAN, -1.0, 101.0] {
+        let result = evaluate(
+            &hundred_with(&[]),
+            Percentile(percent),
+            SECOND,
+            &Recorder::default(),
+        );
+        assert_eq!(result.status, Inconclusive, "{percent}");
+    }
 }
 
 #[test]
