@@ -4433,8 +4433,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Ends the set-up. The host takes the baselines of servers and components now, which would otherwise delay the next load or
-      /// bulk. Since 0.1.8.
+      /// Ends the set-up that `start_setup` began. The host takes the baselines of servers and components now, which would otherwise
+      /// delay the next load or bulk. Without `start_setup`, earlier activity stays in the period. Since 0.1.8.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -6387,7 +6387,8 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a document in another tool's output format: its name in that tool, labels, and at most 4 MiB of text. Exporters for
-      /// that tool's format write it out. If the label `encoding` is `gzip+base64`, they decode it first (since 0.1.2).
+      /// that tool's format write it out. The host ignores names that start with `kperf-host.io/`.
+      /// If the label `encoding` is `gzip+base64`, they decode it first (since 0.1.2).
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -6688,15 +6689,15 @@ pub mod kperf {
         /// When the request that created the object was sent, on the same clock; 0 = not created by a bulk of this run.
         pub sent_ns: u64,
         /// When the response to that request arrived.
-        pub answered_ns: u64,
+        pub response_ns: u64,
         /// One timestamp per milestone, in order.
-        pub stamps: _rt::Vec::<Timestamp>,
+        pub timestamps: _rt::Vec::<Timestamp>,
         /// The latest value of each `capture` path, in order, as JSON; empty = none.
         pub captures: _rt::Vec::<_rt::String>,
       }
       impl ::core::fmt::Debug for ObjectRecord {
         fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("ObjectRecord").field("namespace", &self.namespace).field("name", &self.name).field("uid", &self.uid).field("earliest-start-ns", &self.earliest_start_ns).field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("stamps", &self.stamps).field("captures", &self.captures).finish()
+          f.debug_struct("ObjectRecord").field("namespace", &self.namespace).field("name", &self.name).field("uid", &self.uid).field("earliest-start-ns", &self.earliest_start_ns).field("sent-ns", &self.sent_ns).field("response-ns", &self.response_ns).field("timestamps", &self.timestamps).field("captures", &self.captures).finish()
         }
       }
       /// A latency that is known only within bounds, in nanoseconds. Since 0.1.8.
@@ -6769,7 +6770,7 @@ pub mod kperf {
       /// All objects that a latency should describe. Since 0.1.8.
       #[derive(Clone, PartialEq)]
       pub struct LatencySamples {
-        /// One entry for each object that exists or existed, in any order; at most 1,000,000.
+        /// One entry for each object that exists or existed, in any order. The size limit of a call allows for 1,000,000.
         pub objects: _rt::Vec::<LatencySample>,
         /// Objects that a controller had yet to create at the end.
         pub uncreated: u64,
@@ -7672,7 +7673,7 @@ pub mod kperf {
             /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
             /// let now_ns = run::now_ns();
             /// let samples: LatencySamples = (tracker.records(0).iter())
-            ///     .map(|pod| LatencySample::between(&pod.stamps[0], &pod.stamps[1], now_ns))
+            ///     .map(|pod| LatencySample::between(&pod.timestamps[0], &pod.timestamps[1], now_ns))
             ///     .collect();
             /// # Ok(()) }
             /// ```
@@ -7766,8 +7767,8 @@ pub mod kperf {
                       uid: _rt::string_lift(bytes12),
                       earliest_start_ns: l13 as u64,
                       sent_ns: l14 as u64,
-                      answered_ns: l15 as u64,
-                      stamps: result22,
+                      response_ns: l15 as u64,
+                      timestamps: result22,
                       captures: result28,
                     }
                   };
@@ -13957,8 +13958,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 11192] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xb7V\x01A\x02\x01A:\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 11196] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xbbV\x01A\x02\x01A:\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -14102,19 +14103,19 @@ api-times\x04\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x0
 sent-nsw\x0banswered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\
 \x01r\x04\x0breceived-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09tim\
 estamp\x03\0\x1d\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-st\
-art-nsw\x07sent-nsw\x0banswered-nsw\x06stamps\x1f\x08captures\x10\x04\0\x0dobjec\
-t-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0fboun\
-ded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07untimed\x01\
-$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01r\x03\x06\
-plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\x01k(\x01\
-r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flatency-sample\
-s\x03\0+\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\0-\x01\
-r\x03\x04names\x09statistic.\x08limit-nsw\x04\0\x11latency-threshold\x03\0/\x01r\
-\x02\x06status\x09\x07messages\x04\0\x10threshold-result\x03\01\x01r\x03\x07sent\
--nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\03\x01k4\x01r\x02\x07\
-updated5\x07deleted5\x04\0\x0dobject-writes\x03\06\x04\0\x07tracker\x03\x01\x01r\
-\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-ns\
-w\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\09\x01i8\x01j\x01;\x01\x01\x01@\x01\
+art-nsw\x07sent-nsw\x0bresponse-nsw\x0atimestamps\x1f\x08captures\x10\x04\0\x0do\
+bject-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0f\
+bounded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07unti\
+med\x01$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01\
+r\x03\x06plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\
+\x01k(\x01r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flate\
+ncy-samples\x03\0+\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\
+\0-\x01r\x03\x04names\x09statistic.\x08limit-nsw\x04\0\x11latency-threshold\x03\0\
+/\x01r\x02\x06status\x09\x07messages\x04\0\x10threshold-result\x03\01\x01r\x03\x07\
+sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\03\x01k4\x01r\x02\
+\x07updated5\x07deleted5\x04\0\x0dobject-writes\x03\06\x04\0\x07tracker\x03\x01\x01\
+r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-n\
+sw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\09\x01i8\x01j\x01;\x01\x01\x01@\x01\
 \x07options\x12\0<\x04\0\x15[static]tracker.start\x01=\x01h8\x01@\x01\x04self>\0\
 \x17\x04\0\x16[method]tracker.counts\x01?\x01j\0\x01\x01\x01@\x04\x04self>\x09mi\
 lestones\x05countw\x0atimeout-msw\0\xc0\0\x04\0\x14[method]tracker.wait\x01A\x01\
@@ -14216,8 +14217,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9313] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc0G\x01A\x02\x01A$\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9317] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc4G\x01A\x02\x01A$\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -14361,19 +14362,19 @@ api-times\x04\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x0
 sent-nsw\x0banswered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\
 \x01r\x04\x0breceived-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09tim\
 estamp\x03\0\x1d\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-st\
-art-nsw\x07sent-nsw\x0banswered-nsw\x06stamps\x1f\x08captures\x10\x04\0\x0dobjec\
-t-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0fboun\
-ded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07untimed\x01\
-$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01r\x03\x06\
-plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\x01k(\x01\
-r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flatency-sample\
-s\x03\0+\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\0-\x01\
-r\x03\x04names\x09statistic.\x08limit-nsw\x04\0\x11latency-threshold\x03\0/\x01r\
-\x02\x06status\x09\x07messages\x04\0\x10threshold-result\x03\01\x01r\x03\x07sent\
--nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\03\x01k4\x01r\x02\x07\
-updated5\x07deleted5\x04\0\x0dobject-writes\x03\06\x04\0\x07tracker\x03\x01\x01r\
-\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-ns\
-w\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\09\x01i8\x01j\x01;\x01\x01\x01@\x01\
+art-nsw\x07sent-nsw\x0bresponse-nsw\x0atimestamps\x1f\x08captures\x10\x04\0\x0do\
+bject-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0f\
+bounded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07unti\
+med\x01$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01\
+r\x03\x06plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\
+\x01k(\x01r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flate\
+ncy-samples\x03\0+\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\
+\0-\x01r\x03\x04names\x09statistic.\x08limit-nsw\x04\0\x11latency-threshold\x03\0\
+/\x01r\x02\x06status\x09\x07messages\x04\0\x10threshold-result\x03\01\x01r\x03\x07\
+sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\03\x01k4\x01r\x02\
+\x07updated5\x07deleted5\x04\0\x0dobject-writes\x03\06\x04\0\x07tracker\x03\x01\x01\
+r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-n\
+sw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\09\x01i8\x01j\x01;\x01\x01\x01@\x01\
 \x07options\x12\0<\x04\0\x15[static]tracker.start\x01=\x01h8\x01@\x01\x04self>\0\
 \x17\x04\0\x16[method]tracker.counts\x01?\x01j\0\x01\x01\x01@\x04\x04self>\x09mi\
 lestones\x05countw\x0atimeout-msw\0\xc0\0\x04\0\x14[method]tracker.wait\x01A\x01\

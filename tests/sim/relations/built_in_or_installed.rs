@@ -110,7 +110,12 @@ fn third_party_copy_agrees_with_built_in_benchmark() {
         let mut differences = compare(benchmark, violations);
         for _ in 1..ATTEMPTS {
             if !differences.is_empty() {
-                differences = &differences & &compare(benchmark, violations);
+                // A count may vary between attempts, although the difference persists.
+                let without_numbers =
+                    |text: &String| text.replace(|c: char| c.is_ascii_digit(), "");
+                let repeated =
+                    BTreeSet::from_iter(compare(benchmark, violations).iter().map(without_numbers));
+                differences.retain(|text| repeated.contains(&without_numbers(text)));
             }
         }
         violations.messages.extend(differences);

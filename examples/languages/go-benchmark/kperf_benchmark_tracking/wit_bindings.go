@@ -146,9 +146,9 @@ type ObjectRecord struct {
 	// When the request that created the object was sent, on the same clock; 0 = not created by a bulk of this run.
 	SentNs uint64
 	// When the response to that request arrived.
-	AnsweredNs uint64
+	ResponseNs uint64
 	// One timestamp per milestone, in order.
-	Stamps []Timestamp
+	Timestamps []Timestamp
 	// The latest value of each `capture` path, in order, as JSON; empty = none.
 	Captures []string
 }
@@ -240,7 +240,7 @@ type Creations struct {
 
 // All objects that a latency should describe. Since 0.1.8.
 type LatencySamples struct {
-	// One entry for each object that exists or existed, in any order; at most 1,000,000.
+	// One entry for each object that exists or existed, in any order. The size limit of a call allows for 1,000,000.
 	Objects []LatencySample
 	// Objects that a controller had yet to create at the end.
 	Uncreated uint64
@@ -861,7 +861,7 @@ func (self *Tracker) Records(offset uint64) []ObjectRecord {
 			result3 = append(result3, value2)
 		}
 
-		result4 = append(result4, ObjectRecord{Namespace: value, Name: value0, Uid: value1, EarliestStartNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (6 * 4)))), SentNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (8 + 6*4)))), AnsweredNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 6*4)))), Stamps: result, Captures: result3})
+		result4 = append(result4, ObjectRecord{Namespace: value, Name: value0, Uid: value1, EarliestStartNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (6 * 4)))), SentNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (8 + 6*4)))), ResponseNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 6*4)))), Timestamps: result, Captures: result3})
 	}
 
 	result5 := result4

@@ -164,7 +164,7 @@ declare namespace kperf.tracking {
   type Stamp = { receivedNs: bigint; apiUnixUs: bigint; exact: boolean };
   type Tracked = { namespace: string; name: string; uid: string; sentNs: bigint; answeredNs: bigint; stamps: Array<Stamp>; captures: Array<string> };
   type Timestamp = { receivedNs: bigint; burstNs: bigint; apiUnixUs: bigint; exact: boolean };
-  type ObjectRecord = { namespace: string; name: string; uid: string; earliestStartNs: bigint; sentNs: bigint; answeredNs: bigint; stamps: Array<Timestamp>; captures: Array<string> };
+  type ObjectRecord = { namespace: string; name: string; uid: string; earliestStartNs: bigint; sentNs: bigint; responseNs: bigint; timestamps: Array<Timestamp>; captures: Array<string> };
   type BoundedLatency = { valueNs: bigint; lowerNs: bigint; upperNs: bigint };
   type LatencySample = { tag: 'exact'; val: bigint } | { tag: 'bounded'; val: BoundedLatency } | { tag: 'untimed'; val: bigint | null } | { tag: 'pending'; val: bigint } | { tag: 'unfinished' };
   type Creations = { plural: string; sinceNs: bigint; isFiltered: boolean };

@@ -292,7 +292,7 @@ impl WaitTarget {
     fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
         let (mut ready, mut total) = (0, 0);
         let is_deleted = |object: &ObjectRecord| {
-            let deleted = object.stamps.first();
+            let deleted = object.timestamps.first();
             deleted.is_some_and(|deleted| deleted.received_ns > 0)
         };
         let is_included = |object: &ObjectRecord| {

@@ -219,7 +219,7 @@ impl PodWorkload {
 fn check_rising_startup(tracker: &Tracker, rate: f64) -> Option<String> {
     let times_ns = tracker
         .all_records()
-        .filter_map(|pod| Some((pod.sent_ns, pod.stamps.first()?.received_ns)));
+        .filter_map(|pod| Some((pod.sent_ns, pod.timestamps.first()?.received_ns)));
     let seconds = operator_workload::added_delay_seconds(times_ns.collect(), rate)?;
     Some(format!(
         "the backlog of starting pods is growing ({seconds:.2} s of added delay)"

@@ -415,16 +415,17 @@ fn is_scraped(threshold: &str) -> bool {
 
 /// Reports the latency from the creation of each object to its condition. The first `existing` objects are not timed.
 fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
-    let samples = tracker
-        .all_records()
-        .skip(existing)
-        .map(|object| match object.stamps.first() {
-            Some(reached) if reached.exact && object.sent_ns > 0 => {
-                LatencySample::Exact(reached.received_ns.saturating_sub(object.sent_ns))
-            }
-            Some(reached) if reached.is_reached() => LatencySample::Untimed(None),
-            _ => LatencySample::Unfinished,
-        });
+    let samples =
+        tracker
+            .all_records()
+            .skip(existing)
+            .map(|object| match object.timestamps.first() {
+                Some(reached) if reached.exact && object.sent_ns > 0 => {
+                    LatencySample::Exact(reached.received_ns.saturating_sub(object.sent_ns))
+                }
+                Some(reached) if reached.is_reached() => LatencySample::Untimed(None),
+                _ => LatencySample::Unfinished,
+            });
     tracking::report_latencies(
         metric::REACHED,
         &[Label::from(("part", step))],

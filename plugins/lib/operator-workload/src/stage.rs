@@ -115,7 +115,7 @@ impl WrittenObject {
     /// Returns when the object reached the milestone.
     pub(crate) fn stamp(&self) -> Option<&Timestamp> {
         self.tracked
-            .stamps
+            .timestamps
             .first()
             .filter(|stamp| stamp.received_ns > 0)
     }

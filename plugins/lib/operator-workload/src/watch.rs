@@ -60,9 +60,9 @@ impl Watch {
         let measured = self.owners.as_ref().unwrap_or(&self.tracker);
         let objects = measured.all_records().map(move |mut object| {
             if let Some(children) = &mut children {
-                object.stamps.clear();
+                object.timestamps.clear();
                 if let Some(child) = children.remove(&object.uid) {
-                    object.stamps = child.stamps;
+                    object.timestamps = child.timestamps;
                     object.captures.extend(child.captures);
                 }
             }
@@ -73,7 +73,10 @@ impl Watch {
 
     fn first_child_by_owner(&self) -> BTreeMap<String, ObjectRecord> {
         let reached_ns = |child: &ObjectRecord| {
-            let stamp = child.stamps.first().filter(|stamp| stamp.received_ns > 0);
+            let stamp = child
+                .timestamps
+                .first()
+                .filter(|stamp| stamp.received_ns > 0);
             stamp.map_or(u64::MAX, |stamp| stamp.received_ns)
         };
         let mut children = BTreeMap::new();

@@ -198,7 +198,7 @@ impl Group {
             }
             // All later milestones are final.
             let is_pending = |object: &ObjectRecord| {
-                let mut stamps = object.stamps.iter().skip(index);
+                let mut stamps = object.timestamps.iter().skip(index);
                 stamps.all(|stamp| stamp.received_ns == 0)
             };
             let pending = self.tracker.all_records().filter(is_pending).count();
@@ -257,7 +257,7 @@ impl Group {
         let mut never_ran = 0;
         self.for_each_object(|object| {
             let has_reached = |index: Option<usize>| {
-                let timestamp = index.and_then(|index| object.stamps.get(index));
+                let timestamp = index.and_then(|index| object.timestamps.get(index));
                 timestamp.is_some_and(|timestamp| timestamp.received_ns > 0)
             };
             never_ran += u64::from(has_reached(gone) && !has_reached(running));
@@ -277,8 +277,12 @@ impl Group {
             return;
         };
         let describe = |object: ObjectRecord| {
-            let has_reached =
-                |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
+            let has_reached = |index: usize| {
+                object
+                    .timestamps
+                    .get(index)
+                    .is_some_and(|s| s.received_ns > 0)
+            };
             let last = (0..milestones.len())
                 .rev()
                 .find(|&index| has_reached(index))

@@ -16,7 +16,7 @@ pub fn writes(tracker: &Tracker) -> impl Iterator<Item = ObjectWrites> {
 /// Returns the timestamp of a milestone.
 pub fn stamp(object: &ObjectRecord, milestone: usize) -> Timestamp {
     object
-        .stamps
+        .timestamps
         .get(milestone)
         .copied()
         .unwrap_or(Timestamp::at(0))
@@ -29,8 +29,8 @@ pub fn sample(object: &ObjectRecord, from: usize, to: usize, now_ns: u64) -> Lat
 
 /// Returns the time from an object's first milestone to `end_ns`, or `None` if the object has reached `milestone`.
 pub fn pending_age_ns(object: &ObjectRecord, milestone: usize, end_ns: u64) -> Option<u64> {
-    let created_ns = object.stamps.first()?.received_ns;
-    let is_pending = object.stamps.get(milestone)?.received_ns == 0;
+    let created_ns = object.timestamps.first()?.received_ns;
+    let is_pending = object.timestamps.get(milestone)?.received_ns == 0;
     is_pending.then(|| end_ns.saturating_sub(created_ns))
 }
 

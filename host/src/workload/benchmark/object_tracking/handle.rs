@@ -102,8 +102,8 @@ impl TrackerHandle for PluginTracker {
             ObjectRecord {
                 earliest_start_ns: self.requested_ns(&object).unwrap_or(0),
                 sent_ns: created.map_or(0, |stamp| stamp.sent_ns),
-                answered_ns: created.map_or(0, |stamp| stamp.response_ns),
-                stamps: object
+                response_ns: created.map_or(0, |stamp| stamp.response_ns),
+                timestamps: object
                     .timestamps
                     .iter()
                     .map(Option::as_ref)

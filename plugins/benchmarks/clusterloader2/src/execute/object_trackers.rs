@@ -124,7 +124,7 @@ impl TrackerSet {
     /// True if an object tracked with [`Self::options_with_deletion`] has been deleted.
     pub(crate) fn is_deleted(object: &ObjectRecord) -> bool {
         object
-            .stamps
+            .timestamps
             .first()
             .is_some_and(|stamp| stamp.received_ns > 0)
     }

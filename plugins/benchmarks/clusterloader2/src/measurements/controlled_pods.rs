@@ -370,7 +370,10 @@ impl ControllerTracker {
                 namespace: object.namespace.clone(),
                 name: object.name.clone(),
                 uid: object.uid.clone(),
-                deleted_ns: object.stamps.first().map_or(0, |stamp| stamp.received_ns),
+                deleted_ns: object
+                    .timestamps
+                    .first()
+                    .map_or(0, |stamp| stamp.received_ns),
                 generation: workload::tracked_objects::capture(object, 0)
                     .as_u64()
                     .unwrap_or(0),

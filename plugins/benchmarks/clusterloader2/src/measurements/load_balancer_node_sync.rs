@@ -157,7 +157,7 @@ impl UpdateEvents {
             .filter_map(|(index, event)| {
                 let seen_ns = match self.initial_counts.get(index) {
                     None => event
-                        .stamps
+                        .timestamps
                         .first()
                         .filter(|stamp| stamp.exact)
                         .map_or(0, |stamp| stamp.received_ns),

@@ -157,7 +157,7 @@ impl ServiceTracker {
         self.for_each(|service_type, object| {
             let is_reached = |index: usize| {
                 object
-                    .stamps
+                    .timestamps
                     .get(index)
                     .is_some_and(|stamp| stamp.received_ns > 0)
             };
@@ -198,7 +198,7 @@ impl ServiceTracker {
     fn timestamps(&self, service_type: &str) -> Vec<Vec<Timestamp>> {
         self.map_objects(service_type, |object, available_ns| {
             [
-                &object.stamps[..],
+                &object.timestamps[..],
                 &[Timestamp::at(available_ns.unwrap_or(0))],
             ]
             .concat()

@@ -67,7 +67,7 @@ pub(super) fn report(
         let start = vms.start_time(object, definition.vm_name(object));
         let latency = |condition: &str| {
             let milestone = milestone_index(condition)?;
-            elapsed_ns(&start?, object.stamps.get(milestone)?, is_preexisting)
+            elapsed_ns(&start?, object.timestamps.get(milestone)?, is_preexisting)
         };
         if latency(schema.required).is_none() {
             return;

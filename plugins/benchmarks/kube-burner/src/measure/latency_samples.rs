@@ -14,7 +14,7 @@ pub(super) fn finished(
     let index = tracked.milestone_index(condition);
     let mut samples = Vec::new();
     tracked.for_each(|object, is_preexisting| {
-        if let Some(reached) = index.and_then(|index| object.stamps.get(index))
+        if let Some(reached) = index.and_then(|index| object.timestamps.get(index))
             && reached.is_reached()
             && let Some((start, sent_ns)) =
                 vms.start_and_request(object, tracked.definition.vm_name(object))

@@ -115,7 +115,7 @@ impl MeasurementTracker {
             return 0;
         }
         let earlier = self.tracker.all_records().filter(|object| {
-            let created = object.stamps.first();
+            let created = object.timestamps.first();
             created.is_none_or(|stamp| stamp.received_ns < *start_ns)
         });
         let kind = self.definition.kind;
@@ -144,7 +144,7 @@ impl MeasurementTracker {
     /// Returns when churn deleted the object, if that is known.
     fn deleted_ns(&self, object: &ObjectRecord) -> Option<u64> {
         let stamps = object
-            .stamps
+            .timestamps
             .last_chunk::<2>()
             .filter(|_| self.may_lose_objects)?;
         stamps
@@ -183,7 +183,7 @@ impl MeasurementTracker {
             return 0;
         };
         let latencies = self.tracker.all_records().filter_map(|object| {
-            let (created, ready) = (object.stamps.first()?, object.stamps.get(ready)?);
+            let (created, ready) = (object.timestamps.first()?, object.timestamps.get(ready)?);
             ready.received_ns.checked_sub(created.received_ns)
         });
         let mut latencies = Vec::from_iter(latencies);
@@ -282,7 +282,7 @@ impl MeasurementTracker {
             let mut job = self.namespace_filter.iter();
             let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
             let was_ready = || {
-                let stamp = required.and_then(|index| object.stamps.get(index));
+                let stamp = required.and_then(|index| object.timestamps.get(index));
                 // An object that was ready before the job also changes when it is patched or stopped, which must not
                 // count as a start. `nodeLatency` covers the nodes that the cluster already has.
                 let is_node = self.definition.kind == "Node";

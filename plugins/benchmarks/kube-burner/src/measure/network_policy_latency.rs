@@ -96,7 +96,7 @@ impl NetworkPolicyLatency {
         let mut created = BTreeMap::<PolicyKey, u64>::new();
         for policy in self.tracker.all_records() {
             let created_ns = policy
-                .stamps
+                .timestamps
                 .first()
                 .map_or(0, |stamp| stamp.api_unix_us * 1000);
             // A connection opens only once, so a policy that churn recreated is measured from its first creation.

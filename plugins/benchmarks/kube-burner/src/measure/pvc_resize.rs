@@ -90,10 +90,10 @@ impl PvcResize {
         for tracker in &self.claims {
             tracker.stop();
             for (claim, writes) in tracker.all_records().zip(tracked_objects::writes(tracker)) {
-                let requested = claim.stamps.iter().step_by(2);
+                let requested = claim.timestamps.iter().step_by(2);
                 total += requested.filter(|requested| requested.exact).count() as u64;
                 let patched_ns = writes.updated.map(|write| write.sent_ns);
-                let requests = (0..claim.stamps.len()).step_by(2);
+                let requests = (0..claim.timestamps.len()).step_by(2);
                 samples_ns
                     .extend(requests.filter_map(|request| resize_ns(&claim, request, patched_ns)));
             }
@@ -110,7 +110,7 @@ impl PvcResize {
 /// Returns the time from the milestone `request` to the next. If their events arrived together, the latency starts at the
 /// last patch of the claim, unless that patch came later.
 fn resize_ns(claim: &ObjectRecord, request: usize, patched_ns: Option<u64>) -> Option<u64> {
-    let [requested, resized] = claim.stamps.get(request..)?.first_chunk()?;
+    let [requested, resized] = claim.timestamps.get(request..)?.first_chunk()?;
     if !(requested.exact && resized.exact && requested.received_ns <= resized.received_ns) {
         return None;
     }
@@ -148,8 +148,8 @@ mod tests {
                 uid: String::new(),
                 earliest_start_ns: 0,
                 sent_ns: 0,
-                answered_ns: 0,
-                stamps: vec![Timestamp::at(50), resized],
+                response_ns: 0,
+                timestamps: vec![Timestamp::at(50), resized],
                 captures: Vec::new(),
             };
             assert_eq!(resize_ns(&claim, 0, Some(10)), Some(expected));

@@ -130,7 +130,7 @@ impl Prober {
             return;
         }
         let received_ns = |object: &ObjectRecord, index: usize| {
-            let stamp = object.stamps.get(index);
+            let stamp = object.timestamps.get(index);
             stamp.map(|stamp| stamp.received_ns).filter(|ns| *ns > 0)
         };
         // A later slice replaces an earlier one, whose Service may have been deleted and recreated.

@@ -25,7 +25,7 @@ impl VmCreationTimes {
 
     fn add(&mut self, vm: ObjectRecord) {
         let created = vm
-            .stamps
+            .timestamps
             .first()
             .filter(|created| created.exact || vm.sent_ns > 0);
         if let Some(created) = created.copied() {
@@ -50,7 +50,7 @@ impl VmCreationTimes {
         object: &ObjectRecord,
         vm_name: String,
     ) -> Option<(Timestamp, u64)> {
-        let object_created = *object.stamps.first()?;
+        let object_created = *object.timestamps.first()?;
         let key = (object.namespace.clone(), vm_name);
         let creations = self.0.get(&key).into_iter().flatten();
         // Churn recreates VMs with the same names.

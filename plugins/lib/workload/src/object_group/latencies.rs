@@ -72,7 +72,7 @@ impl Group {
         };
         let samples = self.tracker.all_records().filter_map(|object| {
             let stamp = object
-                .stamps
+                .timestamps
                 .get(deleted)
                 .filter(|stamp| stamp.is_reached());
             let Some(stamp) = stamp else {

@@ -208,7 +208,7 @@ pub struct TimestampExtractor<'a> {
 impl TimestampExtractor<'_> {
     pub fn extract(&self, pod: &ObjectRecord) -> PodTimestamps {
         let received = |milestone: usize| {
-            let stamp = pod.stamps.get(milestone)?;
+            let stamp = pod.timestamps.get(milestone)?;
             // After a watch interruption, an event's receive time does not show when the change happened.
             (stamp.received_ns > 0 && stamp.exact).then_some(stamp.received_ns as i64)
         };
@@ -221,7 +221,7 @@ impl TimestampExtractor<'_> {
                     .then(|| startup_upper_bound_ns(pod))
                     .flatten();
                 PodTimestamps {
-                    events: pod.stamps.first_chunk().copied(),
+                    events: pod.timestamps.first_chunk().copied(),
                     // A pod must have started before it succeeded.
                     startup_upper_bound_ns: ready_bound_ns.or_else(|| since_creation_ns(SUCCEED)),
                     ..PodTimestamps::default()
@@ -256,7 +256,7 @@ impl TimestampExtractor<'_> {
 
 /// True if the pod was in its tracker's initial list, which was complete at `listed_ns`.
 pub fn is_preexisting(pod: &ObjectRecord, listed_ns: u64) -> bool {
-    let created = pod.stamps.get(CREATE);
+    let created = pod.timestamps.get(CREATE);
     created.is_some_and(|stamp| !stamp.exact && stamp.received_ns <= listed_ns)
 }
 
@@ -276,7 +276,7 @@ fn startup_upper_bound_ns(pod: &ObjectRecord) -> Option<u64> {
 }
 
 fn api_timestamp_ns(pod: &ObjectRecord, milestone: usize) -> Option<i64> {
-    let time_us = pod.stamps.get(milestone)?.api_unix_us;
+    let time_us = pod.timestamps.get(milestone)?.api_unix_us;
     (time_us > 0).then(|| (time_us as i64).saturating_mul(1_000))
 }
 
@@ -414,7 +414,7 @@ pub struct PodStartups {
 impl PodStartups {
     pub fn add(&mut self, pod: &ObjectRecord, extractor: &TimestampExtractor<'_>) {
         let is_reached = |milestone: usize| {
-            let stamp = pod.stamps.get(milestone);
+            let stamp = pod.timestamps.get(milestone);
             stamp.is_some_and(|stamp| stamp.received_ns > 0)
         };
         // A pod may succeed so quickly that no event shows it running.

@@ -8,8 +8,8 @@ fn vmi_latency_starts_at_vm_creation() {
         uid: String::new(),
         earliest_start_ns: 0,
         sent_ns: 0,
-        answered_ns: 0,
-        stamps: vec![Timestamp {
+        response_ns: 0,
+        timestamps: vec![Timestamp {
             exact,
             ..Timestamp::at(received_ns)
         }],

@@ -18,8 +18,8 @@ fn pod(name: &str, stamps: [Timestamp; 3], captures: [&str; 2]) -> ObjectRecord 
         uid: format!("uid-{name}"),
         earliest_start_ns: 0,
         sent_ns: 0,
-        answered_ns: 0,
-        stamps: stamps.into(),
+        response_ns: 0,
+        timestamps: stamps.into(),
         captures: captures.map(str::to_owned).into(),
     }
 }
@@ -307,7 +307,7 @@ fn percentiles_match_recorded_clusterloader2_run() {
 fn pod_that_succeeded_without_running_event_counts_as_started() {
     for definition in [Definition::Watch2026, Definition::Api2024] {
         let mut short_lived = pods()[2].clone();
-        short_lived.stamps.push(stamp(4 * SEC, 0));
+        short_lived.timestamps.push(stamp(4 * SEC, 0));
         let extractor = TimestampExtractor {
             definition,
             scheduled_at: &ScheduleTimes::new(),
@@ -339,7 +339,7 @@ fn pod_that_succeeded_without_running_event_counts_as_started() {
 fn pods_in_initial_list_are_preexisting() {
     let [mut pod, ..] = pods();
     assert!(!is_preexisting(&pod, SEC));
-    pod.stamps[CREATE].exact = false;
+    pod.timestamps[CREATE].exact = false;
     assert!(is_preexisting(&pod, SEC));
     // Observed after the initial list, following a watch interruption.
     assert!(!is_preexisting(&pod, SEC / 4));
@@ -360,7 +360,7 @@ fn burst_hides_only_the_latency_between_its_own_events() {
         ([10, 10, 10], [None; 3]),
     ] {
         let mut pod = pod("a", [10, 50, 80].map(|ns| stamp(ns, 0)), ["", ""]);
-        for (stamp, burst_ns) in pod.stamps.iter_mut().zip(bursts) {
+        for (stamp, burst_ns) in pod.timestamps.iter_mut().zip(bursts) {
             stamp.burst_ns = burst_ns;
         }
         let timestamps = extractor.extract(&pod);

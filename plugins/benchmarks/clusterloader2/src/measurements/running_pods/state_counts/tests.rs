@@ -7,8 +7,8 @@ fn pod(captures: [&str; 4]) -> ObjectRecord {
         uid: "u".to_owned(),
         earliest_start_ns: 0,
         sent_ns: 0,
-        answered_ns: 0,
-        stamps: Vec::new(),
+        response_ns: 0,
+        timestamps: Vec::new(),
         captures: captures.map(str::to_owned).into(),
     }
 }
