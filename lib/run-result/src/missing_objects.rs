@@ -59,3 +59,17 @@ pub fn descriptions(latency: &Distribution, report: &Report) -> Vec<MissingSampl
         .filter(|missing| missing.distribution == latency.name && missing.labels == latency.labels)
         .collect()
 }
+
+/// Counts the planned objects that do not exist, which the field `missing` omits. Returns the certain number, and the highest.
+pub fn count_absent(latency: &Distribution, report: &Report) -> (u64, u64) {
+    let descriptions = descriptions(latency, report).into_iter();
+    descriptions.fold((0, 0), |(certain, highest): (u64, u64), description| {
+        let absent = description.failed.saturating_add(description.uncreated);
+        (
+            certain.saturating_add(absent),
+            highest
+                .saturating_add(absent)
+                .saturating_add(description.possibly_failed),
+        )
+    })
+}

@@ -92,6 +92,23 @@ fn reason_for_a_missing_sample_decides_the_thresholds() {
 }
 
 #[test]
+fn rejected_creations_count_as_missing() {
+    let steps = json!([
+        {"op": "namespace", "name": "ns-$RUN"},
+        {"op": "timed-bulk", "name": "seen", "namespace": "ns-$RUN", "object": config_map(), "count": 10},
+    ]);
+    let thresholds = ["--threshold=seen missing == 0", "--threshold=seen p99 < 1h"];
+    let reject = "--sim-faults=respond=422:create:configmaps:5";
+    for (fault, status) in [(&[][..], "PASS"), (&[reject], "FAIL")] {
+        let (text, _) = run(&steps, &[&thresholds, fault].concat());
+        for threshold in ["seen missing == 0", "seen p99 < 1h"] {
+            assert!(text.contains(&format!("{status} {threshold}")), "{text}");
+        }
+        assert_eq!(text.contains("5 missing"), status == "FAIL", "{text}");
+    }
+}
+
+#[test]
 fn own_thresholds_overrule_a_passing_verdict() {
     let announce = json!({"op": "announce", "subject": "startup"});
     let latencies = |objects| json!({"op": "latencies", "name": "startup", "objects": objects, "limitMs": 1000});

@@ -94,7 +94,7 @@
   source: benchmark
   in: [run]
   metrics:
-    - {name: objects_without_times, unit: objects, labels: [transition, part, job, kind, workload, clock, condition, iterations, test, measurement, method, definition, set], summary: verbose, meaning: "Objects without a sample in the distribution that `transition` names, if there are any. It has the labels of that distribution, and equals its statistic `missing`."}
+    - {name: objects_without_times, unit: objects, labels: [transition, part, job, kind, workload, clock, condition, iterations, test, measurement, method, definition, set], summary: verbose, meaning: "Existing objects without a sample in the distribution that `transition` names, if there are any. It has the labels of that distribution."}
 
 - title: Objects of a load
   reported_in: runs whose loads create objects outside the run's namespaces

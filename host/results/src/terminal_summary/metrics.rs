@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, component, workflow};
+use run_result::{Breakdown, Impact, Step, component, missing_objects::count_absent, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -21,12 +21,17 @@ const MAX_DISTRIBUTIONS: usize = 16;
 
 pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
     let descriptors = Descriptors::from_report(report);
+    let count_missing = |latency: &Distribution| {
+        latency
+            .missing
+            .saturating_add(count_absent(latency, report).0)
+    };
     let mut distributions: Vec<&Distribution> = report
         .distributions
         .iter()
         .filter(|distribution| !is_user_result(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
-        .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
+        .filter(|distribution| distribution.times.count > 0 || count_missing(distribution) > 0)
         .filter(|distribution| out.is_verbose() || !is_detail(distribution, &descriptors))
         .collect();
     if !out.is_verbose() {
@@ -49,7 +54,7 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         ));
         let name = namer.name(&distribution.name, &distribution.labels);
         Row {
-            remark: match distribution.missing {
+            remark: match count_missing(distribution) {
                 0 => String::new(),
                 missing => format!("{} missing", number_format::count(missing)),
             },

@@ -1,6 +1,7 @@
 //! Finds the values that a threshold applies to, and their bounds.
 
-use kperf_report::{Histogram, Metric, Phase, Report, Series};
+use kperf_report::{Distribution, Histogram, Metric, Phase, Report, Series};
+use run_result::missing_objects::count_absent;
 
 use super::{
     Statistic, Subject, ThresholdSpec,
@@ -10,7 +11,9 @@ use super::{
 };
 use crate::{
     compare::metric_extraction::incomplete_share_of_cost,
-    estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, steady_rate},
+    estimate::{
+        Bucket, Estimate, GeneratorEffect, LatencyStatistic, MissingCause, Uncertainty, steady_rate,
+    },
     histogram::quantile_seconds,
     lower_bound::{AT_MOST, BOUND_LABEL, lacks_time_before_restart},
     names::{code, metric},
@@ -39,6 +42,20 @@ impl Measurement {
 
     pub(super) fn count(value: u64) -> Self {
         Self::new(value as f64, "count")
+    }
+
+    /// Counts the objects without a sample, including those that were never created.
+    fn missing(latency: &Distribution, report: &Report) -> Self {
+        let (absent, highest) = count_absent(latency, report);
+        let mut measurement = Self::count(latency.missing.saturating_add(absent));
+        let (value, upper) = (measurement.value(), latency.missing as f64 + highest as f64);
+        let reason = Uncertainty::MissingSamples {
+            ratio: (upper - value) / (upper + latency.times.count as f64),
+            noun: "objects",
+            cause: MissingCause::PossiblyFailed,
+        };
+        measurement.estimate = measurement.estimate.widen(value, upper, reason);
+        measurement
     }
 
     pub(super) fn from_metric(metric: &Metric, report: &Report) -> Self {
@@ -299,7 +316,7 @@ impl ThresholdSpec {
             Subject::Named(selector) if self.has_statistic() => selector
                 .distributions(report)
                 .filter_map(|distribution| match self.statistic {
-                    Statistic::Missing => Some(Measurement::count(distribution.missing)),
+                    Statistic::Missing => Some(Measurement::missing(distribution, report)),
                     Statistic::Count => Some(Measurement::count(distribution.times.count)),
                     _ => None,
                 })

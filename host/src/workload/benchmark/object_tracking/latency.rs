@@ -102,12 +102,6 @@ impl PluginTracker {
                 ));
             }
         };
-        let scope = &self.selection.scope;
-        let filters = [
-            &scope.namespace,
-            &scope.label_selector,
-            &scope.field_selector,
-        ];
         let (mut objects, mut preexisting) = (Vec::new(), 0);
         self.named.for_each(|object| {
             let position = objects.len() as u64 + preexisting;
@@ -123,10 +117,21 @@ impl PluginTracker {
             creations: Some(Creations {
                 plural: self.resource.plural.clone(),
                 since_ns: self.period.start_ns,
-                is_filtered: filters.iter().any(|filter| !filter.is_empty()),
+                is_filtered: self.may_exclude_created_objects(),
             }),
         };
         Ok((samples, preexisting))
+    }
+
+    /// A namespace excludes nothing if the run has created its objects nowhere else.
+    fn may_exclude_created_objects(&self) -> bool {
+        let scope = &self.selection.scope;
+        let ledger = self.session.gate().ledger().snapshot();
+        let mut namespaces = ledger.entries().map(|entry| entry.namespace);
+        !scope.label_selector.is_empty()
+            || !scope.field_selector.is_empty()
+            || !scope.namespace.is_empty()
+                && namespaces.any(|namespace| !namespace.is_empty() && namespace != scope.namespace)
     }
 
     /// Returns `None` if the object predates the measurement. `position` is its position in the tracker.

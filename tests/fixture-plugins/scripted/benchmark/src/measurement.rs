@@ -19,6 +19,14 @@ pub(crate) fn perform(op: &str, step: &Value) -> Result<(), Failure> {
             bulk.push(&vec![creation; number("count") as usize])?;
             bulk.finish()?;
         }
+        "timed-bulk" => {
+            let (kind, scope) = (Kind::new("v1", "ConfigMap"), Scope::namespace(text("namespace")));
+            let tracker = Tracker::start(&TrackerOptions::new(op, kind, scope).milestone(Milestone::new("seen")))?;
+            let bulk = Bulk::new(&BulkOptions::unpaced(op, 1));
+            bulk.push(&vec![Action::of(Operation::create(&step["object"])); number("count") as usize])?;
+            tracker.wait("seen", bulk.finish()?.succeeded, 60_000)?;
+            tracker.report_latency(text("name"), &[], "sent", "seen", clock::RECEIVED)?;
+        }
         "declare-creations" => {
             cluster::declare_creations(&step["object"].to_string(), number("count"))
         }
