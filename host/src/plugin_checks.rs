@@ -28,6 +28,7 @@ use crate::{
     input::{benchmark_file::BenchmarkFile, common_keys::CommonKeys, profile::Profile, units},
     plugins::{Plugins, file_access::FileAccess},
     process::blocking_runtime::BlockingRuntime,
+    workload::benchmark::declared_descriptors,
 };
 
 /// The plugin under test.
@@ -311,6 +312,7 @@ fn concerns_present_value(error: &ConfigError, config: &Value) -> bool {
 
 fn check_schema(plugin: &Plugin) -> Result<String, String> {
     plugin.check_schema().map_err(|error| error.to_string())?;
+    declared_descriptors(plugin).map_err(|error| error.to_string())?;
     let keys = plugin.manifest().config_schema.get("properties");
     let keys = keys.and_then(Value::as_object).map_or(0, |keys| keys.len());
     Ok(match keys {

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use kperf_cluster::access::grant::Grant;
-use kperf_results::descriptor::{self, Descriptors};
-use kperf_runtime::{Declarations, Plugin};
+use kperf_runtime::Plugin;
 use serde_json::Value;
 
 use super::{
@@ -20,7 +19,7 @@ use crate::{
     },
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{job::Job, setup::Setup},
-    workload::benchmark::Benchmark,
+    workload::benchmark::{Benchmark, declared_descriptors},
 };
 
 impl Resolver<'_> {
@@ -127,22 +126,7 @@ impl Resolver<'_> {
 
     /// Validates `x-metrics`, and warns about thresholds in another unit than the declared one.
     fn check_descriptors(&mut self, plugin: &Plugin, job: &Job) -> Result<(), ExitError> {
-        let (name, declarations) = (&plugin.manifest().name, &plugin.manifest().declarations);
-        let Some(keyword) = &declarations.metrics else {
-            return Ok(());
-        };
-        let is_result = |name: &str| {
-            let mut results = declarations.results.iter();
-            declarations.results.is_empty()
-                || results.any(|result| Declarations::matches_result(result, name))
-        };
-        if let Err(problem) = descriptor::validate(keyword, is_result) {
-            bail_usage!(
-                "the plugin {name} has an invalid `x-metrics`: {}",
-                kperf_text::one_line(&problem, 600)
-            );
-        }
-        let descriptors = Descriptors::from_declaration(keyword);
+        let descriptors = declared_descriptors(plugin)?;
         for threshold in &job.thresholds {
             if let Some(problem) = threshold.declared_unit_problem(&descriptors) {
                 (self.warn)(Warning::General(threshold.rejection(&problem)));

@@ -11,6 +11,7 @@ mod background_load;
 mod checkpoints;
 mod cluster_operations;
 mod component_observer;
+mod descriptors;
 mod dry_run;
 mod grant_preflight;
 mod host_state;
@@ -50,7 +51,8 @@ use serde_json::Value;
 
 use self::measurement::BenchmarkWorkload;
 pub use self::{
-    dry_run::validate_silently, kperf_bench_output::KperfResult, virtual_nodes::PoolPlacement,
+    descriptors::declared_descriptors, dry_run::validate_silently, kperf_bench_output::KperfResult,
+    virtual_nodes::PoolPlacement,
 };
 use crate::{
     input::document::Document,

@@ -162,6 +162,9 @@ fn invalid_descriptor_is_rejected_before_the_run() {
         "invalid `x-metrics`: metric `lookup`: `role`: unknown variant `rain-latency`",
         "`main-latency`",
     ]);
+    let output = kperf.run(&["plugin", "test", "./typo.wasm", "--config=probe.yaml"]);
+    let text = output.assert_exit_code(5).text();
+    assert!(text.contains("rain-latency"), "{text}");
 }
 
 #[test]

@@ -10,7 +10,6 @@ use kperf_results::{
         Descriptors,
         host_metrics::{self, Source},
     },
-    names::metric,
     threshold::ThresholdSpec,
 };
 use kperf_runtime::{Declarations, Plugin};

@@ -13,6 +13,8 @@ use kperf_sdk::benchmark::prelude::*;
 #[schemars(extend("x-grants" = []))]
 // The names that `run` reports. The host rejects a threshold on a misspelt name before the run starts.
 #[schemars(extend("x-results" = ["scheduling", "startup"]))]
+// Tables show this latency first. Descriptors also give a metric its unit, its direction and its rule for merging.
+#[schemars(extend("x-metrics" = {"startup": {"role": "main-latency"}}))]
 struct Config {
     /// Number of pods.
     #[serde(default = "default_pods")]
