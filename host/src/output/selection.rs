@@ -190,6 +190,16 @@ fn load_exporter(
     }
     if plugin.manifest().declarations.accepts_address {
         destination = parse_destination(Destination::parse_with_address)?;
+        let port = destination_text
+            .rsplit_once(':')
+            .map(|(_, port)| port.parse::<u16>());
+        if matches!((&destination, port), (Destination::File(_), Some(Ok(_))))
+            && !destination_text.contains('/')
+        {
+            tracing::warn!(
+                "{output}: the host does not resolve, so this is a file; to push, write http://HOST:PORT, and for a file, ./HOST:PORT"
+            );
+        }
     }
     let mut overrides = Overrides::default();
     // Settings for a plugin that is loaded from a file may also use the plugin's own name.
