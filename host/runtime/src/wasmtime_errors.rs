@@ -207,7 +207,7 @@ impl PluginIdentity {
         // Match on the text, because wasmtime does not export the error types of these limits.
         if mentions("mmap failed to reserve") {
             let message = "out of address space: each plugin instance reserves 4 GiB, but uses little memory; \
-                           run `ulimit -v unlimited`, or start kperf-host from a shell without that limit";
+                           start kperf-host from a shell without `ulimit -v`, and limit its memory with a cgroup instead";
             return ("trap", message.to_owned());
         }
         if mentions("fuel allocated for hostcalls") {

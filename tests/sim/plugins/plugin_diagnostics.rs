@@ -45,11 +45,11 @@ fn advice_for_a_low_address_space_limit_works() {
         );
         ChildProcess::start(shell).wait()
     };
-    let (limit, advice) = ("ulimit -S -v 4000000", "ulimit -v unlimited");
-    run_after(limit)
+    // The shell lowers the hard limit too, so it cannot raise the limit again.
+    run_after("ulimit -v 4000000")
         .assert_exit_code(5)
-        .assert_stderr_contains(&["out of address space", advice]);
-    let _ = run_after(&format!("{limit} && {advice}")).assert_exit_code(0);
+        .assert_stderr_contains(&["out of address space", "from a shell without `ulimit -v`"]);
+    let _ = run_after("true").assert_exit_code(0);
 }
 
 #[test]
