@@ -6772,7 +6772,7 @@ pub mod kperf {
       pub struct LatencySamples {
         /// One entry for each object that exists or existed, in any order. The size limit of a call allows for 1,000,000.
         pub objects: _rt::Vec::<LatencySample>,
-        /// Objects that a controller had yet to create at the end.
+        /// Objects that a controller had yet to create at the end, for owners that exist.
         pub uncreated: u64,
         /// Objects that do not exist because their creation failed.
         pub failed: u64,
@@ -6938,7 +6938,7 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds the distribution `name` to the report, and returns its summary. The report also has the reason for each missing sample,
-      /// and their number as the metric `objects_without_times`. The user's thresholds, tables and comparisons account for them.
+      /// and the metric `objects_without_times` counts those of existing objects. The user's thresholds, tables and comparisons account for them.
       /// Since 0.1.8.
       ///
       /// ```no_run
@@ -8129,7 +8129,8 @@ pub mod kperf {
             /// # use kperf_sdk::benchmark::prelude::*;
             /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
             /// let mut samples = tracker.samples("sent", "running", clock::RECEIVED)?;
-            /// samples.uncreated = 100_u64.saturating_sub(tracker.counts().seen);
+            /// // Each Deployment has 10 pods.
+            /// samples.uncreated = (bulk.finish()?.succeeded * 10).saturating_sub(tracker.counts().seen);
             /// # Ok(()) }
             /// ```
             #[allow(async_fn_in_trait)]

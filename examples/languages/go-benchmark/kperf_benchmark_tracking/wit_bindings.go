@@ -242,7 +242,7 @@ type Creations struct {
 type LatencySamples struct {
 	// One entry for each object that exists or existed, in any order. The size limit of a call allows for 1,000,000.
 	Objects []LatencySample
-	// Objects that a controller had yet to create at the end.
+	// Objects that a controller had yet to create at the end, for owners that exist.
 	Uncreated uint64
 	// Objects that do not exist because their creation failed.
 	Failed uint64
