@@ -20,10 +20,18 @@ pub(crate) fn perform(op: &str, step: &Value) -> Result<(), Failure> {
             bulk.finish()?;
         }
         "timed-bulk" => {
-            let (kind, scope) = (Kind::new("v1", "ConfigMap"), Scope::namespace(text("namespace")));
-            let tracker = Tracker::start(&TrackerOptions::new(op, kind, scope).milestone(Milestone::new("seen")))?;
+            let (kind, scope) = (
+                Kind::new("v1", "ConfigMap"),
+                Scope::namespace(text("namespace")),
+            );
+            let tracker = Tracker::start(
+                &TrackerOptions::new(op, kind, scope).milestone(Milestone::new("seen")),
+            )?;
             let bulk = Bulk::new(&BulkOptions::unpaced(op, 1));
-            bulk.push(&vec![Action::of(Operation::create(&step["object"])); number("count") as usize])?;
+            bulk.push(&vec![
+                Action::of(Operation::create(&step["object"]));
+                number("count") as usize
+            ])?;
             tracker.wait("seen", bulk.finish()?.succeeded, 60_000)?;
             tracker.report_latency(text("name"), &[], "sent", "seen", clock::RECEIVED)?;
         }
