@@ -30,11 +30,9 @@ pub(crate) fn evaluate(
     phase: &str,
     outage: Option<(f64, f64)>,
 ) -> Result<Vec<LoadThreshold>, Failure> {
-    let error_ratio = thresholds::evaluate(phase, &[], &["errors ratio"])?
-        .values
-        .pop()
-        .flatten();
-    let evaluations = run::evaluate(phase, &load.thresholds, None)?;
+    let expressions = [&load.thresholds[..], &["errors ratio".to_owned()]].concat();
+    let mut evaluations = run::evaluate(phase, &expressions, None)?;
+    let error_ratio = evaluations.pop().and_then(|errors| errors.measured);
     let results = load
         .thresholds
         .iter()
