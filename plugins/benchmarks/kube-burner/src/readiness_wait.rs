@@ -293,7 +293,7 @@ impl WaitTarget {
         let (mut ready, mut total) = (0, 0);
         let is_deleted = |object: &ObjectRecord| {
             let deleted = object.timestamps.first();
-            deleted.is_some_and(|deleted| deleted.received_ns > 0)
+            deleted.is_some_and(Timestamp::is_reached)
         };
         let is_included = |object: &ObjectRecord| {
             let names = self.namespaces.as_ref();

@@ -117,7 +117,7 @@ impl WrittenObject {
         self.tracked
             .timestamps
             .first()
-            .filter(|stamp| stamp.received_ns > 0)
+            .filter(|stamp| stamp.is_reached())
     }
 }
 

@@ -73,10 +73,7 @@ impl Watch {
 
     fn first_child_by_owner(&self) -> BTreeMap<String, ObjectRecord> {
         let reached_ns = |child: &ObjectRecord| {
-            let stamp = child
-                .timestamps
-                .first()
-                .filter(|stamp| stamp.received_ns > 0);
+            let stamp = child.timestamps.first().filter(|stamp| stamp.is_reached());
             stamp.map_or(u64::MAX, |stamp| stamp.received_ns)
         };
         let mut children = BTreeMap::new();

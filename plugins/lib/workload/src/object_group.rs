@@ -199,7 +199,7 @@ impl Group {
             // All later milestones are final.
             let is_pending = |object: &ObjectRecord| {
                 let mut stamps = object.timestamps.iter().skip(index);
-                stamps.all(|stamp| stamp.received_ns == 0)
+                stamps.all(|stamp| !stamp.is_reached())
             };
             let pending = self.tracker.all_records().filter(is_pending).count();
             if pending == 0 {
@@ -258,7 +258,7 @@ impl Group {
         self.for_each_object(|object| {
             let has_reached = |index: Option<usize>| {
                 let timestamp = index.and_then(|index| object.timestamps.get(index));
-                timestamp.is_some_and(|timestamp| timestamp.received_ns > 0)
+                timestamp.is_some_and(Timestamp::is_reached)
             };
             never_ran += u64::from(has_reached(gone) && !has_reached(running));
             Ok(())
@@ -281,7 +281,7 @@ impl Group {
                 object
                     .timestamps
                     .get(index)
-                    .is_some_and(|s| s.received_ns > 0)
+                    .is_some_and(Timestamp::is_reached)
             };
             let last = (0..milestones.len())
                 .rev()

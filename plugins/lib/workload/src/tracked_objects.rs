@@ -30,7 +30,7 @@ pub fn sample(object: &ObjectRecord, from: usize, to: usize, now_ns: u64) -> Lat
 /// Returns the time from an object's first milestone to `end_ns`, or `None` if the object has reached `milestone`.
 pub fn pending_age_ns(object: &ObjectRecord, milestone: usize, end_ns: u64) -> Option<u64> {
     let created_ns = object.timestamps.first()?.received_ns;
-    let is_pending = object.timestamps.get(milestone)?.received_ns == 0;
+    let is_pending = !object.timestamps.get(milestone)?.is_reached();
     is_pending.then(|| end_ns.saturating_sub(created_ns))
 }
 

@@ -123,10 +123,7 @@ impl TrackerSet {
 
     /// True if an object tracked with [`Self::options_with_deletion`] has been deleted.
     pub(crate) fn is_deleted(object: &ObjectRecord) -> bool {
-        object
-            .timestamps
-            .first()
-            .is_some_and(|stamp| stamp.received_ns > 0)
+        object.timestamps.first().is_some_and(Timestamp::is_reached)
     }
 
     pub(crate) fn for_each_present(&self, mut visit: impl FnMut(&ObjectRecord)) {

@@ -159,7 +159,7 @@ impl ServiceTracker {
                 object
                     .timestamps
                     .get(index)
-                    .is_some_and(|stamp| stamp.received_ns > 0)
+                    .is_some_and(Timestamp::is_reached)
             };
             if let Some(due_ns) = prober.due_ns(&object.uid).filter(|ns| *ns <= now_ns)
                 && (is_reached(ASSIGNED) || !is_assigned_later(service_type))

@@ -210,7 +210,7 @@ impl TimestampExtractor<'_> {
         let received = |milestone: usize| {
             let stamp = pod.timestamps.get(milestone)?;
             // After a watch interruption, an event's receive time does not show when the change happened.
-            (stamp.received_ns > 0 && stamp.exact).then_some(stamp.received_ns as i64)
+            (stamp.is_reached() && stamp.exact).then_some(stamp.received_ns as i64)
         };
         match self.definition {
             Definition::Watch2026 => {
@@ -415,7 +415,7 @@ impl PodStartups {
     pub fn add(&mut self, pod: &ObjectRecord, extractor: &TimestampExtractor<'_>) {
         let is_reached = |milestone: usize| {
             let stamp = pod.timestamps.get(milestone);
-            stamp.is_some_and(|stamp| stamp.received_ns > 0)
+            stamp.is_some_and(Timestamp::is_reached)
         };
         // A pod may succeed so quickly that no event shows it running.
         if !is_reached(RUN) && !is_reached(SUCCEED) {
