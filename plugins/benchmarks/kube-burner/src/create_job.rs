@@ -347,25 +347,24 @@ impl<'a> CreateJob<'a> {
         let mut finished_waits = Vec::new();
         let mut timed_out = std::mem::take(&mut self.timed_out);
         for entry in self.entries_in_group(group) {
-            let problems = &mut execution.problems;
-            let (problems_before, deadline) =
-                (problems.0.len(), run::now_ns().saturating_add(max_wait_ns));
+            let problems_before = execution.problems.0.len();
+            let deadline = run::now_ns().saturating_add(max_wait_ns);
             if let Some(tracked) = &entry.group {
-                tracked.wait_running(deadline, max_wait_ns, problems)?;
+                tracked.wait_running(deadline, max_wait_ns, &mut execution.problems)?;
             }
             let is_in_time =
-                problems.0.len() == problems_before && !timed_out.contains(&entry.index);
+                execution.problems.0.len() == problems_before && !timed_out.contains(&entry.index);
             let awaited = entry.wait_target(plan, namespace);
             if let Some(awaited) =
                 awaited.filter(|target| is_in_time && !finished_waits.contains(target))
             {
-                awaited.wait_until(deadline, job, problems)?;
+                awaited.wait_until(deadline, job, execution)?;
                 finished_waits.push(awaited);
             }
             if let Some(tracked) = entry
                 .group
                 .as_mut()
-                .filter(|_| problems.0.len() > problems_before)
+                .filter(|_| execution.problems.0.len() > problems_before)
             {
                 tracked.abandon_pending();
                 timed_out.insert(entry.index);

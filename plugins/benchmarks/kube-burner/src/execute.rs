@@ -166,7 +166,7 @@ pub(crate) fn run(
         measurements.report(&mut execution, None, true)?;
     }
     for (job, target) in std::mem::take(&mut execution.final_waits) {
-        target.wait(job, &mut execution.problems)?;
+        target.wait(job, &mut execution)?;
     }
     measure::warn_unevaluated_thresholds(&execution);
     profiles.evaluate(&windows, &mut execution.problems)?;

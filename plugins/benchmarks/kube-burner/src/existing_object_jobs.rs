@@ -247,18 +247,15 @@ fn wait(
     let mut target = WaitTarget::for_object(object, target_kind(plan, object), execution.run_id)?;
     if plan.job.job_type == "kubevirt" && object.wait_options.custom_status_paths.is_empty() {
         let operation_unix_us = execution.start_unix_us + entry.start_ns / 1000;
-        target = target.map(|target| WaitTarget {
-            excluded: later
-                .iter()
-                .flat_map(|later| &later.state_changes)
-                .cloned()
-                .collect(),
-            tolerated: entry.failed,
-            ..kubevirt::wait_target(object, target, operation_unix_us)
+        target = target.map(|mut target| {
+            let changed_later = later.iter().flat_map(|later| &later.state_changes);
+            target.excluded = changed_later.cloned().collect();
+            target.tolerated = entry.failed;
+            kubevirt::wait_target(object, target, operation_unix_us)
         });
     }
     match target {
-        Some(target) => target.wait(plan.job, &mut execution.problems),
+        Some(target) => target.wait(plan.job, execution),
         None => Ok(()),
     }
 }

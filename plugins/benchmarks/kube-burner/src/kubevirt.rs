@@ -199,6 +199,8 @@ pub(crate) fn wait_target(
             let completed = "/status/migrationState/completed";
             target.checks = vec![equals(completed, json!(true))];
             target.since = Some(("/status/migrationState/endTimestamp", started_at));
+            // KubeVirt also sets `completed` if a migration fails.
+            target.failure_path = Some("/status/migrationState/failed");
         }
         "stop" => {
             let reason = "/status/conditions/[type=Ready]/reason";

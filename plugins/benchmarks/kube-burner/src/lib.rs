@@ -36,6 +36,7 @@ mod dry_run;
 mod duration;
 mod execute;
 mod existing_object_jobs;
+mod expected_objects;
 mod file_lookup;
 mod health_check;
 mod hooks_and_watchers;

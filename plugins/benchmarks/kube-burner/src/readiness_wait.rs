@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{
-    Problems, invalid, manifest,
+    invalid, manifest,
     readiness::{Check, Op, Readiness},
 };
 
 use crate::{
     config_file::{Job, Object, format_selector},
     custom_status_paths,
-    execute::RUN_LABEL,
+    execute::{Execution, RUN_LABEL},
+    expected_objects::ExpectedObjects,
     names::code,
     object_selector::{report_unknown_kind, start_tracker},
     watch_scope,
@@ -144,6 +145,7 @@ impl WaitSpec {
         };
         if object_readiness.is_some() {
             target.kind = kind;
+            target.origin = Origin::Entry;
         }
         Ok(Some(Self {
             object_readiness,
@@ -152,11 +154,32 @@ impl WaitSpec {
     }
 }
 
-/// The existing objects of the run that must be ready.
+/// Where the objects of a wait come from.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Origin {
+    /// The entry has just created them.
+    Entry,
+    /// They should exist already.
+    Existing,
+    /// `waitOptions.kind` names them, so a controller may still have to create them.
+    Controller,
+}
+
+#[derive(Default)]
+struct Counts {
+    total: u64,
+    /// The objects that pass the checks, including the failed ones.
+    ready: u64,
+    /// The namespaces and names of the objects whose operation ended with a failure.
+    failed: Vec<String>,
+}
+
+/// The objects of the run that must be ready.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct WaitTarget {
     pub(crate) kind: manifest::Kind,
     pub(crate) selector: String,
+    origin: Origin,
     /// Only objects in these namespaces count; `None` = all namespaces.
     pub(crate) namespaces: Option<BTreeSet<String>>,
     /// Namespaces and names of objects to ignore.
@@ -166,6 +189,8 @@ pub(crate) struct WaitTarget {
     pub(crate) checks: Vec<Check>,
     /// The path of a timestamp field, and the earliest value that counts as ready.
     pub(crate) since: Option<(&'static str, String)>,
+    /// The path of a field that is true if the operation ended with a failure.
+    pub(crate) failure_path: Option<&'static str>,
 }
 
 impl WaitTarget {
@@ -207,17 +232,22 @@ impl WaitTarget {
         Ok(object.wait.then(|| Self {
             kind,
             selector: format!("{RUN_LABEL}={run_id}{labels}"),
+            origin: match &*options.kind {
+                "" => Origin::Existing,
+                _ => Origin::Controller,
+            },
             namespaces: None,
             excluded: BTreeSet::new(),
             tolerated: 0,
             checks,
             since: None,
+            failure_path: None,
         }))
     }
 
-    pub(crate) fn wait(&self, job: &Job, problems: &mut Problems) -> Result<(), Failure> {
+    pub(crate) fn wait(&self, job: &Job, execution: &mut Execution<'_>) -> Result<(), Failure> {
         let deadline = run::now_ns().saturating_add(job.max_wait_ns());
-        self.wait_until(deadline, job, problems)
+        self.wait_until(deadline, job, execution)
     }
 
     /// Waits until all objects are ready at the same time.
@@ -225,7 +255,7 @@ impl WaitTarget {
         &self,
         deadline: u64,
         job: &Job,
-        problems: &mut Problems,
+        execution: &mut Execution<'_>,
     ) -> Result<(), Failure> {
         let paths = self.paths();
         let activity = format!("wait for {} to be ready", self.kind.kind);
@@ -243,34 +273,64 @@ impl WaitTarget {
         let tracker = match tracker {
             Ok(tracker) => tracker,
             Err(failure) if failure.code == "no-such-kind" => {
-                report_unknown_kind(job, &failure, problems);
+                report_unknown_kind(job, &failure, &mut execution.problems);
                 return Ok(());
             }
             Err(failure) => return Err(failure),
         };
-        loop {
-            let (ready, total) = self.count(&tracker, &paths);
+        let expected = match self.origin {
+            Origin::Controller => ExpectedObjects::start(execution, &self.kind.kind)?,
+            Origin::Entry | Origin::Existing => ExpectedObjects::default(),
+        };
+        let timeout_message = loop {
+            let counts = self.count(&tracker, &paths);
+            let expected = expected.count(&self.selector, |object| self.is_included(object));
+            let (ready, total) = (counts.ready, counts.total.max(expected));
             run::progress(&activity, ready, total);
             if ready + self.tolerated >= total {
+                self.report_end(&counts, job, execution);
                 return Ok(());
             }
             if run::now_ns() >= deadline {
-                let seconds = job.max_wait_ns() / 1_000_000_000;
-                let kind = &self.kind.kind;
-                let message = format!(
-                    "timed out after {seconds} s: {ready} of {total} {kind} objects were ready"
+                let (seconds, kind) = (job.max_wait_ns() / 1_000_000_000, &self.kind.kind);
+                let absent = match total - counts.total {
+                    0 => String::new(),
+                    absent => format!(", and {absent} had not been created"),
+                };
+                break format!(
+                    "timed out after {seconds} s: {ready} of {total} {kind} objects were ready{absent}"
                 );
-                problems.add(code::WAIT_TIMEOUT, message);
-                return Ok(());
             }
             match workload::background_task::sleep(POLL_INTERVAL_MS) {
                 // As after a timeout, the job's measurements are reported and the next job runs.
                 Err(failure) if failure.code == workload::PODS_CANNOT_START => {
-                    problems.add(code::WAIT_TIMEOUT, failure.message);
-                    return Ok(());
+                    break failure.message;
                 }
                 result => result?,
             }
+        };
+        execution.problems.add(code::WAIT_TIMEOUT, timeout_message);
+        Ok(())
+    }
+
+    /// Reports a wait that ended in time, but with failed operations or without any object.
+    fn report_end(&self, counts: &Counts, job: &Job, execution: &mut Execution<'_>) {
+        let (job_name, kind) = (&job.name, &self.kind.kind);
+        if let Some(first) = counts.failed.first() {
+            let message = format!(
+                "job {job_name}: the operation failed for {} of {} {kind} objects; check the status and the events of {first}",
+                counts.failed.len(),
+                counts.total
+            );
+            execution.problems.add(code::OPERATION_FAILED, message);
+        }
+        // A create job reports its failed creations itself, and a delete job is meant to leave nothing.
+        if counts.total == 0 && self.origin != Origin::Entry && job.job_type != "delete" {
+            let message = format!(
+                "job {job_name} did not wait: no {kind} matches the selector `{}`; check its labels, or set `wait: false`",
+                self.selector
+            );
+            execution.warn_once(code::NO_MATCH, message);
         }
     }
 
@@ -282,36 +342,46 @@ impl WaitTarget {
         });
         let fields = self.checks.iter().map(|check| &*check.path);
         let since = self.since.iter().map(|(path, _)| *path);
-        let mut paths: Vec<&str> = fields.chain(compared).chain(since).collect();
+        let mut paths: Vec<&str> = (fields.chain(compared).chain(since))
+            .chain(self.failure_path)
+            .collect();
         paths.sort_unstable();
         paths.dedup();
         paths
     }
 
-    /// Returns the number of ready objects and the total number of objects.
-    fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
-        let (mut ready, mut total) = (0, 0);
-        let is_deleted = |object: &ObjectRecord| {
-            let deleted = object.timestamps.first();
-            deleted.is_some_and(Timestamp::is_reached)
-        };
-        let is_included = |object: &ObjectRecord| {
-            let names = self.namespaces.as_ref();
-            names.is_none_or(|names| names.contains(&object.namespace))
-                && !self
-                    .excluded
-                    .contains(&(object.namespace.clone(), object.name.clone()))
-        };
-        let objects = tracker.all_records();
-        for object in objects.filter(|object| !is_deleted(object) && is_included(object)) {
+    /// The first milestone of the object's tracker must be its deletion.
+    fn is_included(&self, object: &ObjectRecord) -> bool {
+        let is_deleted = object.timestamps.first().is_some_and(Timestamp::is_reached);
+        let names = self.namespaces.as_ref();
+        !is_deleted
+            && names.is_none_or(|names| names.contains(&object.namespace))
+            && !self
+                .excluded
+                .contains(&(object.namespace.clone(), object.name.clone()))
+    }
+
+    fn count(&self, tracker: &Tracker, paths: &[&str]) -> Counts {
+        let mut counts = Counts::default();
+        for object in tracker
+            .all_records()
+            .filter(|object| self.is_included(object))
+        {
             let field = |path: &str| {
                 let index = paths.binary_search(&path).ok()?;
                 serde_json::from_str(object.captures.get(index)?).ok()
             };
-            total += 1;
-            ready += u64::from(self.is_ready(&field));
+            counts.total += 1;
+            if self.is_ready(&field) {
+                counts.ready += 1;
+                if self.failure_path.and_then(field) == Some(Value::Bool(true)) {
+                    counts
+                        .failed
+                        .push(format!("{}/{}", object.namespace, object.name));
+                }
+            }
         }
-        (ready, total)
+        counts
     }
 
     fn is_ready(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {

@@ -71,12 +71,47 @@ impl PlannedObjects {
 /// Returns `None` until the controller has processed the DaemonSets. Unlike `get`, the cleanup already requires `list`.
 fn desired_pods(scope: &Scope) -> Option<u64> {
     let daemon_sets = cluster::list(&Kind::new("apps/v1", DAEMON_SET), scope).ok()?;
-    let desired = daemon_sets.iter().map(|daemon_set| {
-        let status = &serde_json::from_str::<Value>(daemon_set).ok()?["status"];
-        let desired = status["desiredNumberScheduled"].as_u64().unwrap_or(0);
-        status["observedGeneration"].is_u64().then_some(desired)
-    });
+    let desired = (daemon_sets.iter())
+        .map(|daemon_set| desired_by_status(&serde_json::from_str(daemon_set).ok()?));
     desired.sum()
+}
+
+fn desired_by_status(daemon_set: &Value) -> Option<u64> {
+    let status = &daemon_set["status"];
+    let desired = status["desiredNumberScheduled"].as_u64().unwrap_or(0);
+    status["observedGeneration"].is_u64().then_some(desired)
+}
+
+/// The fields that [`count_for_stored`] reads.
+pub const STORED_PATHS: [&str; 12] = [
+    "/metadata/labels",
+    "/spec/template/metadata/labels",
+    "/spec/replicas",
+    "/spec/parallelism",
+    "/spec/completions",
+    "/spec/paused",
+    "/spec/suspend",
+    "/spec/running",
+    "/spec/runStrategy",
+    "/status/observedGeneration",
+    "/status/desiredNumberScheduled",
+    "/status/completionTime",
+];
+
+/// Returns the kind of the objects that a kind leads to, such as `Pod` for `Deployment` and for `Pod` itself.
+pub fn resulting_kind(kind: &str) -> Option<&'static str> {
+    let started = json!({"kind": kind, "spec": {"running": true}});
+    from_manifest(&started, "").map(|(kind, _)| kind)
+}
+
+/// Returns how many pods or VMIs that match the label selector an object in the cluster asks for.
+pub fn count_for_stored(object: &Value, selector: &str) -> u64 {
+    match from_manifest(object, selector) {
+        Some(_) if object["kind"] == DAEMON_SET => desired_by_status(object).unwrap_or(1),
+        // A Job that is complete creates no further pods.
+        Some((_, count)) if object["status"]["completionTime"].is_null() => count,
+        _ => 0,
+    }
 }
 
 fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, u64)> {

@@ -2,6 +2,7 @@
 
 mod existing_objects;
 mod measurements;
+mod waits;
 
 use std::path::Path;
 
