@@ -35,6 +35,14 @@
       meaning: "Objects or namespaces still existed at the timeout."
       fix: "Check their finalizers, or raise the timeout."
 
+- title: Capacity search
+  by: [search]
+  findings:
+    - code: capacity-uncertain
+      severity: [warning]
+      meaning: "The real capacity may differ from the result, because the steps were too short or the connections too few."
+      fix: "Raise `--step` or `--timeout`, or use `--conns auto`, as the message says."
+
 - title: Incidents
   by: [incident]
   findings:
@@ -201,8 +209,8 @@
       fix: "Install its CRD, or correct `kind` and `apiVersion`."
     - code: no-match
       severity: [warning]
-      meaning: "No object matches a job's `labelSelector`."
-      fix: "Check the selector."
+      meaning: "No object matches the `labelSelector` of a job or of its wait. A wait selects only objects with the label `kube-burner.io/runid` of this run."
+      fix: "Check the selector, and the controller that creates the objects."
     - code: operation-failed
       severity: [error]
       meaning: "Operations on existing objects failed or were skipped."

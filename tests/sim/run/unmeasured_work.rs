@@ -377,6 +377,11 @@ fn search_warns_about_steps_that_its_timeout_shortens() {
 
     kperf.run(&arguments).assert_stderr_contains(&[warning]);
     let report = kperf.json("r.json");
-    let conclusion = report["answer"]["message"].as_str().unwrap();
-    assert!(conclusion.contains(warning), "{conclusion}");
+    let caveat = finding(&report, "capacity-uncertain").unwrap();
+    assert!(caveat.contains(warning), "{caveat}");
+
+    // An experiment's table shows the warnings of its runs.
+    let experiment = kperf.run(&[&arguments[..], &["--repeat=2"]].concat());
+    let words = Vec::from_iter(experiment.stdout.split_whitespace());
+    assert!(words.join(" ").contains(warning), "{}", experiment.stdout);
 }

@@ -124,15 +124,17 @@ impl RateSearch {
             .is_some_and(|upper| upper.needs_retry(MARGIN_TO_BISECT))
     }
 
-    /// Returns true if the bounds are a usable result although there is no time left to confirm them.
-    pub(crate) fn is_close(&self) -> bool {
-        // A rate that passed but has failed since is not a valid bound.
-        let bounds = self.lower_bound().zip(self.upper_bound());
-        bounds.is_some_and(|(lower, upper)| {
-            lower.last_outcome == Some(StepOutcome::Passed)
-                && !self.is_unconfirmed()
-                && upper.rate / lower.rate <= 1.0 + self.precision.max(FALLBACK_PRECISION)
-        })
+    /// Returns the narrowest range that is a result if the search ends now. A bound that is still in doubt is replaced
+    /// by the next wider one, so a single further try does not void a range.
+    pub(crate) fn established_range(&self) -> Option<(f64, f64)> {
+        let passing = self.tallies.iter().take_while(|tally| !tally.is_failing());
+        let lower = passing
+            .filter(|tally| tally.last_outcome == Some(StepOutcome::Passed))
+            .last()?;
+        let upper = (self.tallies.iter())
+            .find(|tally| tally.is_failing() && !tally.needs_retry(MARGIN_TO_BISECT))?;
+        let is_close = upper.rate / lower.rate <= 1.0 + self.precision.max(FALLBACK_PRECISION);
+        is_close.then_some((lower.rate, upper.rate))
     }
 
     /// Returns true if the search has reached the maximum number of steps without converging.

@@ -127,6 +127,14 @@ pub(crate) fn search(
     if rate_search.is_unstable() {
         early_stop = Some(UNSTABLE);
     }
+    let established = match early_stop {
+        Some(EarlyStop::Exhausted(_)) => rate_search.established_range(),
+        None | Some(EarlyStop::StepError(_)) => None,
+    };
+    let (lower, upper) = match established {
+        Some((lower, upper)) => (Some(lower), Some(upper)),
+        None => (rate_search.highest_passed(), rate_search.lowest_failed()),
+    };
     let attempts = |rate: Option<f64>, passed: bool| {
         let is_match = move |(step_rate, step): &&(f64, StepResult)| {
             Some(*step_rate) == rate && step.failures.is_empty() == passed
@@ -134,10 +142,11 @@ pub(crate) fn search(
         steps.iter().filter(is_match)
     };
     // The last passing attempt is the most recent, so it is the most representative.
-    let highest_passed = attempts(rate_search.highest_passed(), true)
-        .next_back()
-        .cloned();
-    let failed_steps: Vec<_> = attempts(rate_search.lowest_failed(), false).collect();
+    let highest_passed = attempts(lower, true).next_back().cloned();
+    if let Some((_, step)) = &highest_passed {
+        run::conclude_from(&step.evidence.part);
+    }
+    let failed_steps: Vec<_> = attempts(upper, false).collect();
     let evidence: Vec<_> = failed_steps
         .iter()
         .map(|(_, step)| &step.evidence)
@@ -160,12 +169,8 @@ pub(crate) fn search(
             run::report_metric(name, *rate, dimension.unit, &[]);
         }
     }
-    let is_conclusive = match early_stop {
-        None => true,
-        Some(EarlyStop::Exhausted(_)) => rate_search.is_close(),
-        Some(EarlyStop::StepError(_)) => false,
-    };
-    let mut verdict = conclude(
+    let is_conclusive = early_stop.is_none() || established.is_some();
+    let verdict = conclude(
         dimension,
         highest_passed,
         lowest_failed,
@@ -173,29 +178,24 @@ pub(crate) fn search(
         early_stop,
         is_conclusive,
     );
-    let mut diagnosed = diagnosis
-        .into_iter()
-        .flat_map(|diagnosis| diagnosis.findings);
-    let uneven_load = diagnosed.find(|finding| finding.code == code::SERVER_UNEVEN_LOAD);
-    let uneven_load = uneven_load.map(|finding| finding.message);
-    add_warning(&mut verdict, uneven_load.or_else(|| connections?.warning()));
-    add_warning(
-        &mut verdict,
-        rate_search.highest_passed().and_then(short_step_warning),
-    );
-    if rate_search.highest_passed().is_some() && rate_search.is_unconfirmed() {
-        add_warning(&mut verdict, Some(UNCONFIRMED.to_owned()));
+    // The diagnosis reports an uneven load as a fact, which makes a warning about the connections redundant.
+    let mut diagnosed = diagnosis.iter().flat_map(|diagnosis| &diagnosis.findings);
+    let is_uneven = diagnosed.any(|finding| finding.code == code::SERVER_UNEVEN_LOAD);
+    let caveats = [
+        connections
+            .filter(|_| !is_uneven)
+            .and_then(ConnectionCheck::warning),
+        lower.and_then(short_step_warning),
+    ];
+    for caveat in caveats.into_iter().flatten() {
+        findings::warning(code::CAPACITY_UNCERTAIN, &caveat);
+    }
+    if established.is_none() && lower.is_some() && rate_search.is_unconfirmed() {
         findings::warning(code::INCONCLUSIVE, UNCONFIRMED);
     } else if !verdict.passed {
         findings::info(code::INCONCLUSIVE, "the search did not find the capacity");
     }
     Ok(verdict)
-}
-
-fn add_warning(verdict: &mut Verdict, warning: Option<String>) {
-    if let Some(warning) = warning {
-        verdict.message.push_str(&format!(". Warning: {warning}"));
-    }
 }
 
 fn report_step(name: &str, value: f64, unit: &str, step: &StepResult) {

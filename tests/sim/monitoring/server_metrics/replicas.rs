@@ -186,12 +186,13 @@ fn server_threshold_does_not_pass_if_the_load_reached_an_unscraped_server() {
 
 const SEARCH: &str = "search --kubeconfig=config --plugin=stale_list --from=20 --to=80 --step=1s --precision=100 --output=json=r.json";
 
+/// Returns the log and the findings.
 fn search(cluster: &Cluster, flags: &[&str]) -> (String, String) {
     let args: Vec<_> = SEARCH.split(' ').collect();
     let args = [&args, flags, &["--threshold=response p50 < 250ms"]].concat();
     let output = cluster.kperf.run(&args);
-    let conclusion = cluster.kperf.json("r.json")["answer"]["message"].to_string();
-    (output.stderr, conclusion)
+    let findings = cluster.kperf.json("r.json")["findings"].to_string();
+    (output.stderr, findings)
 }
 
 #[test]
@@ -232,13 +233,13 @@ fn slow_scrape_bounds_the_server_thresholds_of_a_search() {
 #[test]
 fn search_warns_that_one_connection_measures_one_server() {
     let cluster = Cluster::start(["capacity=15"; 3]);
-    let (log, conclusion) = search(&cluster, &["--conns=1"]);
+    let (log, findings) = search(&cluster, &["--conns=1"]);
     assert!(log.contains("the cluster has 3 API servers"), "{log}");
-    assert!(conclusion.contains("--conns auto"), "{conclusion}");
+    assert!(findings.contains("--conns auto"), "{findings}");
 
-    let (log, conclusion) = search(&cluster, &["--conns=auto"]);
+    let (log, findings) = search(&cluster, &["--conns=auto"]);
     assert!(!log.contains("the cluster has"), "{log}");
-    assert!(!conclusion.contains("--conns auto"), "{conclusion}");
+    assert!(!findings.contains("--conns auto"), "{findings}");
 }
 
 #[test]
@@ -251,8 +252,8 @@ fn search_without_metrics_warns_about_one_connection() {
             false => Action::Forward(server.clone()),
         }
     }));
-    let (log, conclusion) = search(&cluster, &["--conns=1", "--timeout=8s"]);
-    for text in [log, conclusion] {
+    let (log, findings) = search(&cluster, &["--conns=1", "--timeout=8s"]);
+    for text in [log, findings] {
         assert!(
             text.contains("1 connection may measure only 1 server"),
             "{text}"

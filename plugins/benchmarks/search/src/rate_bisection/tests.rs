@@ -112,7 +112,7 @@ fn single_incomplete_step_is_no_result() {
     let mut rates = RateSearch::new(100.0, 1000.0, 1.0);
     rates.record(100.0, StepOutcome::Passed);
     rates.record(200.0, StepOutcome::Incomplete);
-    assert!(rates.is_unconfirmed() && !rates.is_close());
+    assert!(rates.is_unconfirmed() && rates.established_range().is_none());
 }
 
 #[test]
@@ -120,13 +120,32 @@ fn search_stops_early_only_after_failing_rate_is_confirmed() {
     let mut rates = RateSearch::new(1000.0, 2000.0, 0.03);
     rates.record(1000.0, StepOutcome::Passed);
     rates.record(1030.0, StepOutcome::Failed);
-    assert!(!rates.is_close());
+    assert!(rates.established_range().is_none());
     rates.record(1030.0, StepOutcome::Failed);
-    assert!(rates.is_close());
+    assert_eq!(rates.established_range(), Some((1000.0, 1030.0)));
     rates.record(1000.0, StepOutcome::Failed);
-    assert!(!rates.is_close());
+    assert!(rates.established_range().is_none());
     rates.record(1000.0, StepOutcome::Passed);
-    assert!(rates.is_close());
+    assert_eq!(rates.established_range(), Some((1000.0, 1030.0)));
+}
+
+#[test]
+fn doubtful_bound_is_replaced_by_an_established_one() {
+    use StepOutcome::{Failed, Passed};
+    let mut rates = RateSearch::new(100.0, 1000.0, 0.01);
+    rates.record(100.0, Passed);
+    rates.record(108.0, Failed);
+    for (rate, outcome, range) in [
+        (108.0, Failed, (100.0, 108.0)),
+        (104.0, Failed, (100.0, 108.0)),
+        (104.0, Failed, (100.0, 104.0)),
+        (102.0, Passed, (102.0, 104.0)),
+        (102.0, Failed, (100.0, 104.0)),
+        (102.0, Passed, (102.0, 104.0)),
+    ] {
+        rates.record(rate, outcome);
+        assert_eq!(rates.established_range(), Some(range), "{rates:?}");
+    }
 }
 
 #[test]

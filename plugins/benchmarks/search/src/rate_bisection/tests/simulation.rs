@@ -106,6 +106,39 @@ fn search_without_noise_needs_only_three_steps_to_confirm() {
     }
 }
 
+/// A timeout can end a search after any step.
+#[test]
+fn further_steps_without_noise_only_narrow_an_established_range() {
+    for seed in 0..SEEDS {
+        let search = Search::run(seed, Noise::default());
+        let mut rates = RateSearch::new(100.0, 100_000.0, 0.03);
+        let mut previous = None;
+        for (rate, passed) in search.steps {
+            rates.record(
+                rate,
+                if passed {
+                    StepOutcome::Passed
+                } else {
+                    StepOutcome::Failed
+                },
+            );
+            if let Some((previous_lower, previous_upper)) = previous {
+                let (lower, upper) = rates.established_range().unwrap();
+                assert!(
+                    (previous_lower..=search.capacity).contains(&lower),
+                    "{rates:?}"
+                );
+                assert!(
+                    (search.capacity..=previous_upper).contains(&upper),
+                    "{rates:?}"
+                );
+            }
+            previous = rates.established_range();
+        }
+        assert!(previous.is_some(), "{rates:?}");
+    }
+}
+
 #[test]
 fn search_tolerates_stalls() {
     for (stall_start, stall_continuation, min_accuracy) in [
