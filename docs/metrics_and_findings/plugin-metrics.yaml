@@ -55,6 +55,10 @@
     - {name: controller_reconciles, unit: count, labels: [bound], meaning: "Reconciles of a controller-runtime controller."}
     - {name: controller_reconcile_errors, unit: count, labels: [bound], meaning: "Reconciles that returned an error."}
     - {name: controller_requests_per_object, unit: requests, labels: [bound], meaning: "API requests of the controller's process per created object."}
+    - {name: idle_changes, unit: count, labels: [bound], meaning: "Watch events of the objects during `idle`, per object and minute."}
+    - {name: idle_reconciles, unit: count, labels: [bound], meaning: "Reconciles during `idle`, per object and minute. Needs `metrics`."}
+    - {name: idle_writes, unit: requests, labels: [bound], meaning: "POST, PUT, PATCH and DELETE requests of the controller's process during `idle`, per object and minute. Needs `metrics`."}
+    - {name: idle_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process during `idle`, per object and minute. Needs `metrics`."}
 
 - title: ClusterLoader2
   reported_in: "`pod_startup_latency`"

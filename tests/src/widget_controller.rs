@@ -54,6 +54,8 @@ pub enum Behaviour {
     CreatesChildren,
     /// Never reconciles the Widget with the index 0.
     IgnoresFirstObject,
+    /// Reconciles each Widget again after every [`DELAY`], and writes a new counter into its status.
+    ReconcilesEndlessly,
 }
 
 /// Reconciles all Widgets until it is dropped. The CRD may be created later.
@@ -204,7 +206,19 @@ impl State {
         };
         self.client
             .merge_patch(&format!("{path}/status"), &json!({"status": status}))?;
+        if self.behaviour == Behaviour::ReconcilesEndlessly && is_new {
+            self.reconcile_until_gone(&path)?;
+        }
         Ok(())
+    }
+
+    fn reconcile_until_gone(&self, path: &str) -> anyhow::Result<()> {
+        loop {
+            thread::sleep(DELAY);
+            let patch = json!({"status": {"reconciles": self.reconciles.fetch_add(1, SeqCst)}});
+            let response = self.client.merge_patch(&format!("{path}/status"), &patch)?;
+            response.error_for_status()?;
+        }
     }
 
     /// No counter starts at 0, and a controller named `other` has series too.

@@ -157,9 +157,11 @@ impl<'a> Format<'a> {
         let is_key = match file["variables"].as_object() {
             // A plugin's setting takes precedence over a variable of the same name, unless it has the variable's value.
             Some(declared) if declared.contains_key(name) && name != "variables" => {
-                let types = &self.schema["properties"][name]["type"];
+                let property = &self.schema["properties"][name];
+                let types = &property["type"];
                 let is_setting = !types.is_null() && types != "array" && types[0] != "array";
                 is_setting
+                    && property["x-yields-to-variable"] != true
                     && !kperf_variables::used_in(&file[name].to_string(), declared).contains(name)
             }
             // A file may be older than the common key, and use an undeclared variable of that name.

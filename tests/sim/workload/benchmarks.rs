@@ -15,6 +15,7 @@ mod operator_benchmark;
 mod operator_conditions;
 mod operator_diagnostics;
 mod operator_experiments;
+mod operator_idle;
 mod pod_startup;
 mod tenant_isolation;
 mod termination;

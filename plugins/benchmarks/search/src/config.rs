@@ -30,6 +30,7 @@ fn metric_descriptors() -> Value {
     "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles", "controller_reconcile_errors",
     "controller_requests_per_object", "component:controller", "latency_threshold",
+    "idle_changes", "idle_reconciles", "idle_writes", "idle_cpu",
 ], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"], "x-metrics" = metric_descriptors()))]
 pub struct Config {
     /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients

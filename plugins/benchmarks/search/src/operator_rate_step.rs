@@ -69,7 +69,7 @@ impl OperatorSteps {
     }
 
     pub(crate) fn step_seconds(&self, rate: f64) -> f64 {
-        self.stages * self.object_count(rate) as f64 / rate
+        self.stages * self.object_count(rate) as f64 / rate + self.workload.idle_seconds()
     }
 
     fn object_count(&self, rate: f64) -> u64 {

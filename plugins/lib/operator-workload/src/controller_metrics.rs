@@ -12,6 +12,7 @@ use workload::label;
 
 use crate::{
     file::{Metrics, parse_duration},
+    idle::IdleTotal,
     names::{code, metric},
 };
 
@@ -36,6 +37,9 @@ const SOURCES: [(&str, Option<&str>); 6] = [
     (REQUESTS, None),
 ];
 
+/// The values of the label `method` of [`REQUESTS`] that change an object.
+const WRITE_METHODS: [&str; 4] = ["POST", "PUT", "PATCH", "DELETE"];
+
 pub(crate) struct Controller {
     observer: Observer,
     /// Without the query, which may contain a credential.
@@ -51,11 +55,7 @@ impl Controller {
     /// Validates the endpoint, without sending a request.
     pub(crate) fn new(metrics: &Metrics) -> Result<Self, Failure> {
         let interval_ns = parse_duration("metrics.interval", &metrics.interval)?;
-        let observer =
-            Observer::create(Some(&observe_entry(metrics).to_string())).map_err(|failure| {
-                let key = format!("metrics.{}", failure.find_hint("key").unwrap_or_default());
-                Failure::invalid_config(key.trim_end_matches('.'), failure.message)
-            })?;
+        let observer = create_observer(metrics, metrics.selectors.iter().flatten().cloned())?;
         let address = [&metrics.url, &metrics.service, &metrics.pod]
             .into_iter()
             .find_map(|address| address.as_ref()?.split('?').next());
@@ -94,14 +94,12 @@ impl Controller {
         // The host omits the last scrape if the run is being stopped.
         let is_stale = run::sleep(0).is_err();
         let measures = &mut observed.measures;
-        let leader = highest(measures, "component_leader", None);
-        if leader.is_some_and(|leader| leader.value == 0.0 || is_bound(leader)) {
+        if is_standby(measures) {
             let message = "the scrapes reached a standby replica (leader_election_master_status is 0), so the controller's metrics are omitted; use `metrics.service` to include the leader";
             self.warn_once(findings::warning, message);
             measures.retain(|measure| measure.name == "component_instances");
         }
-        // The number of restarts is a bound only if the first or the last scrape failed.
-        let has_failed_scrape = highest(measures, "component_restarts", None).is_some_and(is_bound);
+        let has_failed_scrape = has_failed_scrape(measures);
         if is_stale {
             measures.iter_mut().for_each(mark_stale);
         }
@@ -138,12 +136,7 @@ impl Controller {
     }
 
     fn report(measures: &[Measure], objects: Option<u64>, lacks_samples: bool, labels: &[Label]) {
-        let scraped = |source, statistic| {
-            measures.iter().find(|measure| {
-                label_value(measure, "metric") == Some(source)
-                    && label_value(measure, "statistic") == Some(statistic)
-            })
-        };
+        let scraped = |source, statistic| scraped(measures, source, statistic).next();
         let cpu = highest(measures, "component_cpu_time", None);
         let memory = highest(measures, "component_instance_memory", Some("max"));
         let (depth, wait) = (scraped(QUEUE_DEPTH, "max"), scraped(QUEUE_WAIT, "mean"));
@@ -178,7 +171,61 @@ impl Controller {
     }
 }
 
-fn observe_entry(metrics: &Metrics) -> Value {
+/// Observes the controller during the idle period, which lies within the period of [`Controller`].
+pub(crate) struct IdleObserver(Observer);
+
+impl IdleObserver {
+    pub(crate) fn new(metrics: &Metrics) -> Result<Self, Failure> {
+        let writes = WRITE_METHODS.map(|method| format!("{REQUESTS}{{method={method:?}}}"));
+        create_observer(metrics, writes).map(Self)
+    }
+
+    /// Returns false if the controller is unreachable.
+    pub(crate) fn start(&self) -> bool {
+        // No load has this name, so the user's thresholds on the controller are not evaluated a second time.
+        self.0.start(Some("idle")).is_ok()
+    }
+
+    pub(crate) fn finish(&self) -> Vec<IdleTotal> {
+        let measures = &self.0.finish(Some(0)).measures;
+        if is_standby(measures) || has_failed_scrape(measures) {
+            return Vec::new();
+        }
+        let total = |metric, unit, measure: &Measure| IdleTotal {
+            metric,
+            unit,
+            value: measure.value,
+            bound: label_value(measure, "bound").map(str::to_owned),
+        };
+        let cpu = highest(measures, "component_cpu_time", None);
+        let reconciles = scraped(measures, RECONCILES, "count").next();
+        // A method has no series until the controller has used it.
+        let (writes, requests): (Vec<_>, Vec<_>) = scraped(measures, REQUESTS, "count")
+            .partition(|measure| label_value(measure, "method").is_some());
+        let totals = [
+            reconciles.map(|reconciles| total(metric::IDLE_RECONCILES, "count", reconciles)),
+            requests.first().map(|requests| IdleTotal {
+                value: writes.iter().fold(0.0, |sum, measure| sum + measure.value),
+                ..total(metric::IDLE_WRITES, "requests", requests)
+            }),
+            cpu.map(|cpu| total(metric::IDLE_CPU, "seconds", cpu)),
+        ];
+        totals.into_iter().flatten().collect()
+    }
+}
+
+/// Validates the endpoint. The observer scrapes [`SOURCES`] and `selectors`.
+fn create_observer(
+    metrics: &Metrics,
+    selectors: impl IntoIterator<Item = String>,
+) -> Result<Observer, Failure> {
+    Observer::create(Some(&observe_entry(metrics, selectors).to_string())).map_err(|failure| {
+        let key = format!("metrics.{}", failure.find_hint("key").unwrap_or_default());
+        Failure::invalid_config(key.trim_end_matches('.'), failure.message)
+    })
+}
+
+fn observe_entry(metrics: &Metrics, further_selectors: impl IntoIterator<Item = String>) -> Value {
     let mut entry = json!(metrics);
     entry["name"] = json!("controller");
     // In `observe`, a URL without a path stands for `/metrics`.
@@ -192,11 +239,7 @@ fn observe_entry(metrics: &Metrics) -> Value {
             (Some(label), Some(controller)) => format!("{name}{{{label}={controller:?}}}"),
             _ => name.to_owned(),
         });
-        entry["metrics"] = selectors
-            .iter()
-            .chain(metrics.selectors.iter().flatten())
-            .cloned()
-            .collect();
+        entry["metrics"] = selectors.into_iter().chain(further_selectors).collect();
     }
     entry
 }
@@ -214,6 +257,28 @@ fn lacks_only_optional_metrics(measures: &[Measure]) -> bool {
         .any(|&(name, label)| label.is_some() && is_exposed(name));
     let has_usage = highest(measures, "component_cpu_time", None).is_some();
     has_controller && has_usage && !SOURCES.iter().all(|&(name, _)| is_exposed(name))
+}
+
+fn is_standby(measures: &[Measure]) -> bool {
+    let leader = highest(measures, "component_leader", None);
+    leader.is_some_and(|leader| leader.value == 0.0 || is_bound(leader))
+}
+
+/// The number of restarts is a bound only if the first or the last scrape failed.
+fn has_failed_scrape(measures: &[Measure]) -> bool {
+    highest(measures, "component_restarts", None).is_some_and(is_bound)
+}
+
+/// Returns one statistic of each selector of a scraped metric.
+fn scraped<'a>(
+    measures: &'a [Measure],
+    source: &'a str,
+    statistic: &'a str,
+) -> impl Iterator<Item = &'a Measure> {
+    measures.iter().filter(move |measure| {
+        label_value(measure, "metric") == Some(source)
+            && label_value(measure, "statistic") == Some(statistic)
+    })
 }
 
 fn highest<'a>(

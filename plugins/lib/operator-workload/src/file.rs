@@ -25,9 +25,10 @@ const MAX_COUNT: u64 = 100_000;
     "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
     "controller_reconcile_errors", "controller_requests_per_object", "component:controller",
+    "idle_changes", "idle_reconciles", "idle_writes", "idle_cpu",
 ]))]
 #[schemars(extend("x-metrics" = crate::metric_descriptors()))]
-#[schemars(extend("x-result-keys" = {"update_to_reconciled": "update", "controller_*": "metrics"}))]
+#[schemars(extend("x-result-keys" = {"update_to_reconciled": "update", "controller_*": "metrics", "idle_*": "idle"}))]
 #[schemars(extend("x-live-results" = ["create_to_ready", "update_to_reconciled", "delete_to_gone"]))]
 pub struct OperatorFile {
     /// A short description of the benchmark.
@@ -50,6 +51,9 @@ pub struct OperatorFile {
     pub rate: f64,
     /// When an object is ready.
     pub(crate) ready: Ready,
+    /// How long to change nothing after all objects are ready. The `idle_*` metrics show what the controller does in that time.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    pub(crate) idle: Option<String>,
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
     pub(crate) update: Option<Map<String, Value>>,
     /// When an update is reconciled, for a controller that writes no `observedGeneration`, or if the update changes the field

@@ -11,12 +11,14 @@
 //! | --- | --- |
 //! | `create_to_ready`, `update_to_reconciled`, `delete_to_gone` | the latency distribution of each stage |
 //! | `reconcile_throughput` | objects per second, from the first request of a stage to its last event; label `operation` |
+//! | `idle_…` | the work while nothing changes; see [`idle`] |
 //! | `controller_…` | the controller's own metrics; see [`controller_metrics`] |
 
 mod backlog;
 mod controller_metrics;
 mod descriptors;
 mod file;
+mod idle;
 mod lifecycle;
 pub mod names;
 mod object_counts;
@@ -35,6 +37,7 @@ use controller_metrics::Controller;
 pub use descriptors::metric_descriptors;
 use file::Goal;
 pub use file::OperatorFile;
+use idle::IdlePeriod;
 pub use lifecycle::Measurement;
 pub use stage::StageResult;
 use template::{Renderer, Template};
@@ -47,6 +50,7 @@ pub struct OperatorWorkload {
     start_unix_us: u64,
     objects: Template,
     ready: Goal,
+    idle: Option<IdlePeriod>,
     updated: Option<Goal>,
     update: Option<Template>,
     observed_generation_path: Option<String>,
@@ -74,6 +78,9 @@ impl OperatorWorkload {
             start_unix_us: context.start_unix_us,
             objects,
             ready: file.ready.resolve("ready")?,
+            idle: (file.idle.as_deref())
+                .map(|duration| IdlePeriod::new(duration, file.metrics.as_ref()))
+                .transpose()?,
             updated: file.update_goal()?,
             update,
             observed_generation_path: file.observed_generation_path()?,
@@ -109,6 +116,13 @@ impl OperatorWorkload {
         }
     }
 
+    /// The time that each measurement spends without writes.
+    pub fn idle_seconds(&self) -> f64 {
+        self.idle
+            .as_ref()
+            .map_or(0.0, |idle| idle.duration_ns as f64 / 1e9)
+    }
+
     fn children(&self) -> impl Iterator<Item = (&str, &file::Child)> {
         [
             ("ready.child", Some(&self.ready)),
@@ -125,6 +139,10 @@ impl OperatorWorkload {
             "{}: creates {amount}, and waits until {}",
             kind.kind, self.ready
         )];
+        lines.extend(self.idle.iter().map(|idle| {
+            let duration = kperf_text::time(idle.duration_ns);
+            format!("{}: changes nothing for {duration}", kind.kind)
+        }));
         if let Some(goal) = &self.updated {
             lines.push(format!(
                 "{}: updates each object, and waits until {goal}",

@@ -97,6 +97,18 @@ fn run_stages(
     let created = stages.observe(&stage, creates)?;
     let create = stages.report(&stage, &created)?;
 
+    // A controller with unfinished objects is not idle.
+    if let Some(idle) = &workload.idle
+        && stages.problems.is_empty()
+        && !stages.is_aborted
+    {
+        idle.measure(
+            (&stages.kind, &stages.scope),
+            stages.count,
+            &stages.labels(),
+        )?;
+    }
+
     let updates = if let Some(patch) = &workload.update
         && !stages.is_aborted
     {

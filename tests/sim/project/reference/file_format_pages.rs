@@ -127,6 +127,7 @@ fn assert_operator_page_current(tables: &mut KeyTables) {
         "count",
         "rate",
         "ready",
+        "idle",
         "update",
         "observedGeneration",
         "timeout",

@@ -538,6 +538,7 @@
     operator.manifest: {value: &measured {apiVersion: v1, kind: ConfigMap, metadata: {name: marker-$index}, data: {ready: "yes"}}, effect: *marker}
     operator.file: {value: object.yaml, given: {/files/object.yaml: *measured}, change: {operator/manifest: null}, effect: *marker}
     operator.ready: {value: {field: /missing}, effect: &neverReady {fewer: report/distributions name=create_to_ready missing=0}}
+    operator.idle: {value: 100ms, effect: {more: report/metrics name=idle_changes}}
     operator.update: {value: {data: {a: marker}}, given: {operator/update: {data: {a: a}}, operator/updated: {field: /data/a}}, effect: *marker}
     operator.timeout: {value: 5s, given: {operator/ready/field: /missing, operator/timeout: 100ms}, effect: {delay: [request load-0, request verb=delete]}}
     operator.metrics: {value: &controller {url: "http://127.0.0.1:HTTP_PORT/metrics"}, effect: {more: http /metrics}}
