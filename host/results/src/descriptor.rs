@@ -17,6 +17,7 @@ use crate::{compare::Measure, threshold::quote};
 
 const DOCUMENT: &str = "kperf-host.io/metrics";
 
+#[expect(clippy::expect_used, reason = "the table is a constant")]
 static RELEASED: LazyLock<Descriptors> = LazyLock::new(|| {
     let table = yaml::from_str(include_str!("descriptor/released-metrics.yaml"));
     Descriptors::new(table.expect("a test reads the embedded table"))

@@ -6,6 +6,7 @@ use serde::Deserialize;
 
 use super::{Aggregation, MetricDescriptor, normalise};
 
+#[expect(clippy::expect_used, reason = "the table is a constant")]
 static TABLE: LazyLock<BTreeMap<String, HostMetric>> = LazyLock::new(|| {
     let sections: Vec<Section> =
         yaml::from_str(include_str!("host-metrics.yaml")).expect("a test reads the embedded table");

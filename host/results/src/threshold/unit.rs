@@ -76,10 +76,9 @@ impl ThresholdSpec {
     pub fn unit_problem(&self) -> Option<String> {
         // The parser checks the unit of a statistic.
         let name = self.metric_name().filter(|_| !self.has_statistic())?;
-        let unit = match host_metrics::get(name).and_then(|metric| metric.unit()) {
-            Some(unit @ ("seconds" | "ratio" | "bytes" | "cores")) => unit,
-            _ => "a plain number",
-        };
+        let unit = (host_metrics::get(name).and_then(|metric| metric.unit()))
+            .filter(|unit| ["seconds", "ratio", "bytes", "cores"].contains(unit))
+            .unwrap_or("a plain number");
         self.unit_mismatch(unit)
             .map(|_| self.unit.describe_mismatch(unit))
     }

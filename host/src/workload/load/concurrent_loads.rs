@@ -96,6 +96,7 @@ impl ConcurrentLoads {
 }
 
 /// A call of a [`PhaseListener`] from the thread of a load.
+#[expect(clippy::large_enum_variant, reason = "most events are intervals")]
 enum Event {
     Start(PhaseConfig),
     Interval(PhaseConfig, Interval),

@@ -34,6 +34,7 @@ const SAMPLE_SIZE: u32 = 10;
 pub const MAX_PROMPT_PODS: u32 = 40;
 
 #[derive(Debug, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "most events are intervals")]
 pub enum PhaseEvent {
     Start,
     Interval(#[serde(with = "message::IntervalFields")] Interval),
