@@ -57,7 +57,7 @@ fn unallocated_claim_fails_the_threshold() {
     let output = output.assert_exit_code(3);
     let findings = report["findings"].to_string();
     assert!(
-        findings.contains("unknown for 1 of 3 objects"),
+        findings.contains("1 of 3 objects did not finish"),
         "{output:?}"
     );
 }
