@@ -41,7 +41,7 @@
     - code: capacity-uncertain
       severity: [warning]
       meaning: "The real capacity may differ from the result, because the steps were too short or the connections too few."
-      fix: "Raise `--step` or `--timeout`, or use `--conns auto`, as the message says."
+      fix: "Change the flag that the message names: `--step`, `--timeout` or `--conns`."
 
 - title: Incidents
   by: [incident]
