@@ -4,7 +4,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
 
-pub use crate::rate_limiter::stages::{Stage, Stages};
+pub use kperf_formats::stages::{Stage, Stages};
 
 #[derive(Clone, Debug)]
 pub struct Target {

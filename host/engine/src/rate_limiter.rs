@@ -10,6 +10,5 @@ pub(crate) mod clock;
 pub(crate) mod limiter;
 mod poisson;
 pub(crate) mod schedule;
-pub(crate) mod stages;
 pub(crate) mod timer;
 pub(crate) mod variable_rate;

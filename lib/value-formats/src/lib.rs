@@ -10,5 +10,6 @@ pub mod missing_samples;
 pub mod quantity;
 pub mod report_names;
 pub mod rfc3339;
+pub mod stages;
 pub mod start_delay;
 pub mod status_pattern;

@@ -3,8 +3,6 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use super::clock::as_ns;
-
 /// A linear ramp from the previous stage's rate, or from 0, to `rate_per_sec`. A stage without a duration is a jump.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Stage {
@@ -96,7 +94,7 @@ impl Stages {
     }
 
     /// The time at which the integral of the rate exceeds `count`, or `None` if the stages end before.
-    pub(crate) fn time_of_ns(&self, count: f64) -> Option<u64> {
+    pub fn time_of_ns(&self, count: f64) -> Option<u64> {
         // This skips jumps and pauses, in which the integral does not grow.
         let index = self
             .segments
@@ -115,6 +113,10 @@ impl Stages {
         let time_ns = segment.start_ns.saturating_add((seconds * 1e9) as u64);
         Some(time_ns.min(segment.end_ns.saturating_sub(1)))
     }
+}
+
+fn as_ns(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// Formats the stages as `DURATION:RATE` pairs with the duration in seconds, such as `30s:500,120s:500`.
