@@ -22,12 +22,14 @@
 //! - A timestamp that is not the time of the event is flagged: [`MilestoneTimestamp::initial`] (reached before tracking
 //!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist), [`MilestoneTimestamp::resumed`] (read right
 //!   after a gap) or [`MilestoneTimestamp::late`] (a first event that waited for the tracker).
-//! - Memory use grows with the number of objects, not with the number of events.
+//! - Memory use grows with the number of objects, not with the number of events. After [`Tracker::take_events`], only the
+//!   objects that exist count.
 //!
 //! [`ObjectStore`] implements everything except the network I/O.
 
 mod compiled_spec;
 mod error;
+mod event_feed;
 mod field_extractor;
 mod json_scanner;
 mod line_splitter;
@@ -47,6 +49,7 @@ mod watch_reader;
 mod watcher;
 
 pub use error::TrackError;
+pub use event_feed::ObjectEvent;
 pub use object_store::{Counts, LineError, ObjectStore};
 pub use options::TrackOptions;
 pub use spec::{Check, Milestone, Op, TrackSpec};

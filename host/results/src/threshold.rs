@@ -71,7 +71,7 @@ pub(crate) use missing_samples::{
     MissingKind, MissingWork, Population, missing_sample_documents, never_sent_ratio,
 };
 pub(crate) use monitor::evaluate_stored_intervals;
-pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
+pub use monitor::{LoadId, Monitor, ObjectProgress, ObjectWindow, parse_counters};
 pub use options::Options;
 pub use parse::ParseError;
 pub(crate) use parse::quote;

@@ -38,6 +38,7 @@ wasmtime::component::bindgen!({
         "kperf:benchmark/cluster.call": crate::benchmark::OpenCall,
         "kperf:benchmark/cluster.webhook": crate::benchmark::OpenWebhook,
         "kperf:benchmark/tracking.tracker": crate::benchmark::OpenTracker,
+        "kperf:benchmark/tracking.latency-recorder": crate::benchmark::OpenLatencyRecorder,
         "kperf:benchmark/load.phase": crate::benchmark::OpenLoad,
         "kperf:benchmark/servers.reading": crate::benchmark::OpenReading,
         "kperf:benchmark/servers.observer": crate::benchmark::OpenObserver,

@@ -185,6 +185,7 @@ impl Schema {
             } else if let Some(default) = schema.get("default")
                 // Null means that there is no value.
                 && !default.is_null()
+                && !is_default_replaced(schema, object)
             {
                 object.insert(key.clone(), default.clone());
             }
@@ -244,6 +245,16 @@ impl Schema {
         }
         Ok(problems)
     }
+}
+
+/// `x-default-unless` lists the keys with which a property has no default.
+fn is_default_replaced(property: &Value, object: &serde_json::Map<String, Value>) -> bool {
+    let keys = property["x-default-unless"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    keys.filter_map(|key| object.get(key.as_str()?))
+        .any(|value| !value.is_null())
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! the source: a component does not need the section, and loading fails if the two disagree.
 
 mod declarations;
+mod named_results;
 
 use std::ops::Range;
 

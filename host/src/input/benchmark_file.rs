@@ -17,7 +17,7 @@ use super::{
     keys::{key_names, schema},
     overrides::Overrides,
     units,
-    variables::{Format, ResolvedVariables, check_growth},
+    variables::{Format, ResolvedVariables, check_growth, variants::Source},
 };
 use crate::{
     plugins::file_access::FileAccess,
@@ -188,16 +188,32 @@ fn split_all_keys(
     };
     let written = document.to_json().map_err(ProfileError::from)?;
     let variables = format.resolve(&mut document, overrides)?;
+    let source = Source {
+        file: if variables.file.is_null() {
+            &written
+        } else {
+            &variables.file
+        },
+        variables: &variables.written,
+    };
+    let variants = format
+        .resolve_variants(opt_in, &source, &document, overrides)
+        .map_err(ProfileError::from)?;
     // An override may also define a variable that the file or its manifests use without declaring it.
     variables.check_undeclared(|name| {
         let entries = document.value[setup_key]
             .as_sequence()
             .into_iter()
             .flatten();
-        let own_paths = opt_in.manifest_files.keys().map(|key| &document.value[key]);
-        let paths = entries.map(|entry| &entry["file"]).chain(own_paths);
+        let own_paths = opt_in.manifest_files.keys().flat_map(|key| {
+            let of_variants = variants
+                .iter()
+                .map(move |variant| variant.keys.get(key)?.as_str());
+            of_variants.chain([document.value[key].as_str()])
+        });
+        let paths = entries.map(|entry| entry["file"].as_str()).chain(own_paths);
         let mut texts = paths
-            .filter_map(|path| files.read(path.as_str()?).ok())
+            .filter_map(|path| files.read(path?).ok())
             .chain([written.to_string()]);
         texts.any(|text| used_in(&text, &variables.values).contains(name))
     })?;
@@ -206,7 +222,16 @@ fn split_all_keys(
         _ => (!is_plugin_key(plugin.manifest(), key)).then_some(key),
     })?;
     if let Value::Object(config) = &mut file.config {
-        complete_templates(config, &file.common, opt_in, files)?;
+        let location = |key: &str| file.common.location(key);
+        complete_templates(config, &file.common.variables, &location, opt_in, files)?;
+    }
+    for mut variant in variants {
+        let location = |key: &str| {
+            file.common
+                .location(&format!("{}[{}].{key}", variant.list, variant.index))
+        };
+        complete_templates(&mut variant.keys, &variant.values, &location, opt_in, files)?;
+        file.config[&variant.list][variant.index] = variant.keys.into();
     }
     Ok(file)
 }
@@ -268,22 +293,23 @@ fn split<'a>(
 /// Adds the manifests of the files that the configuration names, and the variables that only the plugin can evaluate.
 fn complete_templates(
     config: &mut Map<String, Value>,
-    common: &CommonKeys,
+    values: &Map<String, Value>,
+    location: &dyn Fn(&str) -> String,
     opt_in: &CommonKeysOptIn,
     files: &FileAccess,
 ) -> anyhow::Result<()> {
-    let variables = Variables::declared(common.variables.clone());
+    let variables = Variables::declared(values.clone());
     for (file_key, key) in &opt_in.manifest_files {
         let Some(Value::String(path)) = config.get(file_key) else {
             continue;
         };
-        let location = common.location(file_key);
+        let location = location(file_key);
         ensure!(
             config.get(key).is_none_or(Value::is_null),
             "{location}: set either `{key}` or `{file_key}`"
         );
-        let manifest = read_manifest(path, files, &common.variables).context(location)?;
-        let manifest = fill_typed_fields(&manifest, &common.variables, manifest_fields::find);
+        let manifest = read_manifest(path, files, values).context(location)?;
+        let manifest = fill_typed_fields(&manifest, values, manifest_fields::find);
         let manifest = if opt_in.templates.contains(key) {
             variables.substitute_in_template(&manifest)
         } else {

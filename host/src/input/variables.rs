@@ -8,6 +8,7 @@ pub mod report_facts;
 mod substitution;
 mod unintended_text;
 mod untyped_fields;
+pub(super) mod variants;
 
 use serde_json::{Map, Value};
 
@@ -173,6 +174,11 @@ impl<'a> Format<'a> {
                     item.value(file, self.schema),
                     Value::Null | Value::Object(_)
                 )
+            }
+            _ if self.schema["properties"][name]["x-yields-to-variable"] == true
+                && file.get(name).is_none() =>
+            {
+                !kperf_variables::used_in(&file.to_string(), &Map::new()).contains(name)
             }
             _ => self.keys.contains(&name) || file.get(name).is_some(),
         };

@@ -169,10 +169,18 @@ impl Resolver<'_> {
             return;
         }
         let declarations = &plugin.manifest().declarations;
+        let lists = declarations
+            .common_keys
+            .iter()
+            .flat_map(|opt_in| opt_in.variants.keys());
+        let entries = lists.filter_map(|key| config[key].as_array()).flatten();
+        let sections = Vec::from_iter(entries.chain([config]));
         for threshold in &job.thresholds {
             let name = threshold.metric_name().unwrap_or_default();
             let required = declarations.required_key(&name.replace('-', "_"));
-            if let Some(key) = required.filter(|key| config[key].is_null()) {
+            if let Some(key) =
+                required.filter(|key| sections.iter().all(|section| section[key].is_null()))
+            {
                 (self.warn)(Warning::General(format!(
                     "the threshold `{}` can never pass: `{name}` is measured only with the key `{key}`; add the key, or remove the threshold",
                     threshold.expression()

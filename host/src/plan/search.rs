@@ -65,7 +65,7 @@ enum StepWorkload {
 }
 
 /// The keys of an operator file that a search sets for each step.
-const OPERATOR_KEYS: &[&str] = &["rate", "count"];
+const OPERATOR_KEYS: &[&str] = &["rate", "count", "duration"];
 
 /// Returns the keys of a spec that a search sets for each step.
 fn spec_keys(grows: bool) -> &'static [&'static str] {

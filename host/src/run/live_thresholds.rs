@@ -1,12 +1,16 @@
 //! Connects the thresholds that are evaluated during a run to its loads, its stop signal and its report.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use kperf_engine::{StopSignal, phase_result::Interval};
-use kperf_report::{EndState, Metric, Report};
+use kperf_report::{EndState, Labels, Metric, Report};
 use kperf_results::{
     report_builder::MeasuredPhase,
-    threshold::{self, LoadId, Monitor, ObjectProgress, ThresholdSpec},
+    threshold::{self, LoadId, Monitor, ObjectProgress, ObjectWindow, ThresholdSpec},
 };
 use parking_lot::Mutex;
 
@@ -134,6 +138,34 @@ impl LiveThresholds {
         }
         part.and_then(|part| state.parts.get_mut(part))
             .is_some_and(|part| part.observe_objects(progress, elapsed) || part.has_aborted())
+    }
+
+    /// Returns the lengths of the windows that the thresholds of the run and of the distribution's part have.
+    #[must_use]
+    pub fn object_windows(&self, distribution: &str, labels: &Labels) -> BTreeSet<Duration> {
+        let state = self.state.lock();
+        let part = labels.get("part").and_then(|part| state.parts.get(part));
+        let monitors = part.into_iter().chain([&state.monitor]);
+        monitors
+            .flat_map(|monitor| monitor.object_windows(distribution, labels))
+            .collect()
+    }
+
+    /// See [`Monitor::observe_object_window`]. [`Self::observe_objects`] tells whether the part has been aborted.
+    pub fn observe_object_window(&self, window: &ObjectWindow, live: Option<(Duration, Duration)>) {
+        let live = live.filter(|_| !self.stop.is_stopped());
+        let mut state = self.state.lock();
+        if state.monitor.observe_object_window(window, live) {
+            self.stop.stop();
+        }
+        if let Some(part) = window
+            .description
+            .labels
+            .get("part")
+            .and_then(|part| state.parts.get_mut(part))
+        {
+            part.observe_object_window(window, live);
+        }
     }
 
     /// Evaluates the metrics that the components have so far in a part or, with `None`, in the whole run. Returns true if

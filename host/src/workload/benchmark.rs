@@ -137,7 +137,7 @@ pub fn check_thresholds(
     benchmark: &Benchmark,
     thresholds: &[ThresholdSpec],
 ) -> anyhow::Result<()> {
-    threshold_validation::PlannedBenchmark::new(&benchmark.plugin, job).check_thresholds(thresholds)
+    threshold_validation::PlannedBenchmark::new(benchmark, job).check_thresholds(thresholds)
 }
 
 /// Goes as far as the benchmark's [`Mode`]. Returns an error only if nothing was run.

@@ -8,6 +8,7 @@ pub mod experiment;
 mod generator_state;
 mod impact;
 mod invalid_measurement;
+pub mod latency_by_arrival;
 pub mod legacy_messages;
 pub mod missing_objects;
 pub mod names;

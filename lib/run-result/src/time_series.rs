@@ -9,6 +9,11 @@ use crate::{named, names::metric};
 
 /// The name of the report's document that holds the [`Timeline`].
 pub const DOCUMENT_NAME: &str = "timeline";
+/// The series of a benchmark's objects, each with the label `state`: their numbers, those that wait for a controller, and their
+/// rates. The rate with the state `planned` exists only if it varies.
+pub const OBJECTS: &str = "objects";
+pub const BACKLOG: &str = "backlog";
+pub const OBJECT_RATE: &str = "object_rate";
 /// Beyond this number, adjacent points of a series are merged.
 pub const MAX_POINTS: usize = 240;
 /// CPU time advances in ticks of 10 ms, so a rate over a shorter time is noisy.

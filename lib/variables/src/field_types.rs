@@ -142,3 +142,10 @@ impl<'a> Filler<'a> {
         (self.find_field)(&self.path)?.convert(value)
     }
 }
+
+/// Returns the status of a Kubernetes condition that a value stands for. YAML reads an unquoted `False` as a boolean.
+pub fn condition_status(value: &Value) -> Option<&'static str> {
+    let text = crate::to_text(value.clone());
+    let mut statuses = ["True", "False", "Unknown"].into_iter();
+    statuses.find(|status| status.eq_ignore_ascii_case(&text))
+}

@@ -28,7 +28,9 @@ pub use built_in::{
     random, unique,
 };
 pub use embedded_text::is_typed_parameter;
-pub use field_types::{Field, FieldType, equal_values, fill_typed_fields, referenced_value};
+pub use field_types::{
+    Field, FieldType, condition_status, equal_values, fill_typed_fields, referenced_value,
+};
 pub use generator_config::local_names;
 pub use substitution::{ObjectValues, Variables, undefined, used_in};
 pub use tokenizer::{Reference, Token, tokens, validate_name};

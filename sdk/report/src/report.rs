@@ -102,7 +102,8 @@ pub struct Distribution {
     /// Labels of the distribution. Omitted if empty.
     #[serde(default, skip_serializing_if = "Labels::is_empty")]
     pub labels: Labels,
-    /// The latencies. Their percentiles are exact: nearest rank over all values.
+    /// The latencies. Their percentiles are the nearest rank over all values. They are exact, except that a flow of more
+    /// than 100,000 objects has three significant digits.
     pub times: Histogram,
     /// Number of objects without a sample, because they never reached the milestone or its timestamp was not observed.
     pub missing: u64,

@@ -17,6 +17,18 @@ impl Tracker {
     }
 }
 
+impl ObjectRecord {
+    /// Returns the object's place on the time axis of [`report_latencies_by_arrival`](super::tracking::report_latencies_by_arrival):
+    /// when the run requested it, or else when it reached its first milestone.
+    pub fn arrival_ns(&self) -> u64 {
+        let reached = self.timestamps.iter().filter(|stamp| stamp.is_reached());
+        match self.sent_ns {
+            0 => reached.map(|stamp| stamp.received_ns).min().unwrap_or(0),
+            sent_ns => sent_ns,
+        }
+    }
+}
+
 impl Timestamp {
     /// Creates the timestamp of an event that the benchmark has timed itself, in nanoseconds from the start of the run. 0
     /// stands for an event that has not happened.

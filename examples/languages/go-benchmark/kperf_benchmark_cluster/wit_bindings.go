@@ -122,6 +122,24 @@ type BulkOutcome struct {
 	Late uint64
 }
 
+// The object in the response to a successful request. Since 0.1.8.
+type WrittenObject struct {
+	// As in the events of a tracker; empty if the response has no object, as after most deletions.
+	Uid string
+	// `metadata.generation`; 0 = none.
+	Generation uint64
+}
+
+// The start or the end of an action. Since 0.1.8.
+type ActionEvent struct {
+	// The position of the action in its bulk, from 0.
+	Index uint64
+	// When its first request was sent, in nanoseconds from the start of the run.
+	SentNs uint64
+	// None at the start. At the end, the first failure, or else the result of the last operation.
+	Outcome witTypes.Option[witTypes.Result[WrittenObject, kperf_core_vocabulary.Failure]]
+}
+
 //go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
@@ -963,6 +981,80 @@ func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_co
 	}
 	result15 := result14
 	return result15
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]bulk.events
+func wasm_import_method_bulk_events(arg0 int32, arg1 uintptr)
+
+func (self *Bulk) Events() witTypes.Result[[]ActionEvent, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	wasm_import_method_bulk_events((self).Handle(), returnArea)
+	var result11 witTypes.Result[[]ActionEvent, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		result5 := make([]ActionEvent, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))), index*(32+6*4))
+			var option witTypes.Option[witTypes.Result[WrittenObject, kperf_core_vocabulary.Failure]]
+			switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 16))) {
+			case 0:
+
+				option = witTypes.None[witTypes.Result[WrittenObject, kperf_core_vocabulary.Failure]]()
+			case 1:
+				var result4 witTypes.Result[WrittenObject, kperf_core_vocabulary.Failure]
+				switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 24))) {
+				case 0:
+					value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 32))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 1*4))))
+
+					result4 = witTypes.Ok[WrittenObject, kperf_core_vocabulary.Failure](WrittenObject{Uid: value, Generation: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (32 + 2*4))))})
+				case 1:
+					value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 32))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 1*4))))
+					value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 3*4))))
+					result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 5*4))))
+					for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 5*4)))); index++ {
+						base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (32 + 4*4))))), index*(4*4))
+						value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+						value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+						result = append(result, kperf_core_vocabulary.Label{Key: value2, Value: value3})
+					}
+
+					result4 = witTypes.Err[WrittenObject, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value0, Message: value1, Hints: result})
+				default:
+					panic("unreachable")
+				}
+
+				option = witTypes.Some[witTypes.Result[WrittenObject, kperf_core_vocabulary.Failure]](result4)
+			default:
+				panic("unreachable")
+			}
+
+			result5 = append(result5, ActionEvent{Index: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 0))), SentNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8))), Outcome: option})
+		}
+
+		result11 = witTypes.Ok[[]ActionEvent, kperf_core_vocabulary.Failure](result5)
+	case 1:
+		value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value7 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result10 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value8 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value9 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result10 = append(result10, kperf_core_vocabulary.Label{Key: value8, Value: value9})
+		}
+
+		result11 = witTypes.Err[[]ActionEvent, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value6, Message: value7, Hints: result10})
+	default:
+		panic("unreachable")
+	}
+	result12 := result11
+	return result12
 
 }
 

@@ -250,6 +250,59 @@ type LatencySamples struct {
 	Creations witTypes.Option[Creations]
 }
 
+// The latency of an object, and its place on the time axis. Since 0.1.8.
+type ObjectLatency struct {
+	// When the object or its change was requested, in nanoseconds from the start of the run; 0 = unknown.
+	ArrivalNs uint64
+	// The latency, or the reason why there is none.
+	Sample LatencySample
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [resource-drop]latency-recorder
+func resourceDropLatencyRecorder(handle int32)
+
+// Collects a distribution while its objects come and go, in bounded memory. Beyond 100,000 exact latencies, its percentiles have
+// three significant digits. Since 0.1.8.
+type LatencyRecorder struct {
+	handle *witRuntime.Handle
+}
+
+func (self *LatencyRecorder) TakeHandle() int32 {
+	return self.handle.Take()
+}
+
+func (self *LatencyRecorder) SetHandle(handle int32) {
+	self.handle.Set(handle)
+}
+
+func (self *LatencyRecorder) Handle() int32 {
+	return self.handle.Use()
+}
+
+func (self *LatencyRecorder) Drop() {
+	handle := self.handle.TakeOrNil()
+	if handle != 0 {
+		resourceDropLatencyRecorder(handle)
+	}
+}
+
+func LatencyRecorderFromOwnHandle(handleValue int32) *LatencyRecorder {
+	handle := witRuntime.MakeHandle(handleValue)
+	value := &LatencyRecorder{handle}
+	runtime.AddCleanup(value, func(_ int) {
+		handleValue := handle.TakeOrNil()
+		if handleValue != 0 {
+			resourceDropLatencyRecorder(handleValue)
+		}
+	}, 0)
+	return value
+}
+
+func LatencyRecorderFromBorrowHandle(handleValue int32) *LatencyRecorder {
+	handle := witRuntime.MakeHandle(handleValue)
+	return &LatencyRecorder{handle}
+}
+
 const (
 	// The nearest-rank percentile, from 0 for the minimum to 100 for the maximum.
 	StatisticPercentile uint8 = 0
@@ -315,6 +368,26 @@ type ObjectWrites struct {
 	Updated witTypes.Option[WriteTiming]
 	// The first deletion by name.
 	Deleted witTypes.Option[WriteTiming]
+}
+
+// The state of an object in one watch event. Since 0.1.8.
+type ObjectEvent struct {
+	// Empty for cluster-scoped kinds.
+	Namespace string
+	// Name of the object.
+	Name string
+	// Distinguishes the object from an earlier object with the same name.
+	Uid string
+	// Receive time, in nanoseconds from the start of the run.
+	ReceivedNs uint64
+	// As in `stamp`.
+	Exact bool
+	// True if the object no longer exists, or no longer matches the selectors.
+	Deleted bool
+	// For each milestone, in order: whether this state of the object satisfies it.
+	Satisfied []bool
+	// The value of each `capture` path, in order, as JSON; empty = none.
+	Captures []string
 }
 
 //go:wasmimport kperf:benchmark/tracking@0.1.8 [resource-drop]tracker
@@ -495,6 +568,350 @@ func ReportLatencies(name string, labels []kperf_core_vocabulary.Label, samples 
 	wasm_import_report_latencies(uintptr(utf8), uint32(len(name)), uintptr(result), length, uintptr(result3), length4, int64((samples).Uncreated), int64((samples).Failed), option, option7, option8, option9, option10, returnArea)
 	result11 := Latency{Count: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 0))), Missing: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 8))), MinNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 16))), P50Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))), P90Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 32))), P95Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 40))), P99Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 48))), MaxNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 56))), MeanNs: *(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 64))}
 	return result11
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 report-latencies-by-arrival
+func wasm_import_report_latencies_by_arrival(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 int64, arg7 int64, arg8 int32, arg9 uintptr, arg10 uint32, arg11 int64, arg12 int32, arg13 uintptr, arg14 uint32, arg15 uintptr)
+
+func ReportLatenciesByArrival(name string, labels []kperf_core_vocabulary.Label, samples LatencySamples, arrivalsNs []uint64) Latency {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, 72, 8))
+	utf8 := unsafe.Pointer(unsafe.StringData(name))
+	pinner.Pin(utf8)
+	slice := labels
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(4*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(4*4))
+		utf80 := unsafe.Pointer(unsafe.StringData((element).Key))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Key)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf80)))
+		utf81 := unsafe.Pointer(unsafe.StringData((element).Value))
+		pinner.Pin(utf81)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Value)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf81)))
+
+	}
+
+	slice2 := (samples).Objects
+	length4 := uint32(len(slice2))
+	result3 := witRuntime.Allocate(pinner, uintptr(length4*32), 8)
+	for index, element := range slice2 {
+		base := unsafe.Add(result3, index*32)
+
+		switch element.Tag() {
+		case LatencySampleExact:
+			payload := element.Exact()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(0))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64(payload)
+
+		case LatencySampleBounded:
+			payload := element.Bounded()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64((payload).ValueNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64((payload).LowerNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64((payload).UpperNs)
+
+		case LatencySampleUntimed:
+			payload := element.Untimed()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(2))
+
+			switch payload.Tag() {
+			case witTypes.OptionNone:
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(0))
+
+			case witTypes.OptionSome:
+				payload := payload.Some()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(1))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+			default:
+				panic("unreachable")
+			}
+
+		case LatencySamplePending:
+			payload := element.Pending()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(3))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = int64(payload)
+
+		case LatencySampleUnfinished:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(4))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	var option int32
+	var option7 uintptr
+	var option8 uint32
+	var option9 int64
+	var option10 int32
+	switch (samples).Creations.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option7 = 0
+		option8 = 0
+		option9 = 0
+		option10 = 0
+	case witTypes.OptionSome:
+		payload := (samples).Creations.Some()
+		utf85 := unsafe.Pointer(unsafe.StringData((payload).Plural))
+		pinner.Pin(utf85)
+		var result6 int32
+		if (payload).IsFiltered {
+			result6 = 1
+		} else {
+			result6 = 0
+		}
+
+		option = int32(1)
+		option7 = uintptr(utf85)
+		option8 = uint32(len((payload).Plural))
+		option9 = int64((payload).SinceNs)
+		option10 = result6
+	default:
+		panic("unreachable")
+	}
+	data := unsafe.Pointer(unsafe.SliceData(arrivalsNs))
+	pinner.Pin(data)
+	wasm_import_report_latencies_by_arrival(uintptr(utf8), uint32(len(name)), uintptr(result), length, uintptr(result3), length4, int64((samples).Uncreated), int64((samples).Failed), option, option7, option8, option9, option10, uintptr(data), uint32(len(arrivalsNs)), returnArea)
+	result11 := Latency{Count: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 0))), Missing: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 8))), MinNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 16))), P50Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))), P90Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 32))), P95Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 40))), P99Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 48))), MaxNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 56))), MeanNs: *(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 64))}
+	return result11
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [static]latency-recorder.start
+func wasm_import_static_latency_recorder_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
+
+func LatencyRecorderStart(name string, labels []kperf_core_vocabulary.Label) witTypes.Result[*LatencyRecorder, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(name))
+	pinner.Pin(utf8)
+	slice := labels
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(4*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(4*4))
+		utf80 := unsafe.Pointer(unsafe.StringData((element).Key))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Key)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf80)))
+		utf81 := unsafe.Pointer(unsafe.StringData((element).Value))
+		pinner.Pin(utf81)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Value)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf81)))
+
+	}
+
+	wasm_import_static_latency_recorder_start(uintptr(utf8), uint32(len(name)), uintptr(result), length, returnArea)
+	var result6 witTypes.Result[*LatencyRecorder, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result6 = witTypes.Ok[*LatencyRecorder, kperf_core_vocabulary.Failure](LatencyRecorderFromOwnHandle(int32(uintptr(*(*int32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))))
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result5 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result5 = append(result5, kperf_core_vocabulary.Label{Key: value3, Value: value4})
+		}
+
+		result6 = witTypes.Err[*LatencyRecorder, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value2, Hints: result5})
+	default:
+		panic("unreachable")
+	}
+	result7 := result6
+	return result7
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]latency-recorder.update
+func wasm_import_method_latency_recorder_update(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 int64, arg6 uintptr)
+
+func (self *LatencyRecorder) Update(ended []ObjectLatency, pending []ObjectLatency, planned uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	slice := ended
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*40), 8)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*40)
+		*(*int64)(unsafe.Add(unsafe.Pointer(base), 0)) = int64((element).ArrivalNs)
+
+		switch (element).Sample.Tag() {
+		case LatencySampleExact:
+			payload := (element).Sample.Exact()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(0))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+		case LatencySampleBounded:
+			payload := (element).Sample.Bounded()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64((payload).ValueNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64((payload).LowerNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 32)) = int64((payload).UpperNs)
+
+		case LatencySampleUntimed:
+			payload := (element).Sample.Untimed()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(2))
+
+			switch payload.Tag() {
+			case witTypes.OptionNone:
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 16)) = int8(int32(0))
+
+			case witTypes.OptionSome:
+				payload := payload.Some()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 16)) = int8(int32(1))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64(payload)
+
+			default:
+				panic("unreachable")
+			}
+
+		case LatencySamplePending:
+			payload := (element).Sample.Pending()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(3))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+		case LatencySampleUnfinished:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(4))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	slice0 := pending
+	length2 := uint32(len(slice0))
+	result1 := witRuntime.Allocate(pinner, uintptr(length2*40), 8)
+	for index, element := range slice0 {
+		base := unsafe.Add(result1, index*40)
+		*(*int64)(unsafe.Add(unsafe.Pointer(base), 0)) = int64((element).ArrivalNs)
+
+		switch (element).Sample.Tag() {
+		case LatencySampleExact:
+			payload := (element).Sample.Exact()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(0))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+		case LatencySampleBounded:
+			payload := (element).Sample.Bounded()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64((payload).ValueNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64((payload).LowerNs)
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 32)) = int64((payload).UpperNs)
+
+		case LatencySampleUntimed:
+			payload := (element).Sample.Untimed()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(2))
+
+			switch payload.Tag() {
+			case witTypes.OptionNone:
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 16)) = int8(int32(0))
+
+			case witTypes.OptionSome:
+				payload := payload.Some()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), 16)) = int8(int32(1))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)) = int64(payload)
+
+			default:
+				panic("unreachable")
+			}
+
+		case LatencySamplePending:
+			payload := (element).Sample.Pending()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(3))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 16)) = int64(payload)
+
+		case LatencySampleUnfinished:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 8)) = int8(int32(4))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	wasm_import_method_latency_recorder_update((self).Handle(), uintptr(result), length, uintptr(result1), length2, int64(planned), returnArea)
+	var result7 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result7 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result6 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result6 = append(result6, kperf_core_vocabulary.Label{Key: value4, Value: value5})
+		}
+
+		result7 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value3, Hints: result6})
+	default:
+		panic("unreachable")
+	}
+	result8 := result7
+	return result8
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]latency-recorder.finish
+func wasm_import_method_latency_recorder_finish(arg0 int32, arg1 uintptr)
+
+func (self *LatencyRecorder) Finish() witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, 80, 8))
+	wasm_import_method_latency_recorder_finish((self).Handle(), returnArea)
+	var result3 witTypes.Result[Latency, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result3 = witTypes.Ok[Latency, kperf_core_vocabulary.Failure](Latency{Count: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 8))), Missing: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 16))), MinNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))), P50Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 32))), P90Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 40))), P95Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 48))), P99Ns: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 56))), MaxNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 64))), MeanNs: *(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 72))})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 3*4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 4*4))))), index*(4*4))
+			value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value1, Value: value2})
+		}
+
+		result3 = witTypes.Err[Latency, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value0, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result4 := result3
+	return result4
 
 }
 
@@ -1125,6 +1542,106 @@ func (self *Tracker) Samples(from string, to string, clock string) witTypes.Resu
 	}
 	result9 := result8
 	return result9
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.arrivals
+func wasm_import_method_tracker_arrivals(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr)
+
+func (self *Tracker) Arrivals(from string, to string, clock string) witTypes.Result[[]uint64, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(from))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(to))
+	pinner.Pin(utf80)
+	utf81 := unsafe.Pointer(unsafe.StringData(clock))
+	pinner.Pin(utf81)
+	wasm_import_method_tracker_arrivals((self).Handle(), uintptr(utf8), uint32(len(from)), uintptr(utf80), uint32(len(to)), uintptr(utf81), uint32(len(clock)), returnArea)
+	var result6 witTypes.Result[[]uint64, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		value := unsafe.Slice((*uint64)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+
+		result6 = witTypes.Ok[[]uint64, kperf_core_vocabulary.Failure](value)
+	case 1:
+		value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value4, Value: value5})
+		}
+
+		result6 = witTypes.Err[[]uint64, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value2, Message: value3, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result7 := result6
+	return result7
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.events
+func wasm_import_method_tracker_events(arg0 int32, arg1 uintptr)
+
+func (self *Tracker) Events() witTypes.Result[[]ObjectEvent, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	wasm_import_method_tracker_events((self).Handle(), returnArea)
+	var result10 witTypes.Result[[]ObjectEvent, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		result4 := make([]ObjectEvent, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))), index*(16+10*4))
+			value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+			value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4))))
+			result := make([]bool, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 8*4))))
+			for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 8*4)))); index++ {
+				base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 7*4))))), index*1)
+
+				result = append(result, (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))) != 0))
+			}
+
+			result3 := make([]string, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 10*4))))
+			for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 10*4)))); index++ {
+				base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 9*4))))), index*(2*4))
+				value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+
+				result3 = append(result3, value2)
+			}
+
+			result4 = append(result4, ObjectEvent{Namespace: value, Name: value0, Uid: value1, ReceivedNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), (6 * 4)))), Exact: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 6*4)))) != 0), Deleted: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (9 + 6*4)))) != 0), Satisfied: result, Captures: result3})
+		}
+
+		result10 = witTypes.Ok[[]ObjectEvent, kperf_core_vocabulary.Failure](result4)
+	case 1:
+		value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result9 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value7 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value8 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result9 = append(result9, kperf_core_vocabulary.Label{Key: value7, Value: value8})
+		}
+
+		result10 = witTypes.Err[[]ObjectEvent, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value5, Message: value6, Hints: result9})
+	default:
+		panic("unreachable")
+	}
+	result11 := result10
+	return result11
 
 }
 

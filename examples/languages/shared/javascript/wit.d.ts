@@ -34,7 +34,9 @@ declare namespace kperf.cluster {
   type Action = { atNs: bigint; operations: Array<Operation> };
   type BulkOptions = { name: string; ratePerSecond: number; burst: number; scheduled: boolean; inFlight: number; stopOnFailure: boolean };
   type BulkOutcome = { actions: bigint; succeeded: bigint; failed: bigint; errors: Array<vocabulary.Label>; messages: Array<string>; lengthNs: bigint; achievedRate: number; late: bigint };
-  type Bulk = { push(actions: Array<Action>): void; finish(): BulkOutcome };
+  type WrittenObject = { uid: string; generation: bigint };
+  type ActionEvent = { index: bigint; sentNs: bigint; outcome: WrittenObject | null };
+  type Bulk = { push(actions: Array<Action>): void; events(): Array<ActionEvent>; finish(): BulkOutcome };
   type Webhook = { clientConfig(): string; delay(ms: bigint): void; calls(): bigint };
   type CallTimes = { afterMs: bigint; everyMs: bigint };
   type Reply = { beginNs: bigint; endNs: bigint; body: Uint8Array };
@@ -169,16 +171,21 @@ declare namespace kperf.tracking {
   type LatencySample = { tag: 'exact'; val: bigint } | { tag: 'bounded'; val: BoundedLatency } | { tag: 'untimed'; val: bigint | null } | { tag: 'pending'; val: bigint } | { tag: 'unfinished' };
   type Creations = { plural: string; sinceNs: bigint; isFiltered: boolean };
   type LatencySamples = { objects: Array<LatencySample>; uncreated: bigint; failed: bigint; creations: Creations | null };
+  type ObjectLatency = { arrivalNs: bigint; sample: LatencySample };
+  type LatencyRecorder = { update(ended: Array<ObjectLatency>, pending: Array<ObjectLatency>, planned: bigint): void; finish(): Latency };
   type Statistic = { tag: 'percentile'; val: number } | { tag: 'mean' };
   type LatencyThreshold = { name: string; statistic: Statistic; limitNs: bigint };
   type ThresholdResult = { status: run.ThresholdStatus; message: string };
   type WriteTiming = { sentNs: bigint; answeredNs: bigint; generation: bigint };
   type ObjectWrites = { updated: WriteTiming | null; deleted: WriteTiming | null };
-  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; records(offset: bigint): Array<ObjectRecord>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; samples(from: string, to: string, clock: string): LatencySamples; reportObjects(): void; stop(): void };
+  type ObjectEvent = { namespace: string; name: string; uid: string; receivedNs: bigint; exact: boolean; deleted: boolean; satisfied: Array<boolean>; captures: Array<string> };
+  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; records(offset: bigint): Array<ObjectRecord>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; samples(from: string, to: string, clock: string): LatencySamples; arrivals(from: string, to: string, clock: string): bigint[] | BigUint64Array; events(): Array<ObjectEvent>; reportObjects(): void; stop(): void };
   type Latency = { count: bigint; missing: bigint; minNs: bigint; p50Ns: bigint; p90Ns: bigint; p95Ns: bigint; p99Ns: bigint; maxNs: bigint; meanNs: number };
   interface Api {
+    LatencyRecorder: { start(name: string, labels: Array<vocabulary.Label>): LatencyRecorder };
     Tracker: { start(options: TrackerOptions): Tracker };
     reportLatencies(name: string, labels: Array<vocabulary.Label>, samples: LatencySamples): Latency;
+    reportLatenciesByArrival(name: string, labels: Array<vocabulary.Label>, samples: LatencySamples, arrivalsNs: bigint[] | BigUint64Array): Latency;
     evaluateLatencies(samples: LatencySamples, thresholds: Array<LatencyThreshold>): Array<ThresholdResult>;
   }
 }

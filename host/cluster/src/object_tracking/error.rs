@@ -38,6 +38,8 @@ pub enum TrackError {
         "tracker {name:?}: more than {limit} objects to track; narrow the selection with a namespace or selector"
     )]
     TooManyObjects { name: String, limit: usize },
+    #[error("tracker {name:?}: too many unread events; lower the rate")]
+    TooManyEvents { name: String },
     #[error("tracker {name:?}: cannot start: {reason}")]
     Start { name: String, reason: String },
     #[error(

@@ -13,6 +13,7 @@ use serde::Deserialize;
 use super::{
     compiled_spec::{self, Plan},
     error::TrackError,
+    event_feed::{EventFeed, ObjectEvent},
     field_extractor,
     json_scanner::unquote,
     milestone_check,
@@ -146,6 +147,8 @@ pub struct ObjectStore {
     index: HashMap<Uid, u32>,
     namespaces: HashSet<Arc<str>>,
     captured: Interner,
+    /// With a feed, the store has neither deleted objects nor captures.
+    feed: Option<EventFeed>,
     pub(crate) counts: Counts,
     /// The sequence number of the latest list, used to detect objects that are missing from it.
     list_generation: u32,
@@ -170,6 +173,7 @@ impl ObjectStore {
             index: HashMap::new(),
             namespaces: HashSet::new(),
             captured: Interner::new(options.max_capture_bytes),
+            feed: None,
             counts,
             list_generation: 0,
             resource_version: String::new(),
@@ -194,6 +198,14 @@ impl ObjectStore {
             .iter()
             .map(TrackedObject::to_record)
             .collect()
+    }
+
+    /// Removes up to `max` of the events since the first call.
+    pub fn take_events(&mut self, max: usize) -> Result<Vec<ObjectEvent>, TrackError> {
+        let events = self.feed.get_or_insert_default().take(max);
+        events.ok_or_else(|| TrackError::TooManyEvents {
+            name: self.name.clone(),
+        })
     }
 
     /// Applies one watch event that was read `received_ns` after the epoch. On error, the store is unchanged.
@@ -280,9 +292,15 @@ impl ObjectStore {
     /// Finishes a list. Objects that are missing from it were deleted while no watch was open.
     pub(crate) fn finish_list(&mut self, resource_version: String, received_ns: u64) {
         let plan = Arc::clone(&self.plan);
-        for object in &mut self.objects {
+        // A removal moves only the last object.
+        for index in (0..self.objects.len()).rev() {
+            let object = &mut self.objects[index];
             if object.alive && object.list_generation != self.list_generation {
                 infer_deletion(object, &plan, &mut self.counts, received_ns);
+                if let Some(feed) = &mut self.feed {
+                    feed.push(ObjectEvent::new(object, received_ns));
+                    self.remove(index);
+                }
             }
         }
         self.resource_version = resource_version;
@@ -316,7 +334,7 @@ impl ObjectStore {
             .max(read_time.at_ns.saturating_sub(MAX_BURST_NS));
         let same_burst_ns = last_ns.filter(|last_ns| *last_ns >= burst_start_ns);
         object.was_seen_late |= last_ns.is_none() && read_time.is_late;
-        let mut ends_latency = false;
+        let (mut ends_latency, mut satisfied) = (false, 0);
         let counters = self.counts.reached.iter_mut().zip(&mut self.counts.current);
         for (i, ((milestone, timestamp), (reached, current))) in plan
             .milestones
@@ -333,6 +351,7 @@ impl ObjectStore {
                     .iter()
                     .all(|check| check.is_satisfied(slots))
             };
+            satisfied |= u64::from(is_satisfied) << i;
             let api_unix_us = || milestone.api_time.and_then(|slot| api_time(slots, slot));
             match timestamp {
                 None if is_satisfied => {
@@ -383,6 +402,24 @@ impl ObjectStore {
         {
             self.counts.unschedulable_reason = unschedulable_reason.map(Arc::from);
         }
+        if let Some(feed) = &mut self.feed {
+            let values = plan
+                .captures
+                .iter()
+                .map(|slot| milestone_check::slot_value(slots, *slot));
+            feed.push(ObjectEvent {
+                is_exact: origin == UpdateSource::Live,
+                satisfied,
+                captures: values
+                    .map(|json| json.unwrap_or_default().to_owned())
+                    .collect(),
+                ..ObjectEvent::new(object, read_time.at_ns)
+            });
+            if is_deleted {
+                self.remove(index);
+            }
+            return Ok(());
+        }
         for (slot, stored) in plan.captures.iter().zip(&mut object.captures) {
             let value = milestone_check::slot_value(slots, *slot);
             if stored.as_deref() != value {
@@ -393,6 +430,14 @@ impl ObjectStore {
             }
         }
         Ok(())
+    }
+
+    fn remove(&mut self, index: usize) {
+        let removed = self.objects.swap_remove(index);
+        let position = self.index.remove(&removed.uid);
+        if let Some((moved, position)) = self.objects.get(index).zip(position) {
+            self.index.insert(moved.uid.clone(), position);
+        }
     }
 
     /// Returns the index of the object in `slots`, and inserts the object if it is new.

@@ -4,6 +4,7 @@ use std::{
     borrow::Cow,
     collections::HashMap,
     hash::{BuildHasher as _, RandomState},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
 use kperf_formats::missing_samples::may_own_objects;
@@ -35,6 +36,8 @@ pub struct Writes {
     pub updated: Option<Write>,
     /// The first deletion.
     pub deleted: Option<Write>,
+    /// True once a tracker has forgotten the object.
+    is_forgotten: bool,
 }
 
 /// The request timings of all objects that a run created, keyed by resource, namespace, name and UID. An object that is
@@ -46,6 +49,7 @@ pub struct Writes {
 pub struct RequestTimings {
     hashers: [RandomState; 2],
     timings: Mutex<HashMap<u128, RequestTiming>>,
+    has_recorded: AtomicBool,
     /// Separate from `timings`, because most objects are never changed.
     writes: Mutex<HashMap<u128, Writes>>,
     /// When possible owners were requested, by the hash of their namespace and name. Churn reuses names.
@@ -75,6 +79,7 @@ impl RequestTimings {
         timing: RequestTiming,
     ) {
         let key = self.key(resource, namespace, name, uid);
+        self.has_recorded.store(true, Relaxed);
         let is_first = *self.timings.lock().entry(key).or_insert(timing) == timing;
         if is_first && may_own_objects(&resource.group, &resource.plural) {
             let key = self.hashers[0].hash_one((namespace, name));
@@ -111,9 +116,33 @@ impl RequestTimings {
         record: impl FnOnce(&mut Writes),
     ) {
         let key = self.key(resource, namespace, name, uid);
-        if self.timings.lock().contains_key(&key) {
-            record(self.writes.lock().entry(key).or_default());
+        let mut timings = self.timings.lock();
+        if !timings.contains_key(&key) {
+            return;
         }
+        let mut all_writes = self.writes.lock();
+        let writes = all_writes.entry(key).or_default();
+        record(writes);
+        if writes.is_forgotten && writes.deleted.is_some() {
+            all_writes.remove(&key);
+            timings.remove(&key);
+            self.owners_sent_ns
+                .lock()
+                .remove(&self.hashers[0].hash_one((namespace, name)));
+        }
+    }
+
+    /// Frees the timings of an object that a tracker has seen disappear, as soon as the run has deleted it too. Without that
+    /// deletion, the object may only have lost a label, and the cleanup needs its record.
+    pub fn forget(&self, resource: &Resource, namespace: &str, name: &str, uid: &str) {
+        self.record_write(resource, namespace, name, uid, |writes| {
+            writes.is_forgotten = true
+        });
+    }
+
+    /// True if the server has created an object, even if it has been forgotten since.
+    pub(crate) fn has_recorded(&self) -> bool {
+        self.has_recorded.load(Relaxed)
     }
 
     pub fn len(&self) -> usize {

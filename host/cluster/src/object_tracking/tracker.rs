@@ -15,6 +15,7 @@ use tokio::{
 
 use super::{
     error::TrackError,
+    event_feed::ObjectEvent,
     list_watch_request::Collection,
     object_store::{Counts, ObjectStore},
     options::TrackOptions,
@@ -208,6 +209,16 @@ impl Tracker {
     /// objects. Request a few thousand at a time, because no events are applied during the call.
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
         self.shared.store.lock().objects(range)
+    }
+
+    /// Removes up to `max` of the events since the first call. From then on, the tracker forgets deleted objects. Fails once
+    /// the tracker has stopped and no event remains.
+    pub fn take_events(&self, max: usize) -> Result<Vec<ObjectEvent>, TrackError> {
+        let stop_reason = self.stop_reason();
+        let events = self.shared.store.lock().take_events(max)?;
+        stop_reason
+            .filter(|_| events.is_empty())
+            .map_or(Ok(events), Err)
     }
 
     /// Like [`Tracker::stop`], but does not wait for the watch to end.

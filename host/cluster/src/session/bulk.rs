@@ -8,6 +8,7 @@
 //! push → queue (1000 actions) → wait until scheduled → acquire in-flight slot → operations in sequence → recorder
 //! ```
 
+mod action_events;
 mod observer;
 mod pacing;
 mod recorder;
@@ -32,9 +33,13 @@ use tokio::{
 
 use crate::{
     api::{ApiFailure, Code},
-    session::{ACTION_MEMORY_KIB, Session, object_operation::Operation},
+    session::{
+        ACTION_MEMORY_KIB, Session,
+        object_operation::{Operation, WrittenObject},
+    },
 };
 
+pub use action_events::{ActionEvent, EarlyEnd};
 pub use observer::{BulkObserver, Progress};
 use pacing::Pacing;
 pub use recorder::Activity;
@@ -392,7 +397,7 @@ async fn dispatch(
         let Some((slot, is_late)) = shared.wait_to_start(scheduled, &timer, &slots).await else {
             break;
         };
-        let action_future = run_action(Arc::clone(&shared), action, scheduled, is_late);
+        let action_future = run_action(Arc::clone(&shared), (index, action), scheduled, is_late);
         let unfinished = Arc::clone(&shared.unfinished);
         running.spawn(async move {
             action_future.await;
@@ -418,14 +423,23 @@ async fn dispatch(
 
 async fn run_action(
     shared: Arc<Shared>,
-    action: Action,
+    (index, action): (u64, Action),
     scheduled: Option<Instant>,
     is_late: bool,
 ) {
     // Without pacing, an operation's scheduled time is its actual send time.
     let mut next_scheduled = scheduled;
-    for operation in &action.operations {
+    let mut sent_ns = shared.session.ns_since_start(Instant::now());
+    shared.record_event(|| ActionEvent {
+        index,
+        sent_ns,
+        outcome: None,
+    });
+    // The first failure, or else the last response.
+    let mut response = Ok(bytes::Bytes::new());
+    for (position, operation) in action.operations.iter().enumerate() {
         if shared.is_stopped() {
+            response = response.and(Err(ApiFailure::interrupted()));
             break;
         }
         let mut started = None;
@@ -438,8 +452,18 @@ async fn run_action(
         let on_retry = |series: &str, failure: &ApiFailure| {
             shared.recorder.lock().record_retry(series, failure.status);
         };
-        match shared.session.perform(operation, on_send, on_retry).await {
+        let performed = shared.session.perform(operation, on_send, on_retry).await;
+        response = response.and(match &performed {
+            Ok(outcome) => outcome.result.clone(),
+            Err(failure) => Err(failure.clone()),
+        });
+        match performed {
             Ok(outcome) => {
+                if position == 0 {
+                    sent_ns = shared
+                        .session
+                        .ns_since_start(outcome.sent_at + outcome.credential_wait);
+                }
                 let scheduled = next_scheduled.unwrap_or(outcome.sent_at);
                 let mut recorder = shared.recorder.lock();
                 recorder.record_sent(&outcome, scheduled, is_late);
@@ -466,6 +490,11 @@ async fn run_action(
             }
         }
     }
+    shared.record_event(|| ActionEvent {
+        index,
+        sent_ns,
+        outcome: Some(response.map(|body| WrittenObject::from_response(&body))),
+    });
 }
 
 #[cfg(test)]

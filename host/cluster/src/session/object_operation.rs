@@ -23,7 +23,7 @@ use crate::{
         ApiFailure, Code, PatchType, PreparedRequest, Resource,
         retry::{Idempotent, RetryOutcome, with_retries},
     },
-    object_tracking::request_timing::{RequestTiming, Write},
+    object_tracking::request_timing::{RequestTiming, Write, fallback_uid},
     session::Session,
     session::pending_operations::PendingOperation,
     target::credentials::snapshot::WaitTimer,
@@ -145,8 +145,31 @@ struct StoredMetadata<'a> {
     #[serde(borrow)]
     name: Cow<'a, str>,
     #[serde(borrow)]
+    namespace: Cow<'a, str>,
+    #[serde(borrow)]
     uid: Cow<'a, str>,
     generation: u64,
+}
+
+/// The object in the response to a successful request.
+#[derive(Clone, Debug, Default)]
+pub struct WrittenObject {
+    /// As a tracker has it. Empty if the response has no object.
+    pub uid: String,
+    pub generation: u64,
+}
+
+impl WrittenObject {
+    pub(super) fn from_response(body: &[u8]) -> Self {
+        let StoredObject { metadata } = serde_json::from_slice(body).unwrap_or_default();
+        Self {
+            uid: match metadata.uid.is_empty() && !metadata.name.is_empty() {
+                true => fallback_uid(&metadata.namespace, &metadata.name),
+                false => metadata.uid.into_owned(),
+            },
+            generation: metadata.generation,
+        }
+    }
 }
 
 /// An operation that has been authorised and validated.

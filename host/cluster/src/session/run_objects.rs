@@ -237,7 +237,7 @@ impl RunObjects {
         let has_created = self
             .created
             .as_ref()
-            .is_none_or(|created| !created.is_empty());
+            .is_none_or(|created| created.has_recorded());
         has_created || self.has_pending_creations()
     }
 

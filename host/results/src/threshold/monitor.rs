@@ -11,21 +11,23 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::Interval;
-use kperf_report::{Finding, Metric, Report, Threshold};
+use kperf_report::{Finding, Labels, Metric, Report, Threshold};
 
 use self::{
     concurrent_loads::ConcurrentLoads,
+    object_windows::WorstObjectWindow,
     target::Target,
     timeline::{Step, Timeline},
     tracker::{Tracker, WindowResult},
 };
-pub use self::{concurrent_loads::LoadId, objects::ObjectProgress};
+pub use self::{concurrent_loads::LoadId, object_windows::ObjectWindow, objects::ObjectProgress};
 use super::{SeriesKind, ThresholdSpec};
 use crate::{estimate::Decision, names::code};
 
 mod concurrent_loads;
 mod first_iterations;
 mod in_flight;
+mod object_windows;
 mod objects;
 mod ramp_up;
 mod stored_intervals;
@@ -58,6 +60,7 @@ struct MonitoredThreshold {
     /// Used if the threshold applies to one load, whose time starts with that load.
     timeline: Timeline,
     trackers: BTreeMap<Target, Tracker>,
+    object_window: WorstObjectWindow,
 }
 
 impl MonitoredThreshold {
@@ -115,6 +118,7 @@ impl Monitor {
                 spec,
                 timeline: Timeline::new(self.interval),
                 trackers: BTreeMap::new(),
+                object_window: WorstObjectWindow::default(),
             });
         }
     }
@@ -191,7 +195,7 @@ impl Monitor {
     pub fn monitors(&self, distribution: &str) -> bool {
         self.thresholds
             .iter()
-            .any(|threshold| threshold.spec.is_on(distribution))
+            .any(|threshold| threshold.spec.can_abort() && threshold.spec.is_on(distribution))
     }
 
     /// Evaluates a distribution that a benchmark has measured for `elapsed`. Returns the same as [`Monitor::observe`].
@@ -201,6 +205,43 @@ impl Monitor {
             .filter(|spec| spec.is_on_objects() && spec.is_on(progress.name))
             .find_map(|spec| spec.early_failure(progress));
         self.abort_on(failure.map(|failure| (failure, elapsed)))
+    }
+
+    /// Returns the lengths of the windows that [`Monitor::observe_object_window`] needs for this distribution.
+    pub fn object_windows(&self, name: &str, labels: &Labels) -> impl Iterator<Item = Duration> {
+        let specs = self.thresholds.iter().map(|threshold| &threshold.spec);
+        specs.filter_map(move |spec| spec.object_window(name, labels))
+    }
+
+    /// Evaluates a window whose objects have all ended. `live` has the time since the start of the distribution, and the
+    /// longest pause of the process; it is `None` if the window must not abort. Returns the same as [`Monitor::observe`].
+    pub fn observe_object_window(
+        &mut self,
+        window: &ObjectWindow,
+        live: Option<(Duration, Duration)>,
+    ) -> bool {
+        let (name, labels) = (&window.description.distribution, &window.description.labels);
+        let mut failure = None;
+        for MonitoredThreshold {
+            spec,
+            object_window,
+            ..
+        } in &mut self.thresholds
+        {
+            if spec.object_window(name, labels) != Some(window.length) {
+                continue;
+            }
+            object_window.observe(spec, window);
+            if let Some((elapsed, pause)) = live
+                && spec
+                    .options
+                    .abort_after
+                    .is_some_and(|delay| elapsed >= delay)
+            {
+                failure = failure.or_else(|| Some((window.certain_failure(spec, pause)?, elapsed)));
+            }
+        }
+        self.abort_on(failure)
     }
 
     /// Evaluates the metrics of components that have been observed for `elapsed`. Returns the same as [`Monitor::observe`].
@@ -265,9 +306,25 @@ impl Monitor {
             results.push(failure);
         }
         for MonitoredThreshold {
-            spec, mut trackers, ..
+            spec,
+            mut trackers,
+            object_window,
+            ..
         } in self.thresholds
         {
+            if spec.is_on_objects() {
+                let is_open = spec.options.window.is_some()
+                    && results
+                        .iter()
+                        .all(|result| result.expression != spec.expression);
+                if let Some((result, note)) =
+                    object_window.result(&spec, report).filter(|_| is_open)
+                {
+                    report.findings.extend(note);
+                    results.push(result);
+                }
+                continue;
+            }
             trackers.values_mut().for_each(Tracker::flush);
             let uses_whole_run = match trackers.values().any(Tracker::has_only_ramp_up) {
                 // The whole run includes the ramp-up too, so only a pass is conclusive.

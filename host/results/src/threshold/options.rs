@@ -3,6 +3,7 @@
 use std::{fmt, time::Duration};
 
 use kperf_formats::go_duration;
+use kperf_report::Labels;
 
 use super::{
     Operator, Statistic, Subject, ThresholdSpec, Unit,
@@ -63,6 +64,13 @@ impl ThresholdSpec {
         self.has_statistic() && self.unknown_load_metric().is_some()
     }
 
+    /// Returns the window of the threshold, if it applies to this distribution of objects.
+    pub(super) fn object_window(&self, name: &str, labels: &Labels) -> Option<Duration> {
+        let applies =
+            self.is_on_objects() && self.is_on(name) && self.selector().has_labels(labels);
+        self.options.window.filter(|_| applies)
+    }
+
     /// Returns the reason why the threshold cannot be evaluated on results that come from no load.
     pub fn no_load_problem(&self) -> Option<&'static str> {
         (self.is_preset || self.load.is_some() || !self.options.is_empty()).then_some(
@@ -79,11 +87,11 @@ impl ThresholdSpec {
             return self.component_options_problem();
         }
         if self.is_on_objects() {
-            let can_abort =
+            let is_supported =
                 self.is_latency() && self.is_upper_bound() && self.statistic != Statistic::Min;
-            return (self.options.window.is_some() || !can_abort).then_some(
-                "loads do not have this metric, and the distributions of a benchmark support no window; they support \
-                 an abort only for an upper limit on a percentile, `mean` or `max`",
+            return (!is_supported).then_some(
+                "loads do not have this metric, and the distributions of a benchmark support a window or an abort only for \
+                 an upper limit on a percentile, `mean` or `max`",
             );
         }
         let is_in_intervals = match self.metric_name() {

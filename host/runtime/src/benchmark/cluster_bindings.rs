@@ -4,8 +4,8 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::cluster::{
-    Action, BulkOptions, BulkOutcome, CallTimes, DiscoveredResource, Kind, Need, Operation, Reply,
-    Scope,
+    Action, ActionEvent, BulkOptions, BulkOutcome, CallTimes, DiscoveredResource, Kind, Need,
+    Operation, Reply, Scope, WrittenObject,
 };
 use crate::{
     Label,
@@ -49,6 +49,9 @@ host_functions! {
 pub trait BulkHandle: Send {
     /// Queues actions; waits while the queue is full.
     async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure>;
+    fn events(&mut self) -> Result<Vec<ActionEvent>, Failure> {
+        Ok(Vec::new())
+    }
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure>;
     /// Called if the plugin drops the bulk operation without finishing it.
     async fn cancel(self: Box<Self>) {}
@@ -76,6 +79,16 @@ impl cluster::HostBulk for Guest {
     ) -> wasmtime::Result<Result<(), Failure>> {
         Ok(match self.resource_mut(&bulk)? {
             Ok(bulk) => bulk.push(actions).await,
+            Err(error) => Err(error.clone()),
+        })
+    }
+
+    async fn events(
+        &mut self,
+        bulk: Resource<OpenBulk>,
+    ) -> wasmtime::Result<Result<Vec<ActionEvent>, Failure>> {
+        Ok(match self.resource_mut(&bulk)? {
+            Ok(bulk) => bulk.events(),
             Err(error) => Err(error.clone()),
         })
     }

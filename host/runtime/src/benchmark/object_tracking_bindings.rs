@@ -5,8 +5,8 @@ use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::tracking::{
     BoundedLatency, Check, Creations, Latency, LatencySample, LatencySamples, LatencyThreshold,
-    Milestone, MilestoneCount, ObjectRecord, ObjectWrites, Stamp, Statistic, ThresholdResult,
-    Timestamp, Tracked, TrackerCounts, TrackerOptions, WriteTiming,
+    Milestone, MilestoneCount, ObjectEvent, ObjectLatency, ObjectRecord, ObjectWrites, Stamp,
+    Statistic, ThresholdResult, Timestamp, Tracked, TrackerCounts, TrackerOptions, WriteTiming,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::tracking, host_call_failure::Failure,
@@ -16,10 +16,12 @@ use crate::{
 host_functions! {
     TrackingHost for tracking {
         report_latencies(name: String, labels: Vec<Label>, samples: LatencySamples) -> Latency;
+        report_latencies_by_arrival(name: String, labels: Vec<Label>, samples: LatencySamples, arrivals_ns: Vec<u64>) -> Latency;
         evaluate_latencies(samples: LatencySamples, thresholds: Vec<LatencyThreshold>) -> Vec<ThresholdResult>;
     }
     also {
         track(options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure>;
+        record_latencies(name: String, labels: Vec<Label>) -> Result<OpenLatencyRecorder, Failure>;
     }
 }
 
@@ -31,6 +33,8 @@ pub trait TrackerHandle: Send + Sync {
     fn objects(&self, offset: u64) -> Vec<Tracked>;
     fn records(&self, offset: u64) -> Vec<ObjectRecord>;
     fn samples(&self, from: String, to: String, clock: String) -> Result<LatencySamples, Failure>;
+    fn arrivals(&self, from: String, to: String, clock: String) -> Result<Vec<u64>, Failure>;
+    fn events(&self) -> Result<Vec<ObjectEvent>, Failure>;
     fn writes(&self, offset: u64) -> Vec<ObjectWrites>;
     fn report_latency(
         &self,
@@ -69,10 +73,40 @@ impl tracking::HostTracker for Guest {
         objects(offset: u64) -> Vec<Tracked>;
         records(offset: u64) -> Vec<ObjectRecord>;
         samples(from: String, to: String, clock: String) -> Result<LatencySamples, Failure>;
+        arrivals(from: String, to: String, clock: String) -> Result<Vec<u64>, Failure>;
+        events() -> Result<Vec<ObjectEvent>, Failure>;
         writes(offset: u64) -> Vec<ObjectWrites>;
         report_latency(name: String, labels: Vec<Label>, from: String, to: String, clock: String) -> Result<Latency, Failure>;
         monitor_latency(name: String, part: Option<String>, request: String, milestone: String, planned: u64) -> Result<(), Failure>;
         report_objects() -> ();
         stop() -> ();
+    });
+}
+
+pub trait LatencyRecorderHandle: Send {
+    fn update(
+        &mut self,
+        ended: Vec<ObjectLatency>,
+        pending: Vec<ObjectLatency>,
+        planned: u64,
+    ) -> Result<(), Failure>;
+    fn finish(&mut self) -> Result<Latency, Failure>;
+}
+
+pub type OpenLatencyRecorder = Box<dyn LatencyRecorderHandle>;
+
+impl tracking::HostLatencyRecorder for Guest {
+    async fn start(
+        &mut self,
+        name: String,
+        labels: Vec<Label>,
+    ) -> wasmtime::Result<Result<Resource<OpenLatencyRecorder>, Failure>> {
+        let recorder = self.host()?.record_latencies(name, labels).await;
+        self.register_resource(recorder)
+    }
+
+    forward_to_handle!(OpenLatencyRecorder {
+        update(ended: Vec<ObjectLatency>, pending: Vec<ObjectLatency>, planned: u64) -> Result<(), Failure>;
+        finish() -> Result<Latency, Failure>;
     });
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::named_results::{MilestoneChain, named_lists};
 use crate::inspect::World;
 
 const MAX_GRANT_PATTERNS: usize = 64;
@@ -27,6 +28,10 @@ pub struct Declarations {
     result_keys: BTreeMap<String, String>,
     /// `x-live-results`: the distributions that a benchmark passes to `tracker.monitor-latency`.
     pub live_results: Vec<String>,
+    /// `x-milestones`.
+    milestones: Option<MilestoneChain>,
+    /// `x-result-labels`: labels of results, each with the key of the list whose names are its values.
+    result_labels: BTreeMap<String, String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
     pub shares_schedule: bool,
     /// `x-predictable`: a generator has the same templates in every shard, and uses the run's namespace only for `$namespace`.
@@ -68,6 +73,8 @@ pub struct CommonKeysOptIn {
     pub templates: Vec<String>,
     /// Maps each key that names a manifest file to the key that receives the manifest.
     pub manifest_files: BTreeMap<String, String>,
+    /// Maps each list whose entries may have their own `variables` to the top-level keys that an entry inherits.
+    pub variants: BTreeMap<String, Vec<String>>,
 }
 
 impl CommonKeysOptIn {
@@ -77,6 +84,7 @@ impl CommonKeysOptIn {
             aliases: names("aliases"),
             templates: strings(&keyword["templates"]).unwrap_or_default(),
             manifest_files: names("manifest_files"),
+            variants: serde_json::from_value(keyword["variants"].clone()).unwrap_or_default(),
         })
     }
 }
@@ -160,6 +168,9 @@ impl Declarations {
             result_keys: serde_json::from_value(schema["x-result-keys"].clone())
                 .unwrap_or_default(),
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
+            milestones: MilestoneChain::parse(&schema["x-milestones"]),
+            result_labels: serde_json::from_value(schema["x-result-labels"].clone())
+                .unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
             is_predictable: schema["x-predictable"] == true,
             reads_text_files: schema["x-text-files"] == true,
@@ -184,6 +195,24 @@ impl Declarations {
         let mut entries = self.result_keys.iter();
         let (_, key) = entries.find(|(pattern, _)| Self::matches_result(pattern, result))?;
         Some(key)
+    }
+
+    /// Returns the distributions that the milestones in the configuration add to the declared results.
+    #[must_use]
+    pub fn milestone_results(&self, config: &Value) -> Vec<String> {
+        self.milestones
+            .iter()
+            .flat_map(|chain| chain.results(config))
+            .collect()
+    }
+
+    /// Returns the values that each declared label has with this configuration.
+    #[must_use]
+    pub fn label_values(&self, config: &Value) -> BTreeMap<String, Vec<String>> {
+        let labels = self.result_labels.iter();
+        labels
+            .map(|(label, key)| (label.clone(), named_lists(config, key).concat()))
+            .collect()
     }
 
     /// A final `*` in `pattern` stands for any text.

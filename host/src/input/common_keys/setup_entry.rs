@@ -33,11 +33,11 @@ pub const SETUP_KEYS: &[Key] = keys! {
     "wait": Duration, one_of();
 };
 const READY_KEYS: &[Key] = keys! {
-    /// The type of a status condition that must be `True`, such as `Ready`.
+    /// The type of a status condition, such as `Ready`.
     "condition": String, one_of();
     /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
     "field": String, one_of();
-    /// The value that `field` must have. Without it, the field must exist.
+    /// The value of `field`, or the status of `condition`. Without it, the field must exist, and the condition must be `True`.
     "equals": Any;
 };
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -207,6 +207,16 @@ impl FieldReader<'_> {
         let equals = get_non_null(map, "equals").and_then(|value| self.json(path, value));
         let readiness = match ["condition", "field"].map(|key| self.string(path, map, key)) {
             [Some(name), None] if equals.is_none() => Ok(Readiness::Condition(name)),
+            [Some(name), None] => {
+                let status = equals.as_ref().and_then(kperf_variables::condition_status);
+                let readiness = status.map(|status| Readiness::Field {
+                    pointer: format!("/status/conditions/[type={name}]/status"),
+                    equals: Some(status.into()),
+                });
+                readiness.ok_or_else(|| {
+                    "the `equals` of a condition is True, False or Unknown".to_owned()
+                })
+            }
             [None, Some(pointer)] => {
                 json_pointer::parse(&pointer).map(|_| Readiness::Field { pointer, equals })
             }

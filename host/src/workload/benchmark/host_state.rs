@@ -24,6 +24,7 @@ use super::{
     component_observer::MAX_OBSERVERS,
     dry_run::Declarations,
     measured_work::WorkState,
+    object_latencies::LatencyReporter,
     plugin_thresholds::PluginThresholds,
     progress::ProgressDisplay,
     result_recorder::Recorder,
@@ -51,6 +52,7 @@ pub(super) struct Host {
     pub(super) cleanup: CleanupOptions,
     pub(super) settings: Settings,
     pub(super) recorder: Arc<Recorder>,
+    pub(super) latencies: LatencyReporter,
     pub(super) progress: Arc<ProgressDisplay>,
     pub(super) stalls: Arc<StalledWaits>,
     pub(super) target: Target,
@@ -124,7 +126,7 @@ impl Host {
         let thresholds = PluginThresholds {
             parts: Arc::default(),
             can_abort: Arc::default(),
-            planned: PlannedBenchmark::new(&benchmark.plugin, &run.job),
+            planned: PlannedBenchmark::new(&benchmark, &run.job),
             live: loads.thresholds.clone(),
             recorder: Arc::clone(&recorder),
         };
@@ -140,6 +142,11 @@ impl Host {
             deferred_setup: OnceCell::new(),
             cleanup: run.job.cleanup,
             settings: Settings::default(),
+            latencies: LatencyReporter::new(
+                Arc::clone(&recorder),
+                loads.thresholds.clone(),
+                run.start,
+            ),
             recorder,
             progress: Arc::new(ProgressDisplay::new(live.is_plain())),
             stalls: Arc::default(),

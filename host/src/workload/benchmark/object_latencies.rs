@@ -1,32 +1,44 @@
 //! The one path for the latencies of a benchmark's objects. A tracker or the plugin supplies a sample for each object, or the
 //! reason for its absence.
 
+mod arrivals;
+mod latency_recorder;
 mod thresholds;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use kperf_engine::histogram::TimeHistogram;
 use kperf_formats::{
     missing_samples::{self, MissingSamples, RelatedCreations},
     start_delay::StartDelay,
 };
-use kperf_results::{names::metric, report_builder::MeasuredPhase};
-use kperf_runtime::{
-    Label,
-    benchmark::{BoundedLatency, Creations, Latency, LatencySample, LatencySamples},
+use kperf_report::{Distribution, Labels};
+use kperf_results::{
+    histogram::histogram,
+    names::metric,
+    report_builder::{self, MeasuredPhase},
 };
+use kperf_runtime::benchmark::{BoundedLatency, Creations, Latency, LatencySample, LatencySamples};
 
+pub(super) use self::latency_recorder::LatencyReporter;
 use super::result_recorder::Recorder;
 use crate::monitoring::server_metrics::request_labels::SeriesClasses;
 
 /// Benchmarks tolerate objects that already exist.
 const ALREADY_EXISTS: &str = "http/409";
+/// A latency recorder keeps this many single values.
+const MAX_RECORDED_VALUES: usize = 100_000;
 
 /// All objects that a latency should describe, including those that were never created.
 #[derive(Default)]
 pub(super) struct ObjectLatencies {
     measured: Vec<BoundedLatency>,
+    /// The further samples of a latency recorder.
+    rounded: TimeHistogram,
     /// The upper bound of each object that finished without a sample.
     untimed_ns: Vec<Option<u64>>,
+    /// The further such objects of a latency recorder.
+    further_untimed: u64,
     /// The other objects without a sample.
     absent: MissingSamples,
 }
@@ -53,20 +65,48 @@ impl ObjectLatencies {
 
     fn from_objects(objects: &[LatencySample]) -> Self {
         let mut latencies = Self::default();
-        for object in objects {
-            match *object {
-                LatencySample::Exact(ns) => latencies.measured.push(BoundedLatency {
-                    value_ns: ns,
-                    lower_ns: ns,
-                    upper_ns: ns,
-                }),
-                LatencySample::Bounded(latency) => latencies.measured.push(latency),
-                LatencySample::Untimed(upper_ns) => latencies.untimed_ns.push(upper_ns),
-                LatencySample::Pending(age_ns) => latencies.absent.add_pending(age_ns),
-                LatencySample::Unfinished => latencies.absent.unfinished += 1,
-            }
-        }
+        objects.iter().for_each(|object| latencies.add(*object));
         latencies
+    }
+
+    fn add(&mut self, sample: LatencySample) {
+        match sample {
+            LatencySample::Exact(ns) => self.measured.push(BoundedLatency {
+                value_ns: ns,
+                lower_ns: ns,
+                upper_ns: ns,
+            }),
+            LatencySample::Bounded(latency) => self.measured.push(latency),
+            LatencySample::Untimed(upper_ns) => self.untimed_ns.push(upper_ns),
+            LatencySample::Pending(age_ns) => self.absent.add_pending(age_ns),
+            LatencySample::Unfinished => self.absent.unfinished += 1,
+        }
+    }
+
+    fn add_in_bounded_memory(&mut self, sample: LatencySample) {
+        if self.measured.len() + self.untimed_ns.len() < MAX_RECORDED_VALUES {
+            return self.add(sample);
+        }
+        match sample {
+            LatencySample::Exact(ns) => self.rounded.record(ns),
+            LatencySample::Bounded(latency) => self.rounded.record(latency.upper_ns),
+            LatencySample::Untimed(upper_ns) if !self.untimed_ns.is_empty() => {
+                // The report has only the highest bound.
+                self.untimed_ns[0] = self.untimed_ns[0].zip(upper_ns).map(|(a, b)| a.max(b));
+                self.further_untimed += 1;
+            }
+            _ => self.add(sample),
+        }
+    }
+
+    fn count(&self) -> u64 {
+        self.measured.len() as u64 + self.rounded.len() + self.count_missing()
+    }
+
+    fn to_histogram(&self) -> TimeHistogram {
+        let mut times = self.rounded.clone();
+        times.extend(self.measured.iter().map(|latency| latency.value_ns));
+        times
     }
 
     fn collect_ns(&self, select: impl Fn(&BoundedLatency) -> u64) -> Vec<u64> {
@@ -78,30 +118,41 @@ impl ObjectLatencies {
         self.absent.unfinished + self.absent.pending.values().sum::<u64>()
     }
 
+    fn count_missing(&self) -> u64 {
+        self.count_incomplete() + self.untimed_ns.len() as u64 + self.further_untimed
+    }
+
     /// Adds the distribution to the report, with the number of missing samples and their reasons.
-    pub(super) fn report(self, recorder: &Recorder, name: String, labels: Vec<Label>) -> Latency {
-        let labels = labels.into_iter().map(Into::into);
-        let missing = self.count_incomplete() + self.untimed_ns.len() as u64;
+    fn report(self, recorder: &Recorder, name: String, labels: Labels) -> Latency {
+        let missing = self.count_missing();
         if missing > 0 {
             let transition = ("transition".to_owned(), name.clone());
             recorder.add_metric(
                 metric::OBJECTS_WITHOUT_TIMES.to_string(),
                 missing as f64,
                 "objects".to_owned(),
-                labels.clone().chain([transition]),
+                labels.clone().into_iter().chain([transition]),
             );
         }
         let values_ns = self.collect_ns(|latency| latency.value_ns);
         let upper_bounds_ns = self.collect_ns(|latency| latency.upper_ns);
+        let distribution = match self.rounded.is_empty() {
+            true => report_builder::distribution(name, labels, values_ns.clone(), missing),
+            false => Distribution {
+                name,
+                labels,
+                times: histogram(&self.to_histogram()),
+                missing,
+            },
+        };
         let untimed_ns: Option<Vec<u64>> = self.untimed_ns.into_iter().collect();
         let description = MissingSamples {
             max_untimed_ns: untimed_ns.into_iter().flatten().max(),
-            start_delay: StartDelay::from_bounds(values_ns.clone(), upper_bounds_ns),
+            start_delay: StartDelay::from_bounds(values_ns, upper_bounds_ns),
             ..self.absent
         };
-        let distribution =
-            recorder.add_distribution(name, labels, values_ns, missing, Some(description));
-        let times = distribution.times;
+        let times = distribution.times.clone();
+        recorder.store_distribution(distribution, self.measured.len(), Some(description));
         let quantile = |q| times.quantile_ns(q).unwrap_or(0);
         Latency {
             count: times.count,

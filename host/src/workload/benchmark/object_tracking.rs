@@ -6,8 +6,11 @@ mod latency_monitor;
 mod spec;
 
 use std::{
-    sync::Arc,
-    time::{Duration, Instant, SystemTime},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
 };
 
 use kperf_cluster::{
@@ -22,8 +25,8 @@ use kperf_results::names::code;
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
-        Latency, LatencySamples, LatencyThreshold, ThresholdResult, TrackerHandle, TrackerOptions,
-        TrackingHost,
+        Latency, LatencySamples, LatencyThreshold, OpenLatencyRecorder, ThresholdResult,
+        TrackerHandle, TrackerOptions, TrackingHost,
     },
     failure,
 };
@@ -33,7 +36,7 @@ use self::{latency::TrackingPeriod, latency_monitor::LatencyMonitors};
 use super::{
     cluster_operations::{to_api_scope, to_selection},
     host_state::{Host, to_plugin_failure},
-    object_latencies::ObjectLatencies,
+    object_latencies::{LatencyReporter, ObjectLatencies},
     progress::ProgressDisplay,
     result_recorder::Recorder,
     stalled_waits::{StalledWaits, TICK},
@@ -54,11 +57,25 @@ impl TrackingHost for Host {
         labels: Vec<Label>,
         samples: LatencySamples,
     ) -> Latency {
-        ObjectLatencies::new(samples, &self.recorder, self.start).report(
-            &self.recorder,
-            name,
-            labels,
-        )
+        self.latencies.report(name, labels, samples, &[])
+    }
+
+    async fn report_latencies_by_arrival(
+        &self,
+        name: String,
+        labels: Vec<Label>,
+        samples: LatencySamples,
+        arrivals_ns: Vec<u64>,
+    ) -> Latency {
+        self.latencies.report(name, labels, samples, &arrivals_ns)
+    }
+
+    async fn record_latencies(
+        &self,
+        name: String,
+        labels: Vec<Label>,
+    ) -> Result<OpenLatencyRecorder, Failure> {
+        Ok(Box::new(self.latencies.start(name, labels)?))
     }
 
     async fn evaluate_latencies(
@@ -100,12 +117,13 @@ impl TrackingHost for Host {
                 .map(|milestone| milestone.name)
                 .collect(),
             name: spec.name,
+            has_event_reader: AtomicBool::new(false),
         });
         self.progress.add_tracker(&named);
         Ok(Box::new(PluginTracker {
             named,
             listed_ns,
-            run_start: self.start,
+            latencies: self.latencies.clone(),
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
@@ -181,6 +199,8 @@ pub(super) struct NamedTracker {
     /// The milestone that an object reaches with its first watch event.
     creation_milestone: Option<usize>,
     deletion_milestones: Vec<String>,
+    /// True once the plugin reads the events.
+    has_event_reader: AtomicBool,
     tracker: Tracker,
 }
 
@@ -197,6 +217,11 @@ impl NamedTracker {
             .map(|(name, reached)| format!("{name} {reached}"))
             .collect();
         (counts.seen, reached.join(", "))
+    }
+
+    /// A plugin that reads the events gives them its own meaning, so the counts of its milestones do not show its progress.
+    pub(super) fn shows_progress(&self) -> bool {
+        !self.has_event_reader.load(Relaxed)
     }
 
     pub(super) fn unschedulable_reason(&self) -> Option<String> {
@@ -290,7 +315,7 @@ fn to_failure(error: TrackError) -> Failure {
         TrackError::Rejected { status: 403, .. } => "forbidden",
         TrackError::Rejected { status: 404, .. } => "not-found",
         TrackError::Unavailable { .. } => "unreachable",
-        TrackError::TooManyObjects { .. } => "too-large",
+        TrackError::TooManyObjects { .. } | TrackError::TooManyEvents { .. } => "too-large",
         TrackError::Stopped => "interrupted",
         _ => "failed",
     };
@@ -302,7 +327,7 @@ struct PluginTracker {
     named: Arc<NamedTracker>,
     /// When the initial list was requested.
     listed_ns: u64,
-    run_start: SystemTime,
+    latencies: LatencyReporter,
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,
@@ -368,7 +393,7 @@ mod tests {
     #[tokio::test]
     async fn backlog_causes_a_warning_and_counts_as_a_pause() {
         for seconds in [None, Some(3)] {
-            let (start, recorder) = (SystemTime::now(), Arc::<Recorder>::default());
+            let (start, recorder) = (std::time::SystemTime::now(), Arc::<Recorder>::default());
             let (sender, receiver) = watch::channel(Duration::ZERO);
             let backlog = seconds.map(Duration::from_secs);
             if let Some(backlog) = backlog {

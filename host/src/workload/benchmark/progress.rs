@@ -147,10 +147,12 @@ impl ProgressState {
         self.done.saturating_sub(unfinished.sum())
     }
 
-    fn shown_trackers(&self) -> &[Arc<NamedTracker>] {
-        self.trackers
-            .get(..MAX_SHOWN_TRACKERS)
-            .unwrap_or(&self.trackers)
+    fn shown_trackers(&self) -> Vec<&Arc<NamedTracker>> {
+        let trackers = self
+            .trackers
+            .iter()
+            .filter(|tracker| tracker.shows_progress());
+        trackers.take(MAX_SHOWN_TRACKERS).collect()
     }
 
     fn lines(&self) -> Vec<String> {
@@ -159,7 +161,7 @@ impl ProgressState {
             (step, 0) => Some(format!("benchmark: {step}")),
             (step, total) => Some(format!("benchmark: {step} {}/{total}", self.done())),
         };
-        let trackers = self.shown_trackers().iter().filter_map(|tracker| {
+        let trackers = self.shown_trackers().into_iter().filter_map(|tracker| {
             let (seen, reached) = tracker.progress();
             (seen > 0).then(|| format!("  {}: {reached}", tracker.name()))
         });

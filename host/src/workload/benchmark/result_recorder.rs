@@ -20,6 +20,7 @@ use kperf_results::{
 };
 use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
+use run_result::latency_by_arrival::LatencyByArrival;
 
 pub(super) use self::run_info::{LoadInfo, RunInfo, RunnerGroupInfo, fact_name};
 use super::pause_detector::PauseDetector;
@@ -75,6 +76,7 @@ struct RecorderState {
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
     missing_samples: Vec<MissingSamples>,
+    latencies_by_arrival: Vec<LatencyByArrival>,
     /// The subjects of the plugin's own thresholds that it has not evaluated yet.
     pending_thresholds: BTreeSet<String>,
     /// The message of the first of the plugin's own thresholds that has failed.
@@ -246,8 +248,14 @@ impl Recorder {
         if let Some(part) = &state.deciding_part {
             phases::discard_other_self_checks(&mut state.phases, part);
         }
-        let document = state.missing_samples_document();
-        state.results.documents.extend(document);
+        let documents = [
+            state.missing_samples_document(),
+            state.latency_by_arrival_document(),
+        ];
+        state
+            .results
+            .documents
+            .extend(documents.into_iter().flatten());
         state.results.add_subjects(state.subjects);
         state.results.length = Some(length);
         state.results.ended = Some(ended);

@@ -99,7 +99,7 @@ impl RunHost for Host {
         let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
         let missing = self.recorder.missing_samples(&name, &labels);
         self.recorder
-            .add_distribution(name, labels, values_ns, missing, None);
+            .add_distribution(name, labels, values_ns, missing);
     }
 
     async fn evaluate(

@@ -1,6 +1,6 @@
 //! Rejects thresholds that can match no result of a benchmark, and options that cannot have an effect.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::bail;
 use kperf_cluster::observe::ComponentSpec;
@@ -12,8 +12,9 @@ use kperf_results::{
     },
     threshold::ThresholdSpec,
 };
-use kperf_runtime::{Declarations, Plugin};
+use kperf_runtime::Declarations;
 
+use super::Benchmark;
 use crate::{
     run::job::Job,
     terminal::did_you_mean::closest_match,
@@ -28,6 +29,8 @@ pub(super) struct PlannedBenchmark {
     /// Empty if the plugin does not declare its results. A final `*` stands for any text.
     results: Vec<String>,
     live_results: Vec<String>,
+    /// The labels whose values the configuration lists.
+    labels: BTreeMap<String, Vec<String>>,
     /// `None` if the plugin declares none.
     descriptors: Option<Descriptors>,
     pub(super) components: Vec<ComponentSpec>,
@@ -39,13 +42,17 @@ pub(super) struct PlannedBenchmark {
 }
 
 impl PlannedBenchmark {
-    pub(super) fn new(plugin: &Plugin, job: &Job) -> Self {
-        let declarations = &plugin.manifest().declarations;
-        let normalise =
-            |names: &[String]| names.iter().map(|name| name.replace('-', "_")).collect();
+    pub(super) fn new(benchmark: &Benchmark, job: &Job) -> Self {
+        let declarations = &benchmark.plugin.manifest().declarations;
+        let milestones = declarations.milestone_results(&benchmark.config);
+        let normalise = |names: &[String]| {
+            let names = names.iter().chain(&milestones);
+            names.map(|name| name.replace('-', "_")).collect()
+        };
         Self {
             results: normalise(&declarations.results),
             live_results: normalise(&declarations.live_results),
+            labels: declarations.label_values(&benchmark.config),
             descriptors: declarations
                 .metrics
                 .as_ref()
@@ -74,7 +81,9 @@ impl PlannedBenchmark {
                 .metric_name()
                 .unwrap_or_default()
                 .replace('-', "_");
-            let mut problem = self.metric_problem(threshold, &name);
+            let mut problem = self
+                .metric_problem(threshold, &name)
+                .or_else(|| self.label_problem(threshold, &name));
             if threshold.is_on_components() {
                 match component_problem(threshold, &self.components, &self.plugin_components) {
                     None => continue,
@@ -121,6 +130,29 @@ impl PlannedBenchmark {
         })
     }
 
+    /// Other results, such as those of a query, may have a label of the same name.
+    fn label_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
+        let is_own = self
+            .results
+            .iter()
+            .any(|declared| Declarations::matches_result(declared, name));
+        self.labels
+            .iter()
+            .filter(|_| is_own)
+            .find_map(|(label, values)| {
+                let value = threshold.label(label).filter(|value| {
+                    !value.is_empty() && values.iter().all(|known| known != value)
+                })?;
+                Some(match values.is_empty() {
+                    true => format!("the file defines no {label}; remove the label"),
+                    false => format!(
+                        "the file has no {label} {value:?}; choose one of {}",
+                        values.join(", ")
+                    ),
+                })
+            })
+    }
+
     fn hint(&self, name: &str) -> String {
         let mut candidates: Vec<&str> = distributions().collect();
         candidates.extend(
@@ -139,7 +171,8 @@ impl PlannedBenchmark {
     }
 
     fn options_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
-        let needs_plugin = threshold.is_on_objects() || threshold.is_on_components();
+        let needs_plugin =
+            threshold.is_on_objects() && threshold.can_abort() || threshold.is_on_components();
         if threshold.options().is_empty() || !needs_plugin {
             return window_problem(threshold, self.interval);
         }
@@ -148,7 +181,9 @@ impl PlannedBenchmark {
                 "`{name}` is not available during this benchmark, so it cannot abort the run"
             ));
         }
-        let label = threshold.required_labels().next()?;
+        let label = threshold
+            .required_labels()
+            .find(|label| !self.labels.contains_key(*label))?;
         Some(format!(
             "`{name}` has no labels during the run; remove `{label}` or the abort"
         ))

@@ -13,7 +13,7 @@ use kperf_engine::{
 };
 use parking_lot::Mutex;
 
-use super::{BulkOutcome, pacing::Pacing};
+use super::{ActionEvent, BulkOutcome, pacing::Pacing};
 use crate::{
     api::{ApiFailure, Code},
     session::object_operation::OperationOutcome,
@@ -63,6 +63,8 @@ impl RecentRequests {
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     pub(super) recent: Option<RecentRequests>,
+    /// `None` unless the owner of the bulk reads them.
+    pub(super) events: Option<Vec<ActionEvent>>,
     /// The scheduled start of the first action.
     pub(super) start: Option<(Instant, SystemTime)>,
     last_response: Option<Instant>,

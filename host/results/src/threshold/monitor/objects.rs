@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use kperf_report::{Labels, Report, Threshold};
+use kperf_engine::histogram::{Bucket, TimeHistogram};
+use kperf_report::{Distribution, Labels, Report, Threshold};
 
 use super::verdict::{MIN_SAMPLES, exceeds_significantly};
 use crate::{
     estimate::MIN_LAG,
-    report_builder,
+    histogram::histogram,
     threshold::{Statistic, ThresholdSpec},
 };
 
@@ -15,8 +16,9 @@ use crate::{
 #[derive(Debug)]
 pub struct ObjectProgress<'a> {
     pub name: &'a str,
+    pub labels: &'a Labels,
     /// One value for each object so far: its latency or, if it is unfinished, its age.
-    pub values_ns: Vec<u64>,
+    pub times: TimeHistogram,
     /// The final number of objects.
     pub planned: u64,
     /// The longest pause of the process that times the objects.
@@ -26,29 +28,27 @@ pub struct ObjectProgress<'a> {
 impl ThresholdSpec {
     /// Returns the failure if the remaining objects cannot reverse it, or if it is significant.
     pub(super) fn early_failure(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
-        let ObjectProgress {
-            name,
-            values_ns,
-            planned,
-            pause,
-        } = progress;
-        let values_ns = without_pause(values_ns, *pause);
-        let distribution =
-            report_builder::distribution((*name).to_owned(), Labels::new(), values_ns.clone(), 0);
+        let times = without_pause(&progress.times, progress.pause);
+        let distribution = Distribution {
+            name: progress.name.to_owned(),
+            labels: progress.labels.clone(),
+            times: histogram(&times),
+            missing: 0,
+        };
         let result = self.evaluate(&Report {
             distributions: vec![distribution],
             ..Report::default()
         });
         let value = result.value().filter(|_| !result.is_within_limit())?;
         let fails = |seconds: f64| !self.operator.holds(seconds, self.limit);
-        let started = values_ns.len() as f64;
-        let planned = started.max(*planned as f64);
+        let started = times.len() as f64;
+        let planned = started.max(progress.planned as f64);
         let is_decided = match self.statistic {
             Statistic::Quantile(q) => {
-                let slow = values_ns
-                    .iter()
-                    .filter(|ns| fails(**ns as f64 / 1e9))
-                    .count() as f64;
+                let slow = times
+                    .counts()
+                    .filter(|(bucket, _)| fails(bucket.lowest() as f64 / 1e9));
+                let slow = slow.map(|(_, count)| count).sum::<u64>() as f64;
                 slow > planned - (q * planned).ceil()
                     || exceeds_significantly(slow, started, 1.0 - q)
             }
@@ -67,12 +67,17 @@ impl ThresholdSpec {
 
 /// Returns the lower bounds of the latencies. A pause may delay both the start and the end of an object's work, but it
 /// explains no latency below that of the fastest object.
-fn without_pause(values_ns: &[u64], pause: Duration) -> Vec<u64> {
+pub(super) fn without_pause(times: &TimeHistogram, pause: Duration) -> TimeHistogram {
     let delay = Some(2 * pause)
         .filter(|_| pause >= MIN_LAG)
         .unwrap_or_default();
     let delay_ns = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
-    let fastest = values_ns.iter().copied().min().unwrap_or(0);
-    let lower_bound = |ns: &u64| ns.saturating_sub(delay_ns).max(fastest);
-    values_ns.iter().map(lower_bound).collect()
+    let lower_bound = |bucket: Bucket| bucket.lowest().saturating_sub(delay_ns).max(times.min());
+    let mut counts = std::collections::BTreeMap::new();
+    for (bucket, count) in times.counts() {
+        *counts
+            .entry(Bucket::from_ns(lower_bound(bucket)))
+            .or_default() += count;
+    }
+    TimeHistogram::from_counts(counts)
 }

@@ -14,7 +14,9 @@ use kperf_engine::{
 use kperf_results::{names::code, report_builder::MeasuredPhase};
 use kperf_runtime::{
     Failure, async_trait,
-    benchmark::{Action, BulkHandle, BulkOptions, BulkOutcome, Operation},
+    benchmark::{
+        Action, ActionEvent, BulkHandle, BulkOptions, BulkOutcome, Operation, WrittenObject,
+    },
     failure,
 };
 
@@ -155,6 +157,16 @@ impl BulkHandle for RunningBulk {
         self.bulk.push(actions).await.map_err(to_plugin_failure)
     }
 
+    fn events(&mut self) -> Result<Vec<ActionEvent>, Failure> {
+        let events = self.bulk.take_events().map_err(|end| match end {
+            bulk::EarlyEnd::Halted => {
+                failure("aborted", "a threshold aborted this part of the run")
+            }
+            bulk::EarlyEnd::Failed(error) => to_plugin_failure(error),
+        })?;
+        Ok(events.into_iter().map(to_plugin_event).collect())
+    }
+
     async fn cancel(self: Box<Self>) {
         // The report of an interrupted run keeps the requests so far.
         if self.bulk.is_interrupted() {
@@ -188,6 +200,21 @@ impl BulkHandle for RunningBulk {
             Some(error) => Err(to_plugin_failure(error)),
             None => Ok(to_plugin_outcome(&outcome)),
         }
+    }
+}
+
+fn to_plugin_event(event: bulk::ActionEvent) -> ActionEvent {
+    ActionEvent {
+        index: event.index,
+        sent_ns: event.sent_ns,
+        outcome: event.outcome.map(|outcome| {
+            let object = outcome.map_err(to_plugin_failure)?;
+            Ok(WrittenObject {
+                uid: object.uid,
+                // The interface promises integers that a double represents exactly.
+                generation: object.generation.min((1 << 53) - 1),
+            })
+        }),
     }
 }
 

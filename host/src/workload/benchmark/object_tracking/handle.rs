@@ -1,19 +1,19 @@
 //! The calls of a plugin on its tracker: waits, and the records in the types of the plugin interface.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
 use kperf_cluster::object_tracking;
 use kperf_report as report;
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
-        Latency, LatencySamples, MilestoneCount, ObjectRecord, ObjectWrites, Stamp, Timestamp,
-        Tracked, TrackerCounts, TrackerHandle, WriteTiming,
+        Latency, LatencySamples, MilestoneCount, ObjectEvent, ObjectRecord, ObjectWrites, Stamp,
+        Timestamp, Tracked, TrackerCounts, TrackerHandle, WriteTiming,
     },
 };
 
-use super::PluginTracker;
-use crate::workload::benchmark::{host_state::unless_stopped, object_latencies::ObjectLatencies};
+use super::{PAGE_SIZE, PluginTracker, to_failure};
+use crate::workload::benchmark::host_state::unless_stopped;
 
 #[async_trait]
 impl TrackerHandle for PluginTracker {
@@ -119,7 +119,45 @@ impl TrackerHandle for PluginTracker {
     }
 
     fn samples(&self, from: String, to: String, clock: String) -> Result<LatencySamples, Failure> {
-        Ok(self.latency_samples(&from, &to, &clock)?.0)
+        Ok(self.latency_samples(&from, &to, &clock)?.samples)
+    }
+
+    fn arrivals(&self, from: String, to: String, clock: String) -> Result<Vec<u64>, Failure> {
+        Ok(self.latency_samples(&from, &to, &clock)?.arrivals_ns)
+    }
+
+    fn events(&self) -> Result<Vec<ObjectEvent>, Failure> {
+        self.record_read();
+        self.named.has_event_reader.store(true, Relaxed);
+        let events = self
+            .named
+            .tracker
+            .take_events(PAGE_SIZE)
+            .map_err(to_failure)?;
+        let events = events.into_iter().map(|event| {
+            if event.is_deleted {
+                self.session.timings().forget(
+                    &self.resource,
+                    &event.namespace,
+                    &event.name,
+                    &event.uid,
+                );
+            }
+            let milestones = 0..self.named.milestones.len();
+            ObjectEvent {
+                namespace: event.namespace.to_string(),
+                name: event.name,
+                uid: event.uid,
+                received_ns: event.received_ns,
+                exact: event.is_exact,
+                deleted: event.is_deleted,
+                satisfied: milestones
+                    .map(|bit| event.satisfied >> bit & 1 == 1)
+                    .collect(),
+                captures: event.captures,
+            }
+        });
+        Ok(events.collect())
     }
 
     fn writes(&self, offset: u64) -> Vec<ObjectWrites> {
@@ -144,10 +182,11 @@ impl TrackerHandle for PluginTracker {
         to: String,
         clock: String,
     ) -> Result<Latency, Failure> {
-        let (samples, preexisting) = self.latency_samples(&from, &to, &clock)?;
-        let latencies = ObjectLatencies::new(samples, &self.recorder, self.run_start);
-        let mut latency = latencies.report(&self.recorder, name, labels);
-        latency.missing += preexisting;
+        let tracked = self.latency_samples(&from, &to, &clock)?;
+        let mut latency =
+            self.latencies
+                .report(name, labels, tracked.samples, &tracked.arrivals_ns);
+        latency.missing += tracked.preexisting;
         Ok(latency)
     }
 

@@ -27,6 +27,14 @@ enum Clock {
     Api,
 }
 
+pub(super) struct TrackedLatencies {
+    pub(super) samples: LatencySamples,
+    /// One for each sample.
+    pub(super) arrivals_ns: Vec<u64>,
+    /// The number of objects that predate the measurement, so that no sample was due.
+    pub(super) preexisting: u64,
+}
+
 /// For how long a plugin has observed and awaited the objects of a tracker.
 pub(super) struct TrackingPeriod {
     /// The origin of the timestamps.
@@ -75,13 +83,12 @@ impl PluginTracker {
         }
     }
 
-    /// Also returns the number of objects that predate the measurement, so that no sample was due.
     pub(super) fn latency_samples(
         &self,
         from: &str,
         to: &str,
         clock: &str,
-    ) -> Result<(LatencySamples, u64), Failure> {
+    ) -> Result<TrackedLatencies, Failure> {
         let to = self.named.milestone_index(to)?;
         let from = match from {
             "sent" => StartPoint::RequestSent,
@@ -102,11 +109,14 @@ impl PluginTracker {
                 ));
             }
         };
-        let (mut objects, mut preexisting) = (Vec::new(), 0);
+        let (mut objects, mut arrivals_ns, mut preexisting) = (Vec::new(), Vec::new(), 0);
         self.named.for_each(|object| {
             let position = objects.len() as u64 + preexisting;
             match self.sample(object, position, &from, to, clock) {
-                Some(sample) => objects.push(sample),
+                Some(sample) => {
+                    objects.push(sample);
+                    arrivals_ns.push(self.arrival_ns(object));
+                }
                 None => preexisting += 1,
             }
         });
@@ -120,7 +130,21 @@ impl PluginTracker {
                 is_filtered: self.may_exclude_created_objects(),
             }),
         };
-        Ok((samples, preexisting))
+        Ok(TrackedLatencies {
+            samples,
+            arrivals_ns,
+            preexisting,
+        })
+    }
+
+    /// An object that a controller creates arrives with its first event.
+    fn arrival_ns(&self, object: &ObjectRecord) -> u64 {
+        let stamps = object.timestamps.iter().flatten();
+        let first_ns = stamps.map(|stamp| stamp.received_ns).min();
+        let sent_ns = self
+            .creation_timestamps(object)
+            .map(|created| created.sent_ns);
+        sent_ns.or(first_ns).unwrap_or(0)
     }
 
     /// A namespace excludes nothing if the run has created its objects nowhere else.

@@ -9,7 +9,7 @@ use kperf_cluster::{
     OperationType, Session, api::Resource, object_tracking::ObjectRecord,
     session::pending_operations::PendingOperation,
 };
-use kperf_engine::StopSignal;
+use kperf_engine::{StopSignal, histogram::TimeHistogram};
 use kperf_results::threshold::ObjectProgress;
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
@@ -83,7 +83,7 @@ struct Transition {
 
 impl Transition {
     /// Returns the latency of each finished object, and the age of each other object.
-    fn values_ns(&self, now: Duration) -> Vec<u64> {
+    fn times(&self, now: Duration) -> TimeHistogram {
         let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
         let mut values = Vec::new();
         self.named
@@ -94,7 +94,7 @@ impl Transition {
                 values.push(now_ns.saturating_sub(self.session.ns_since_start(pending.sent_at())));
             }
         }
-        values
+        values.into_iter().collect()
     }
 
     fn starts_with(&self, operation: &PendingOperation) -> bool {
@@ -184,15 +184,16 @@ impl PluginTracker {
                 let poll_start = Instant::now();
                 let mut progress = ObjectProgress {
                     name: &name,
-                    values_ns: Vec::new(),
+                    labels: &kperf_report::Labels::new(),
+                    times: TimeHistogram::default(),
                     planned,
                     pause: Duration::ZERO,
                 };
                 if thresholds.monitors(&name, part.as_deref()) {
                     let transition = transition.clone();
                     let values =
-                        tokio::task::spawn_blocking(move || transition.values_ns(epoch.elapsed()));
-                    progress.values_ns = values.await.unwrap_or_default();
+                        tokio::task::spawn_blocking(move || transition.times(epoch.elapsed()));
+                    progress.times = values.await.unwrap_or_default();
                     progress.pause = pauses.max_since(start_time);
                 }
                 if thresholds.observe_objects(&progress, part.as_deref(), start.elapsed()) {

@@ -12,7 +12,7 @@ use kperf_runtime::{
 use serde_json::Value;
 
 const MAX_MILESTONES: usize = 32;
-const MAX_CAPTURES: usize = 16;
+const MAX_CAPTURES: usize = 32;
 /// These names have a special meaning wherever a milestone name is accepted.
 const RESERVED_NAMES: [&str; 4] = ["gone", "present", "sent", "answered"];
 

@@ -3,11 +3,14 @@
 use kperf_formats::missing_samples::{self, MissingSamples};
 use kperf_report as report;
 use kperf_results::report_builder;
+use run_result::latency_by_arrival::{self, LatencyByArrival};
 
 use super::{MAX_ENTRIES, MAX_NAME_BYTES, Recorder, RecorderState, truncate, truncate_labels};
 
 /// Across all distributions.
 const MAX_VALUES: usize = 20_000_000;
+/// Each has up to 20 KiB.
+const MAX_LATENCIES_BY_ARRIVAL: usize = 2000;
 
 impl Recorder {
     /// Returns the number of objects that have no latency in a distribution. The benchmark reports this number
@@ -23,17 +26,37 @@ impl Recorder {
         latest.map_or(0, |metric| metric.value as u64)
     }
 
+    /// Returns the name and the labels that a distribution has in the report.
+    pub(crate) fn stored_identity(
+        name: String,
+        labels: impl IntoIterator<Item = (String, String)>,
+    ) -> (String, report::Labels) {
+        (truncate(name, MAX_NAME_BYTES), truncate_labels(labels))
+    }
+
     pub(crate) fn add_distribution(
         &self,
         name: String,
         labels: impl IntoIterator<Item = (String, String)>,
         values_ns: Vec<u64>,
         missing: u64,
-        description: Option<MissingSamples>,
-    ) -> report::Distribution {
+    ) {
         let count = values_ns.len();
-        let (name, labels) = (truncate(name, MAX_NAME_BYTES), truncate_labels(labels));
-        let distribution = report_builder::distribution(name, labels, values_ns, missing);
+        let (name, labels) = Self::stored_identity(name, labels);
+        self.store_distribution(
+            report_builder::distribution(name, labels, values_ns, missing),
+            count,
+            None,
+        );
+    }
+
+    /// `count` is the number of single values from which the distribution was built.
+    pub(crate) fn store_distribution(
+        &self,
+        distribution: report::Distribution,
+        count: usize,
+        description: Option<MissingSamples>,
+    ) {
         let mut state = self.state.lock();
         let fits =
             state.values + count <= MAX_VALUES && state.results.distributions.len() < MAX_ENTRIES;
@@ -42,9 +65,16 @@ impl Recorder {
                 state.add_missing_samples(description, &distribution);
             }
             state.values += count;
-            state.results.distributions.push(distribution.clone());
+            state.results.distributions.push(distribution);
         }
-        distribution
+    }
+
+    pub(crate) fn add_latency_by_arrival(&self, latency: LatencyByArrival) {
+        let mut state = self.state.lock();
+        let fits = state.latencies_by_arrival.len() < MAX_LATENCIES_BY_ARRIVAL;
+        if !latency.periods.is_empty() && state.admit(fits) {
+            state.latencies_by_arrival.push(latency);
+        }
     }
 }
 
@@ -61,6 +91,15 @@ impl RecorderState {
             missing.labels.clone_from(&latency.labels);
             self.missing_samples.push(missing);
         }
+    }
+
+    pub(super) fn latency_by_arrival_document(&self) -> Option<report::Document> {
+        let latencies = Some(&self.latencies_by_arrival).filter(|all| !all.is_empty())?;
+        Some(report::Document {
+            name: latency_by_arrival::DOCUMENT_NAME.to_owned(),
+            labels: report::Labels::new(),
+            text: serde_json::to_string(latencies).ok()?,
+        })
     }
 
     pub(super) fn missing_samples_document(&self) -> Option<report::Document> {

@@ -6,7 +6,8 @@ use super::*;
 fn distribution_quantiles_are_exact_nearest_rank() {
     let recorder = Recorder::default();
     let values = (1..=10).rev().map(|n| n * 1_000_000_007).collect();
-    let distribution = recorder.add_distribution("d".to_owned(), Vec::new(), values, 2, None);
+    recorder.add_distribution("d".to_owned(), Vec::new(), values, 2);
+    let distribution = recorder.state.lock().results.distributions.remove(0);
     let quantile = |q: f64| distribution.times.quantile_ns(q).unwrap() / 1_000_000_007;
     assert_eq!(
         (

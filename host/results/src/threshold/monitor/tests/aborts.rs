@@ -133,7 +133,8 @@ fn objects_abort_once_the_failure_is_certain_or_significant() {
         let values_ns = [vec![2_000_000_000; slow], vec![1_000_000; fast]].concat();
         let progress = ObjectProgress {
             name: "ready",
-            values_ns,
+            labels: &kperf_report::Labels::new(),
+            times: values_ns.into_iter().collect(),
             planned,
             pause: Duration::ZERO,
         };
