@@ -7,7 +7,7 @@ use kperf_sdk::{
     exporter::prelude::*,
     report::{self, Labels, Metric},
 };
-use run_result::expected_statuses;
+use run_result::{expected_statuses, latency_by_arrival::LatencyByArrival};
 
 /// Writes one table as CSV. If the output is a directory, the file is named after the table.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -15,7 +15,8 @@ use run_result::expected_statuses;
 #[schemars(extend("x-experiments" = true))]
 struct Config {
     /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
-    /// second, `times` a row per other latency distribution (such as pod startup), and `metrics` a row per other
+    /// second, `times` a row per other latency distribution (such as pod startup), `arrivals` a row per such
+    /// distribution and period in which its objects arrived, and `metrics` a row per other
     /// metric. For a report without requests, such as a comparison or a network benchmark, `requests` has a row per metric, in
     /// four further columns. An experiment has only one table, with a row per variant and column.
     table: Table,
@@ -30,6 +31,7 @@ enum Table {
     Seconds,
     Times,
     Metrics,
+    Arrivals,
 }
 
 const REQUEST_COLUMNS: &str =
@@ -76,6 +78,7 @@ impl Exporter for Csv {
             (None, Table::Seconds) => ("seconds.csv", interval_rows(&report)),
             (None, Table::Times) => ("times.csv", distribution_rows(&report)),
             (None, Table::Metrics) => ("metrics.csv", metric_rows(&report)),
+            (None, Table::Arrivals) => ("arrivals.csv", arrival_rows(&report)),
         };
         let mut output = match &*self.context.sink_kind {
             "directory" => Output::open_in(&self.context.sink, file)?,
@@ -191,6 +194,34 @@ fn distribution_rows(report: &Report) -> Rows<'_> {
     });
     let header = format!("name,labels,count,missing,{}", quantile_columns(""));
     with_header(header, rows)
+}
+
+fn arrival_rows(report: &Report) -> Rows<'_> {
+    let rows = LatencyByArrival::from_report(report)
+        .into_iter()
+        .flat_map(|latency| {
+            let (name, labels) = (text_cell(&latency.distribution), labels(&latency.labels));
+            latency.periods.into_iter().map(move |period| {
+                let quantiles = [period.p50, period.p90, period.p99, period.max];
+                let quantiles = quantiles.map(|seconds| {
+                    seconds
+                        .map(|seconds| seconds.to_string())
+                        .unwrap_or_default()
+                });
+                let seconds = ((period.end - period.start) * 1e3).round() / 1e3;
+                format!(
+                    "{name},{labels},{},{seconds},{},{},{}",
+                    period.start,
+                    period.count,
+                    period.missing,
+                    quantiles.join(",")
+                )
+            })
+        });
+    with_header(
+        "name,labels,start_unix_seconds,seconds,count,missing,p50,p90,p99,max".to_owned(),
+        rows,
+    )
 }
 
 fn metric_rows(report: &Report) -> Rows<'_> {

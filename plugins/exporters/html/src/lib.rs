@@ -16,6 +16,7 @@
 //! `report.html` if the output is a directory. The script only adds tooltips and sorting, so the page is complete
 //! without it.
 
+mod arrival_charts;
 mod breakdown;
 mod chart;
 mod comparison;

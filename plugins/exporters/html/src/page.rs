@@ -6,7 +6,7 @@ use run_result::rates::is_concurrent;
 use run_result::{Breakdown, experiment::Table, workflow::Workflow};
 
 use crate::{
-    breakdown,
+    arrival_charts, breakdown,
     chart::{Chart, Section},
     comparison::{self, Comparison},
     component_tables, conclusion, experiment, history, incident,
@@ -74,6 +74,7 @@ fn run_content(report: &Report) -> Markup {
     let tiles = tiles.or_else(|| incident::tiles(report));
     let tiles = tiles.or_else(|| operator::tiles(report));
     let mut charts = ramp_charts::latency_by_offered_rate(report);
+    charts.extend(arrival_charts::by_offered_rate(report));
     charts.extend(time_charts::of_run(report));
     // Percentiles over all steps of a search, or over all loads and periods of an incident, describe none of them.
     if search.is_none() {
@@ -95,6 +96,7 @@ fn run_content(report: &Report) -> Markup {
         (breakdown::render(&diagnosed))
         (report_tables::phase_table(report, search.as_ref()))
         (report_tables::distribution_table(report))
+        (chart_grid(&charts, Section::Objects))
         (report_tables::series_table(report))
         (workflow_tables::render(report))
         (chart_grid(&charts, Section::Workload))
@@ -150,6 +152,7 @@ fn chart_grid(charts: &[Chart], section: Section) -> Markup {
     let class = match section {
         Section::Components | Section::Servers => "multiples",
         Section::Workload | Section::Metrics => "row",
+        Section::Objects => "stack",
     };
     html! { div.(class) { @for chart in charts { (chart) } } }
 }

@@ -6,6 +6,7 @@ use kperf_sdk::report::{Phase, Report};
 use run_result::{names::metric, rates::measured};
 
 use crate::{
+    arrival_charts,
     chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, Section, XAxis},
     comparison, incident,
     intervals_by_load::{self, Load},
@@ -74,6 +75,7 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
             threshold_lines::matching(report, "errors", |statistic| statistic == "ratio");
         charts.push(errors);
     }
+    charts.push(arrival_charts::over_time(report, &axis));
     charts.extend(timeline_charts::of_run(report, &axis));
     if span.start > 0.0
         && let Some(first) = charts

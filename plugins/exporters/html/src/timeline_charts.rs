@@ -7,7 +7,7 @@ use run_result::{
     component::{self, Component},
     group_by,
     names::metric,
-    time_series::{Event, EventKind, Point, TimeSeries, Timeline},
+    time_series::{BACKLOG, Event, EventKind, OBJECT_RATE, OBJECTS, Point, TimeSeries, Timeline},
 };
 
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// A comparison shows only the first [`COMPARED_SERIES`] of these, because its colours cannot also identify instances.
-const TITLES: [(&str, &str); 7] = [
+const TITLES: [(&str, &str); 9] = [
     (metric::SERVER_INTERVAL_CORES_USED.0, "API server CPU usage"),
     (metric::SERVER_INTERVAL_MEMORY.0, "API server memory"),
     (metric::COMPONENT_CPU.0, "CPU usage"),
@@ -27,8 +27,11 @@ const TITLES: [(&str, &str); 7] = [
     (metric::COMPONENT_INSTANCE_CPU.0, "CPU usage by instance"),
     (metric::COMPONENT_INSTANCE_MEMORY.0, "memory by instance"),
     (OBJECTS, "Objects"),
+    (OBJECT_RATE, "Objects per second"),
+    (BACKLOG, "Backlog"),
 ];
-const OBJECTS: &str = "objects";
+/// The component that an operator benchmark observes.
+const CONTROLLER: &str = "controller";
 const COMPARED_SERIES: usize = 4;
 /// The units that fit next to an axis. Other units are part of the title.
 const AXIS_UNITS: [&str; 7] = [
@@ -61,7 +64,21 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
         chart.bands.extend(events.map(|event| band(report, event)));
         (quantity(group[0]), chart)
     });
-    align(charts)
+    let mut charts = align(charts);
+    if let Some(backlog) = charts
+        .iter()
+        .position(|chart| chart.section == Section::Objects)
+    {
+        let title = format!("{CONTROLLER}: {}", TITLES[2].1);
+        if let Some(cpu) = charts[..backlog]
+            .iter()
+            .position(|chart| chart.title == title)
+        {
+            charts[cpu].section = Section::Objects;
+            charts[cpu..=backlog].rotate_left(1);
+        }
+    }
+    charts
 }
 
 /// Overlays compared runs, coloured by their side.
@@ -109,7 +126,8 @@ fn align(charts: impl Iterator<Item = (Option<usize>, Chart)>) -> Vec<Chart> {
 fn new_chart(title: &str, axis: &XAxis, series: &TimeSeries, lines: Vec<Line>) -> Chart {
     let unit = AXIS_UNITS.into_iter().find(|unit| *unit == series.unit);
     let section = match series.name.as_str() {
-        OBJECTS => Section::Workload,
+        OBJECTS | OBJECT_RATE => Section::Workload,
+        BACKLOG => Section::Objects,
         name if component::name_of(name, &series.labels).is_some() => Section::Components,
         name if name.starts_with("server_") => Section::Servers,
         _ => Section::Metrics,
