@@ -118,18 +118,24 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
 pub fn report_completion(tracker: &Tracker) {
     let now_ns = run::now_ns();
     let jobs = tracker.all_records();
-    let mut samples: LatencySamples = jobs
-        .map(|job| tracked_objects::sample(&job, 0, COMPLETE, now_ns))
-        .collect();
-    let slowest_ns = samples
-        .objects
+    let mut jobs = Vec::from_iter(jobs.map(|job| {
+        (
+            job.arrival_ns(),
+            tracked_objects::sample(&job, 0, COMPLETE, now_ns),
+        )
+    }));
+    let slowest_ns = jobs
         .iter()
-        .filter_map(LatencySample::value_ns)
+        .filter_map(|(_, sample)| sample.value_ns())
         .max();
-    samples.objects.retain(
-        |sample| !matches!(sample, LatencySample::Pending(age_ns) if Some(*age_ns) <= slowest_ns),
+    jobs.retain(|(_, sample)| !matches!(sample, LatencySample::Pending(age_ns) if Some(*age_ns) <= slowest_ns));
+    let (arrivals_ns, samples): (Vec<_>, Vec<_>) = jobs.into_iter().unzip();
+    tracking::report_latencies_by_arrival(
+        metric::JOB_COMPLETION,
+        &[],
+        &LatencySamples::from_iter(samples),
+        &arrivals_ns,
     );
-    tracking::report_latencies(metric::JOB_COMPLETION, &[], &samples);
 }
 
 /// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first, and fails

@@ -1,11 +1,10 @@
-//! The `operator` benchmark: creates, updates and deletes objects at a fixed rate, and measures how long their
+//! The `operator` benchmark: creates, updates and deletes objects, in batches or as a steady flow, and measures how long their
 //! controller takes to reconcile each change.
 //!
-//! The input is an [`OperatorFile`]. [`operator_workload`] has the measurement, which `search` shares, and lists the
-//! results.
+//! The input is an [`OperatorFile`]. [`operator_workload`] has the measurement, which `search` shares.
 
 use kperf_sdk::benchmark::prelude::*;
-use operator_workload::{OperatorFile, OperatorWorkload, names::code};
+use operator_workload::{Measurement, OperatorFile, OperatorWorkload, names::code};
 
 struct OperatorBenchmark;
 
@@ -25,29 +24,49 @@ impl Benchmark for OperatorBenchmark {
     }
 
     fn run(context: RunContext, file: OperatorFile) -> Result<Verdict, Failure> {
-        let workload = OperatorWorkload::new(&context, &file)?;
+        let thresholds = run::thresholds()
+            .into_iter()
+            .map(|threshold| threshold.expression);
+        let workload = OperatorWorkload::new(&context, &file, thresholds.collect())?;
+        workload.check_run()?;
+        workload.declare_changes(&context);
         run::describe(&file.operator);
         if context.dry_run {
-            let rate = match file.rate {
-                0.0 => "without a rate limit".to_owned(),
-                rate => format!("at {rate} per second"),
-            };
-            let objects = kperf_text::count(file.count, "object");
-            workload.preview(&format!("{objects} {rate}"));
+            workload.preview(&workload.describe_arrivals());
             return Ok(Verdict::passed("nothing was created"));
         }
         run::apply_setup()?;
-        let measurement = workload.measure(file.count, file.rate, None)?;
-        for problem in &measurement.problems {
-            findings::error(code::OBJECTS_MISSING, problem);
-        }
-        Ok(match measurement.problems.into_iter().next() {
-            Some(problem) => Verdict::failed(problem),
-            None => Verdict::passed(format!(
-                "the controller reconciled every change of {}",
-                kperf_text::count(file.count, "object")
-            )),
-        })
+        Ok(conclude(&workload.measure()?))
+    }
+}
+
+fn conclude(measurement: &Measurement) -> Verdict {
+    let Measurement {
+        planned,
+        failed,
+        unfinished,
+        problems,
+        ..
+    } = measurement;
+    for problem in problems {
+        let report = if problem.is_tolerated {
+            findings::warning
+        } else {
+            findings::error
+        };
+        report(code::OBJECTS_MISSING, &problem.message);
+    }
+    let objects = kperf_text::count(*planned, "object");
+    match problems.iter().find(|problem| !problem.is_tolerated) {
+        Some(problem) => Verdict::failed(&problem.message),
+        None if *planned == 0 => Verdict::failed("no object arrived; raise `rate` or `duration`"),
+        None if problems.is_empty() => Verdict::passed(format!(
+            "the controller reconciled every change of {objects}"
+        )),
+        None => Verdict::passed(format!(
+            "of {objects}, {} completed, {failed} failed and {unfinished} did not finish",
+            planned - failed - unfinished
+        )),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use kperf_sdk::benchmark::{prelude::*, run::Diagnosis};
 use kperf_text::seconds;
+use operator_workload::MeanLatency;
 
 use crate::names::code;
 
@@ -23,8 +24,8 @@ pub(crate) struct Evidence {
     /// The name of the load or bulk whose requests are diagnosed.
     pub(crate) part: String,
     pub(crate) symptom: Symptom,
-    /// The mean time from the creation of an object to its readiness, in seconds.
-    pub(crate) mean_time_to_ready: Option<f64>,
+    /// Empty unless these latencies may explain the step.
+    pub(crate) object_latencies: Vec<MeanLatency>,
 }
 
 /// How a step failed.
@@ -69,22 +70,21 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
         .iter()
         .map(|time| time.added_seconds)
         .sum();
-    let baseline_time = baseline.and_then(|baseline| baseline.mean_time_to_ready);
-    let added = attempt
-        .mean_time_to_ready
-        .map(|mean| mean - baseline_time.unwrap_or(0.0));
-    let reason = match (attempt.symptom, added.filter(|added| *added > 0.0)) {
+    let slowest = largest_increase(attempt, baseline);
+    let reason = match (attempt.symptom, slowest) {
         (Symptom::FailedRequests, _) if baseline.is_none() && in_requests < MIN_TIMEOUT_SECONDS => {
             "unknown: requests failed, but not because of their latency; see the errors".to_owned()
         }
         (Symptom::SlowRequests | Symptom::FailedRequests, _) => return Ok(diagnosis),
-        (Symptom::Other, Some(added)) if in_requests >= added * MIN_REQUEST_SHARE => {
+        (Symptom::Other, Some((_, added))) if in_requests >= added * MIN_REQUEST_SHARE => {
             return Ok(diagnosis);
         }
-        (Symptom::Other, Some(added)) => format!(
-            "not the create requests, which do not explain the {} more per object until readiness: check the scheduler, the controllers and the nodes",
-            seconds(added)
-        ),
+        (Symptom::Other, Some((latency, added))) => {
+            diagnosis.breakdown = describe_increase(latency, added);
+            // The components are those of the requests, which did not limit the step.
+            diagnosis.components.clear();
+            "not the create requests, which do not explain this time: check the scheduler, the controllers and the nodes".to_owned()
+        }
         (Symptom::Other, None) => {
             "unknown, because the step did not fail on the latency of its requests".to_owned()
         }
@@ -98,4 +98,45 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
     diagnosis.is_generator_limited &=
         findings.any(|finding| finding.code == code::BENCHMARK_THRESHOLD_INCONCLUSIVE);
     Ok(diagnosis)
+}
+
+/// Returns the part of the objects' lifecycle that has gained the most time, and that time in seconds.
+fn largest_increase<'a>(
+    attempt: &'a Evidence,
+    baseline: Option<&Evidence>,
+) -> Option<(&'a MeanLatency, f64)> {
+    let steps = attempt
+        .object_latencies
+        .iter()
+        .filter(|latency| latency.is_single_step);
+    let increases = steps.map(|latency| {
+        let mut earlier = baseline
+            .iter()
+            .flat_map(|baseline| &baseline.object_latencies);
+        let earlier =
+            earlier.find(|other| other.name == latency.name && other.class == latency.class);
+        (
+            latency,
+            latency.seconds - earlier.map_or(0.0, |earlier| earlier.seconds),
+        )
+    });
+    increases
+        .filter(|(_, added)| *added > 0.0)
+        .max_by(|a, b| a.1.total_cmp(&b.1))
+}
+
+fn describe_increase(latency: &MeanLatency, added: f64) -> String {
+    let class = if latency.class.is_empty() {
+        String::new()
+    } else {
+        format!(" of class {}", latency.class)
+    };
+    let (name, mean) = (&latency.name, seconds(latency.seconds));
+    match added < latency.seconds {
+        true => format!(
+            "the mean `{name}`{class} rose from {} to {mean}",
+            seconds(latency.seconds - added)
+        ),
+        false => format!("the mean `{name}`{class} was {mean}"),
+    }
 }

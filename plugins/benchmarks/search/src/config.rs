@@ -1,11 +1,23 @@
 //! The configuration of a search.
 
 use kperf_sdk::benchmark::prelude::*;
+use operator_workload::descriptors;
 
 use crate::scale_step;
 
+const RESULTS: &[&str] = &[
+    "pod_startup",
+    "reached",
+    "highest_rate",
+    "lowest_rate_missed",
+    "highest_count",
+    "lowest_count_missed",
+    "search_step",
+    "latency_threshold",
+];
+
 fn metric_descriptors() -> Value {
-    let mut all = operator_workload::metric_descriptors();
+    let mut all = descriptors::metric_descriptors();
     all["pod_startup"] = json!({"role": "main-latency"});
     all["search_step"] = json!({"role": "search-step"});
     all["latency_threshold"] = json!({"summary": "verbose"});
@@ -24,14 +36,9 @@ fn metric_descriptors() -> Value {
 #[schemars(extend("x-written-scalars" = true))]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[schemars(extend("x-setup" = {"marked": true}))]
-#[schemars(extend("x-results" = [
-    "pod_startup", "reached", "highest_rate", "lowest_rate_missed", "highest_count", "lowest_count_missed",
-    "search_step", "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
-    "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
-    "controller_queue_wait", "controller_queue_retries", "controller_reconciles", "controller_reconcile_errors",
-    "controller_requests_per_object", "component:controller", "latency_threshold",
-    "idle_changes", "idle_reconciles", "idle_writes", "idle_cpu",
-], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"], "x-metrics" = metric_descriptors()))]
+#[schemars(extend("x-results" = ([RESULTS, descriptors::RESULTS].concat()), "x-metrics" = metric_descriptors()))]
+#[schemars(extend("x-milestones" = descriptors::milestone_chain(), "x-result-labels" = {"class": "classes"}))]
+#[schemars(extend("x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"]))]
 pub struct Config {
     /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
     /// and connections as minimums.

@@ -1,10 +1,8 @@
-//! The checks that steps which create objects share: whether the creates kept their rate, and whether the objects did.
+//! The checks that steps which create objects share: whether the creates were permitted, and kept their rate.
 
 use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
-
-use crate::backlog::Backlog;
 
 /// With fewer objects, percentiles are mostly noise.
 pub(crate) const MIN_OBJECTS: f64 = 20.0;
@@ -58,34 +56,6 @@ impl CreationRate {
             format!(
                 "{noun} creation throughput was only {:.1} {noun}s/s",
                 count as f64 / seconds
-            )
-        })
-    }
-
-    /// Returns a failure if the backlog grows. `pending` objects were not ready when the last create completed, and
-    /// `ready_seconds` is the time to readiness if there is no backlog.
-    pub(crate) fn check_backlog(
-        &self,
-        created: &BulkOutcome,
-        rate: f64,
-        pending: u64,
-        ready_seconds: f64,
-    ) -> Option<String> {
-        let seconds = created.length_ns as f64 / 1e9;
-        let backlog = Backlog {
-            pending: pending as f64,
-            unsent: 0.0,
-            // In a steady state, the objects created within one mean time to readiness are still starting. With a
-            // steadily growing backlog there would be twice as many.
-            baseline: 1.5 * ready_seconds * rate,
-            rate,
-            step_seconds: seconds,
-        };
-        backlog.is_growing().then(|| {
-            format!(
-                "the backlog of starting {}s is growing ({:.2} s of added delay after {seconds:.0} s)",
-                self.noun,
-                backlog.added_delay()
             )
         })
     }

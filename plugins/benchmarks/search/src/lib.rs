@@ -30,9 +30,9 @@ mod creation_rate;
 mod dimension;
 mod forbidden;
 mod names;
-mod operator_rate_step;
+mod object_rate_step;
 mod pod_capacity;
-mod pod_rate_step;
+mod pod_workload;
 mod rate_bisection;
 mod replicas;
 mod request_rate_step;
@@ -42,14 +42,19 @@ mod watchers;
 mod workflow_timing;
 
 use kperf_sdk::benchmark::prelude::*;
+use operator_workload::{MAX_OBJECTS, OperatorFile, OperatorWorkload};
 use workload::dry_run_preview::Need;
 
 pub use crate::config::Config;
 use crate::{
     dimension::{Dimension, ITERATIONS, NO_CAPACITY_HINT, OBJECTS, PODS, RAISE_TO_HINT, REQUESTS},
     names::{code, metric},
+    object_rate_step::ObjectSteps,
+    pod_workload::Pods,
     step_loop::search,
 };
+
+const DEFAULT_OPERATOR_THRESHOLD: &str = "create_to_ready p99 < 5s";
 
 /// The result of one step.
 #[derive(Clone, Debug)]
@@ -60,6 +65,10 @@ pub(crate) struct StepResult {
     inconclusive: Vec<String>,
     /// Whether objects are missing, which makes a retry expensive.
     is_incomplete: bool,
+    /// Whether the step was longer than usual, so that its failure needs no retry.
+    is_long: bool,
+    /// By how much the step extended itself.
+    added_seconds: f64,
     evidence: bottleneck::Evidence,
 }
 
@@ -115,41 +124,7 @@ impl Benchmark for Search {
                     |rate, name| load.run_step(rate, name),
                 )
             }
-            (None, Some(pod), None) => {
-                let mut workload = pod_rate_step::PodWorkload::new(&context, pod, &config)?;
-                register_thresholds(workload.thresholds())?;
-                if context.dry_run {
-                    findings::info(code::DRY_RUN, &workload.describe_plan());
-                    declare_objects(&context, pod, "deletecollection");
-                    for kind in ["Node", "Pod"] {
-                        Need::Optional.declare(&["list"], &Kind::new("v1", kind), "");
-                    }
-                    return Ok(Verdict::passed("nothing was created"));
-                }
-                run::start_setup();
-                let max_rate = workload.prepare()?;
-                run::start_measurement();
-                let dimension = if max_rate < config.to {
-                    Dimension {
-                        upper_bound_hint: NO_CAPACITY_HINT,
-                        ..PODS
-                    }
-                } else {
-                    PODS
-                };
-                let config = Config {
-                    to: config.to.min(max_rate),
-                    ..config.clone()
-                };
-                search(
-                    &config,
-                    dimension,
-                    None,
-                    |rate| workload.step_seconds(rate),
-                    |_| None,
-                    |rate, name| workload.run_step(rate, name),
-                )
-            }
+            (None, Some(pod), None) => search_pods(&context, pod, &config),
             _ => Err(Failure::invalid_config(
                 "profile",
                 "set one of `profile` (to search for request throughput), `pod` (for pod creation throughput) and `operator` (for reconcile throughput)",
@@ -179,25 +154,85 @@ fn search_operator(
     file: &Value,
     config: &Config,
 ) -> Result<Verdict, Failure> {
-    let steps = operator_rate_step::OperatorSteps::new(context, file, config)?;
-    register_thresholds(steps.thresholds())?;
+    let file: OperatorFile = kperf_sdk::config::parse(&file.to_string())?;
+    let thresholds = config.thresholds([DEFAULT_OPERATOR_THRESHOLD]);
+    let workload = OperatorWorkload::new(context, &file, thresholds.clone())?;
+    workload.check_search()?;
+    workload.declare_changes(context);
+    register_thresholds(&thresholds)?;
     if context.dry_run {
-        steps.preview();
+        workload.preview(&format!(
+            "objects for at least {} s at each rate",
+            config.step_seconds
+        ));
+        let plan = format!(
+            "raises the rate until one of these thresholds fails: {}",
+            thresholds.join(", ")
+        );
+        findings::info(code::DRY_RUN, &plan);
         return Ok(Verdict::passed("nothing was created"));
     }
     run::apply_setup()?;
-    let max_rate = operator_rate_step::MAX_OBJECTS / config.step_seconds as f64;
+    let steps = ObjectSteps::new(workload, thresholds, config, "object", MAX_OBJECTS);
+    search_objects(config, OBJECTS, &steps, || Ok(()))
+}
+
+/// Searches for the highest rate at which copies of a pod start.
+fn search_pods(context: &RunContext, pod: &Value, config: &Config) -> Result<Verdict, Failure> {
+    let pods = Pods::new(context, pod)?;
+    let thresholds = config.thresholds([pod_workload::DEFAULT_THRESHOLD]);
+    register_thresholds(&thresholds)?;
+    if context.dry_run {
+        let plan = format!(
+            "creates pods in namespace {} for at least {} s at each rate, until one of these thresholds fails: {}",
+            pods.namespace,
+            config.step_seconds,
+            thresholds.join(", ")
+        );
+        findings::info(code::DRY_RUN, &plan);
+        declare_objects(context, pod, "deletecollection");
+        for kind in ["Node", "Pod"] {
+            Need::Optional.declare(&["list"], &Kind::new("v1", kind), "");
+        }
+        return Ok(Verdict::passed("nothing was created"));
+    }
+    run::start_setup();
+    let capacity = pods.prepare()?;
+    let workload = pods.workload(context, thresholds.clone())?;
+    run::start_measurement();
+    let steps = ObjectSteps::new(workload, thresholds, config, "pod", capacity);
+    let dimension = match capacity < MAX_OBJECTS && steps.max_rate() < config.to {
+        true => Dimension {
+            upper_bound_hint: NO_CAPACITY_HINT,
+            ..PODS
+        },
+        false => PODS,
+    };
+    search_objects(config, dimension, &steps, || pods.delete())
+}
+
+fn search_objects(
+    config: &Config,
+    dimension: Dimension,
+    steps: &ObjectSteps,
+    after_step: impl Fn() -> Result<(), Failure>,
+) -> Result<Verdict, Failure> {
     let config = Config {
-        to: config.to.min(max_rate),
+        to: config.to.min(steps.max_rate()),
         ..config.clone()
+    };
+    let run_step = |rate, name: &str| {
+        let result = steps.run_step(rate, name)?;
+        after_step()?;
+        Ok(result)
     };
     search(
         &config,
-        OBJECTS,
+        dimension,
         None,
         |rate| steps.step_seconds(rate),
         |_| None,
-        |rate, name| steps.run_step(rate, name),
+        run_step,
     )
 }
 

@@ -1,152 +1,187 @@
-//! A search step that takes the objects of an operator file through their lifecycle at a fixed rate.
+//! A search step that takes objects through their lifecycle at a fixed rate: those of an operator file, or copies of a pod.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 use kperf_sdk::benchmark::prelude::*;
-use operator_workload::{OperatorFile, OperatorWorkload};
-use thresholds::{Period, can_abort, evaluate, is_on};
+use operator_workload::{MAX_OBJECTS, Measurement, OperatorWorkload, Step, descriptors};
+use thresholds::{Period, evaluate};
 
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
     creation_rate::{CreationRate, MIN_OBJECTS, ensure_permitted},
-    names::{code, metric},
 };
 
-const DEFAULT_THRESHOLD: &str = "create_to_ready p99 < 5s";
-/// The limit of an operator file's `count`.
-pub(crate) const MAX_OBJECTS: f64 = 100_000.0;
+/// A step whose backlog keeps rising gets at most this many times its usual length.
+const MAX_EXTENSION: u64 = 8;
 
-pub(crate) struct OperatorSteps {
+pub(crate) struct ObjectSteps {
     workload: OperatorWorkload,
     thresholds: Vec<String>,
     min_step_seconds: f64,
-    /// Create, delete and, if the file has one, update.
-    stages: f64,
+    /// The limit on the objects of one step.
+    max_objects: u64,
+    /// No step is extended beyond the time limit of the search.
+    deadline_ns: Option<u64>,
     creation_rate: CreationRate,
-    /// The mean time to readiness of the last step that passed.
-    passing_ready_seconds: Cell<f64>,
+    /// The longest mean time to readiness of the last step that passed.
+    ready_seconds: Cell<f64>,
+    /// The rate and the number of objects of each step that failed.
+    failed_steps: RefCell<Vec<(f64, u64)>>,
 }
 
-impl OperatorSteps {
+impl ObjectSteps {
+    /// The search starts now. `noun` is `pod` or `object`.
     pub(crate) fn new(
-        context: &RunContext,
-        file: &Value,
+        workload: OperatorWorkload,
+        thresholds: Vec<String>,
         config: &Config,
-    ) -> Result<Self, Failure> {
-        let stages = if file["update"].is_null() { 2.0 } else { 3.0 };
-        let file: OperatorFile = kperf_sdk::config::parse(&file.to_string())?;
-        let workload = OperatorWorkload::new(context, &file)?;
-        workload.warn_about_ignored_aborts(|name| {
-            let mut limits = config.limits.iter();
-            limits.any(|limit| is_on(limit, name) && can_abort(limit))
-        });
-        Ok(Self {
+        noun: &'static str,
+        max_objects: u64,
+    ) -> Self {
+        Self {
             workload,
-            thresholds: config.thresholds([DEFAULT_THRESHOLD]),
+            thresholds,
             min_step_seconds: config.step_seconds as f64,
-            stages,
-            creation_rate: CreationRate::new("object"),
-            passing_ready_seconds: Cell::new(f64::INFINITY),
-        })
+            max_objects: max_objects.min(MAX_OBJECTS),
+            deadline_ns: config
+                .timeout_seconds
+                .map(|seconds| run::now_ns().saturating_add(seconds.saturating_mul(1_000_000_000))),
+            creation_rate: CreationRate::new(noun),
+            ready_seconds: Cell::new(0.0),
+            failed_steps: RefCell::default(),
+        }
     }
 
-    pub(crate) fn thresholds(&self) -> &[String] {
-        &self.thresholds
-    }
-
-    pub(crate) fn preview(&self) {
-        let amount = format!(
-            "objects for at least {} s at each rate",
-            self.min_step_seconds
-        );
-        self.workload.preview(&amount);
-        let thresholds = self.thresholds.join(", ");
-        findings::info(
-            code::DRY_RUN,
-            &format!("raises the rate until one of these thresholds fails: {thresholds}"),
-        );
+    /// The highest rate at which a step has its full length. A shorter step would not reveal a backlog.
+    pub(crate) fn max_rate(&self) -> f64 {
+        self.max_objects as f64 / self.min_step_seconds
     }
 
     pub(crate) fn step_seconds(&self, rate: f64) -> f64 {
-        self.stages * self.object_count(rate) as f64 / rate + self.workload.idle_seconds()
+        self.workload.step_seconds(&self.plan(rate, ""))
     }
 
-    fn object_count(&self, rate: f64) -> u64 {
-        (rate * self.min_step_seconds).max(MIN_OBJECTS).ceil() as u64
+    /// A rate that has failed is confirmed by a step of twice the length.
+    fn plan<'a>(&self, rate: f64, name: &'a str) -> Step<'a> {
+        let base_count =
+            ((rate * self.min_step_seconds).max(MIN_OBJECTS).ceil() as u64).min(self.max_objects);
+        let mut step = Step {
+            name,
+            rate,
+            base_count,
+            count: base_count,
+            max_count: base_count,
+            ready_seconds: self.ready_seconds.get(),
+        };
+        let remaining_seconds = self.deadline_ns.map_or(f64::INFINITY, |ns| {
+            ns.saturating_sub(run::now_ns()) as f64 / 1e9
+        });
+        while 2 * step.max_count <= self.max_objects.min(MAX_EXTENSION * base_count)
+            && self.workload.step_seconds(&Step {
+                count: 2 * step.max_count,
+                ..step
+            }) <= remaining_seconds
+        {
+            step.max_count *= 2;
+        }
+        let failed_steps = self.failed_steps.borrow();
+        let earlier = failed_steps
+            .iter()
+            .rfind(|(failed_rate, _)| failed_rate.total_cmp(&rate).is_eq());
+        step.count = earlier.map_or(base_count, |(_, count)| step.max_count.min(2 * count));
+        step
     }
 
     pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
         checkpoint()?;
         let period = Period::start(name, &self.thresholds)?;
-        let measurement = self
-            .workload
-            .measure(self.object_count(rate), rate, Some(name))?;
+        let step = self.plan(rate, name);
+        let measurement = self.workload.measure_step(&step)?;
         period.stop();
         checkpoint()?;
-        ensure_permitted(&measurement.create.requests)?;
+        let Measurement {
+            creates,
+            problems,
+            is_aborted,
+            planned,
+            ..
+        } = &measurement;
+        creates.iter().try_for_each(ensure_permitted)?;
         // The thresholds apply to all writes of the step, but its rate is that of the creates.
-        let creates = evaluate(name, &[], &["response p50"])?;
+        let median = evaluate(name, &[], &["response p50"])?
+            .values
+            .first()
+            .copied()
+            .flatten();
         let evaluation = period.evaluate(&[])?;
-        let is_complete = measurement.problems.is_empty();
-        evaluation.ensure_measured(is_complete && !measurement.is_aborted)?;
+        let is_complete = problems.iter().all(|problem| problem.is_tolerated);
+        evaluation.ensure_measured(is_complete && !is_aborted)?;
 
-        let create = measurement.create;
-        let median = creates.values.first().copied().flatten();
-        let slow_creates = self.creation_rate.check(&create.requests, rate, median);
-        let symptom = match (create.requests.failed, &slow_creates) {
-            (1.., _) => Symptom::FailedRequests,
-            (0, Some(_)) => Symptom::SlowRequests,
-            (0, None) => Symptom::Other,
-        };
-        let mut failures = measurement.problems;
-        failures.extend(slow_creates);
-        failures.extend(evaluation.failures);
-        // The check of the pending objects below needs a baseline from a lower rate, which the first step lacks.
-        let update_delay = measurement
-            .update
-            .and_then(|update| update.added_delay_seconds);
-        let delays = [
-            ("creates", create.added_delay_seconds),
-            ("updates", update_delay),
-        ];
+        let slow_creates = creates.as_ref().and_then(|creates| {
+            self.creation_rate
+                .check(creates, measurement.offered_rate, median)
+        });
+        let has_failed_creates =
+            !is_complete && creates.as_ref().is_some_and(|creates| creates.failed > 0);
+        let problems = problems.iter().filter(|problem| !problem.is_tolerated);
+        let mut failures = Vec::from_iter(problems.map(|problem| problem.message.clone()));
+        failures.extend(slow_creates.clone());
+        failures.extend(evaluation.failures.iter().cloned());
         if failures.is_empty() {
-            failures.extend(delays.into_iter().filter_map(|(writes, seconds)| {
-                Some(format!(
-                    "the controller's backlog of {writes} is growing ({:.2} s of added delay)",
-                    seconds?
-                ))
-            }));
+            failures.clone_from(&measurement.growing_backlogs);
         }
-        if let Some(mean_seconds) = create.mean_seconds.filter(|_| failures.is_empty()) {
-            // A controller that falls behind has a longer mean time, which would hide its own backlog.
-            let ready_seconds = mean_seconds.min(2.0 * self.passing_ready_seconds.get());
-            match self.creation_rate.check_backlog(
-                &create.requests,
-                rate,
-                create.pending,
-                ready_seconds,
-            ) {
-                Some(failure) => failures.push(failure),
-                None => self.passing_ready_seconds.set(mean_seconds),
-            }
+        if failures.is_empty() {
+            self.ready_seconds.set(
+                measurement
+                    .means
+                    .iter()
+                    .map(|mean| mean.seconds)
+                    .fold(0.0, f64::max),
+            );
+        } else {
+            self.failed_steps.borrow_mut().push((rate, *planned));
         }
-        let is_slow_to_ready = (evaluation.failed_thresholds.is_empty() && update_delay.is_none())
-            || evaluation
-                .failed_thresholds
-                .iter()
-                .any(|threshold| is_on(threshold, metric::CREATE_TO_READY.as_str()));
+        let is_on_requests = |threshold: &String| {
+            !thresholds::is_on_components(threshold) && !is_on_objects(threshold, &measurement)
+        };
+        let has_slow_requests = slow_creates.is_some()
+            || is_complete
+                && !evaluation.failed_thresholds.is_empty()
+                && evaluation.failed_thresholds.iter().all(is_on_requests);
+        let is_on_latency = !evaluation.is_component_failure();
+        let longer = Step {
+            count: *planned,
+            ..step
+        };
         Ok(StepResult {
-            is_incomplete: !is_complete && create.requests.failed == 0,
+            is_incomplete: !is_complete && !has_failed_creates,
+            is_long: *planned > step.base_count,
+            added_seconds: (self.workload.step_seconds(&longer)
+                - self.workload.step_seconds(&step))
+            .max(0.0),
             failures,
             inconclusive: evaluation.inconclusive,
             evidence: Evidence {
                 part: name.to_owned(),
-                symptom,
-                mean_time_to_ready: create
-                    .mean_seconds
-                    .filter(|_| is_complete && !measurement.is_aborted && is_slow_to_ready),
+                symptom: match (has_failed_creates, has_slow_requests) {
+                    (true, _) => Symptom::FailedRequests,
+                    (false, true) => Symptom::SlowRequests,
+                    (false, false) => Symptom::Other,
+                },
+                object_latencies: if is_complete && !is_aborted && is_on_latency {
+                    measurement.means
+                } else {
+                    Vec::new()
+                },
             },
         })
     }
+}
+
+/// True for the latencies of the objects, and for the metrics of their backlog and their controller.
+fn is_on_objects(threshold: &str, measurement: &Measurement) -> bool {
+    let latencies = measurement.means.iter().map(|mean| mean.name.as_str());
+    let mut results = latencies.chain(descriptors::RESULTS.iter().copied());
+    results.any(|name| thresholds::is_on(threshold, name))
 }

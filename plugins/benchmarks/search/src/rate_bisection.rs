@@ -5,7 +5,7 @@
 //! Every machine stalls occasionally, which looks like overload. So a failing rate is retried immediately. Before it
 //! counts as the upper bound, it is retried between two passing tries of the highest passing rate, which show that the
 //! machine was not stalled. A step with missing objects may have waited for minutes, so it is retried only as the upper
-//! bound, and with a smaller margin.
+//! bound, and with a smaller margin. A step of objects can be longer than usual instead, and one such failure is final.
 
 /// The lowest rate to try. A threshold that fails at 1 req/s does not depend on the rate.
 const MIN_RATE: f64 = 1.0;
@@ -31,6 +31,8 @@ pub(crate) enum StepOutcome {
     Failed,
     /// Objects are missing, which makes a retry expensive.
     Incomplete,
+    /// A longer step failed, so the rate needs no retry.
+    Confirmed,
 }
 
 /// The outcomes of all tries at one rate.
@@ -47,18 +49,26 @@ impl Tally {
         self.last_outcome = Some(outcome);
         match outcome {
             StepOutcome::Passed => self.passes += 1,
-            StepOutcome::Failed | StepOutcome::Incomplete => self.failures += 1,
+            StepOutcome::Failed | StepOutcome::Incomplete | StepOutcome::Confirmed => {
+                self.failures += 1
+            }
         }
     }
 
     /// A tie counts as passing, because a stall can fail a try but cannot pass one.
     fn is_failing(&self) -> bool {
-        self.failures > self.passes
+        self.failures > self.passes || self.is_confirmed()
+    }
+
+    fn is_confirmed(&self) -> bool {
+        self.last_outcome == Some(StepOutcome::Confirmed)
     }
 
     /// Returns true if this failing rate must be retried to reach `margin`.
     fn needs_retry(&self, margin: u32) -> bool {
-        self.failures < self.passes + margin && self.failures + self.passes < MAX_TRIES
+        !self.is_confirmed()
+            && self.failures < self.passes + margin
+            && self.failures + self.passes < MAX_TRIES
     }
 }
 
@@ -179,7 +189,7 @@ impl RateSearch {
         if let Some(rate) = self.untried_rate() {
             return Some(rate);
         }
-        let lower = self.lower_bound()?;
+        let lower = self.lower_bound().filter(|_| !upper.is_confirmed())?;
         if !self.is_rechecked {
             return Some(lower.rate);
         }

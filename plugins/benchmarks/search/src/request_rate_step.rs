@@ -339,11 +339,13 @@ impl RequestWorkload {
                     (false, true) => Symptom::FailedRequests,
                     (false, false) => Symptom::SlowRequests,
                 },
-                mean_time_to_ready: None,
+                object_latencies: Vec::new(),
             },
             failures,
             inconclusive: evaluation.inconclusive,
             is_incomplete: false,
+            is_long: false,
+            added_seconds: 0.0,
         })
     }
 

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use kperf_sdk::benchmark::prelude::*;
+use operator_workload::MeanLatency;
 use thresholds::{Period, has_options, is_on, is_on_components, is_on_servers};
 
 use crate::{
@@ -215,7 +216,7 @@ impl<'c> GrowthWorkload<'c> {
         let mut evidence = Evidence {
             part,
             symptom: Symptom::Other,
-            mean_time_to_ready: None,
+            object_latencies: Vec::new(),
         };
         if failures.is_empty() {
             let is_on_readiness = |threshold: &String| is_on(threshold, metric::REACHED.as_str());
@@ -224,13 +225,23 @@ impl<'c> GrowthWorkload<'c> {
             {
                 evidence.symptom = Symptom::SlowRequests;
             }
-            evidence.mean_time_to_ready = evaluation.values.first().copied().flatten();
+            let mean_seconds = evaluation.values.first().copied().flatten();
+            evidence
+                .object_latencies
+                .extend(mean_seconds.map(|seconds| MeanLatency {
+                    name: metric::REACHED.to_string(),
+                    class: String::new(),
+                    seconds,
+                    is_single_step: true,
+                }));
             failures = evaluation.failures;
         }
         Ok(StepResult {
             failures,
             inconclusive: evaluation.inconclusive,
             is_incomplete,
+            is_long: false,
+            added_seconds: 0.0,
             evidence,
         })
     }
@@ -415,21 +426,22 @@ fn is_scraped(threshold: &str) -> bool {
 
 /// Reports the latency from the creation of each object to its condition. The first `existing` objects are not timed.
 fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
-    let samples =
-        tracker
-            .all_records()
-            .skip(existing)
-            .map(|object| match object.timestamps.first() {
-                Some(reached) if reached.exact && object.sent_ns > 0 => {
-                    LatencySample::Exact(reached.received_ns.saturating_sub(object.sent_ns))
-                }
-                Some(reached) if reached.is_reached() => LatencySample::Untimed(None),
-                _ => LatencySample::Unfinished,
-            });
-    tracking::report_latencies(
+    let objects = Vec::from_iter(tracker.all_records().skip(existing));
+    let arrivals_ns = Vec::from_iter(objects.iter().map(ObjectRecord::arrival_ns));
+    let samples = objects
+        .iter()
+        .map(|object| match object.timestamps.first() {
+            Some(reached) if reached.exact && object.sent_ns > 0 => {
+                LatencySample::Exact(reached.received_ns.saturating_sub(object.sent_ns))
+            }
+            Some(reached) if reached.is_reached() => LatencySample::Untimed(None),
+            _ => LatencySample::Unfinished,
+        });
+    tracking::report_latencies_by_arrival(
         metric::REACHED,
         &[Label::from(("part", step))],
         &samples.collect(),
+        &arrivals_ns,
     );
 }
 

@@ -44,12 +44,17 @@ impl TimeBudget {
             .is_none_or(|deadline_ns| end_ns <= deadline_ns)
     }
 
-    fn measure<T>(&mut self, planned_ns: u64, step: impl FnOnce() -> T) -> T {
+    fn measure(
+        &mut self,
+        planned_ns: u64,
+        step: impl FnOnce() -> Result<StepResult, Failure>,
+    ) -> Result<StepResult, Failure> {
         let start_ns = run::now_ns();
-        let result = step();
+        let result = step()?;
         let elapsed_ns = run::now_ns().saturating_sub(start_ns);
-        self.overhead_ns = elapsed_ns.saturating_sub(planned_ns);
-        result
+        self.overhead_ns =
+            elapsed_ns.saturating_sub(planned_ns + (result.added_seconds * 1e9) as u64);
+        Ok(result)
     }
 }
 
@@ -110,6 +115,7 @@ pub(crate) fn search(
         };
         let outcome = match &result {
             passed if passed.failures.is_empty() => StepOutcome::Passed,
+            failed if failed.is_long && !failed.is_inconclusive() => StepOutcome::Confirmed,
             failed if failed.is_incomplete => StepOutcome::Incomplete,
             _ => StepOutcome::Failed,
         };

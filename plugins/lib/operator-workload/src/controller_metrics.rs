@@ -11,7 +11,7 @@ use kperf_sdk::benchmark::{
 use workload::label;
 
 use crate::{
-    file::{Metrics, parse_duration},
+    file::{Duration, Metrics},
     idle::IdleTotal,
     names::{code, metric},
 };
@@ -54,7 +54,8 @@ pub(crate) struct Controller {
 impl Controller {
     /// Validates the endpoint, without sending a request.
     pub(crate) fn new(metrics: &Metrics) -> Result<Self, Failure> {
-        let interval_ns = parse_duration("metrics.interval", &metrics.interval)?;
+        let interval_ns =
+            Duration::Text(metrics.interval.clone()).to_positive_ns("metrics.interval")?;
         let observer = create_observer(metrics, metrics.selectors.iter().flatten().cloned())?;
         let address = [&metrics.url, &metrics.service, &metrics.pod]
             .into_iter()

@@ -1,8 +1,40 @@
-//! Describes the metrics of the workload, for the `x-metrics` of every benchmark that runs it.
+//! Describes the results of the workload, for the manifest of every benchmark that runs it.
 
 use serde_json::{Value, json};
 
-/// The peak queue depth is not compared: it is often 0, and the queue wait shows the same backlog.
+/// For `x-results`.
+pub const RESULTS: &[&str] = &[
+    "create_to_ready",
+    "update_to_reconciled",
+    "delete_to_gone",
+    "reconcile_throughput",
+    "objects_failed",
+    "objects_unfinished",
+    "objects_existing",
+    "backlog_peak",
+    "backlog_growth",
+    "controller_cpu",
+    "controller_cpu_per_object",
+    "controller_peak_memory",
+    "controller_peak_queue_depth",
+    "controller_queue_wait",
+    "controller_queue_retries",
+    "controller_reconciles",
+    "controller_reconcile_errors",
+    "controller_requests_per_object",
+    "component:controller",
+    "idle_changes",
+    "idle_reconciles",
+    "idle_writes",
+    "idle_cpu",
+];
+
+/// For `x-milestones`.
+pub fn milestone_chain() -> Value {
+    json!({"key": "milestones", "first": "create", "last": "ready"})
+}
+
+/// For `x-metrics`. The peak queue depth is not compared: it is often 0, and the queue wait shows the same backlog.
 pub fn metric_descriptors() -> Value {
     json!({
         "create_to_ready": {"role": "main-latency"},
@@ -11,6 +43,8 @@ pub fn metric_descriptors() -> Value {
         "reconcile_throughput": {
             "better": "higher", "measure": "throughput", "row": "controller: {operation}", "role": "object-throughput",
         },
+        "objects_failed": {"merge": "sum", "summary": "nonzero"},
+        "objects_unfinished": {"merge": "sum", "summary": "nonzero"},
         "controller_cpu_per_object": {"better": "lower", "measure": "cpu", "row": "controller: an object"},
         "controller_requests_per_object": {"better": "lower", "measure": "requests", "row": "controller: an object"},
         "controller_peak_memory": {"better": "lower", "measure": "memory", "row": "controller: process"},

@@ -1,14 +1,22 @@
 //! The operator file, as written.
 
-use std::fmt;
+use std::borrow::Cow;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use kperf_variables::equal_values;
 use serde_json::Map;
 
-/// The plugin keeps a few hundred bytes per object.
-const MAX_COUNT: u64 = 100_000;
+use crate::descriptors;
+
+/// The plugin keeps up to a few kilobytes for each object that exists.
+pub const MAX_OBJECTS: u64 = 100_000;
+pub(crate) const DEFAULT_COUNT: u64 = 100;
+pub(crate) const DEFAULT_RATE: u32 = 10;
+/// A tracker has at most 32 checks and 32 captures.
+const MAX_CONDITIONS: usize = 8;
+/// Each class has its own watch.
+const MAX_CLASSES: usize = 16;
+const MAX_SECONDS: f64 = 100.0 * 365.0 * 86_400.0;
 
 /// Objects that an operator reconciles, and the rate at which they are created, updated and deleted.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -18,86 +26,262 @@ const MAX_COUNT: u64 = 100_000;
         "name": "operator benchmark", "keys": ["operator"], "variables": "variables",
         "typical_keys": ["manifest", "file", "ready", "update"],
     },
-], "x-common-keys" = {"manifest_files": {"file": "manifest"}, "templates": ["manifest", "update"]}, "x-setup" = {
-    "namespace_prefix": "operator", "deferred": true, "unlimited": true,
-}, "x-results" = [
-    "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
-    "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
-    "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
-    "controller_reconcile_errors", "controller_requests_per_object", "component:controller",
-    "idle_changes", "idle_reconciles", "idle_writes", "idle_cpu",
-]))]
-#[schemars(extend("x-metrics" = crate::metric_descriptors()))]
-#[schemars(extend("x-result-keys" = {"update_to_reconciled": "update", "controller_*": "metrics", "idle_*": "idle"}))]
+], "x-common-keys" = {
+    "manifest_files": {"file": "manifest"}, "templates": ["manifest", "update"],
+    "variants": {"classes": [
+        "manifest", "file", "milestones", "ready", "failed", "update", "updated", "observedGeneration", "lifetime",
+    ]},
+}, "x-setup" = {"namespace_prefix": "operator", "deferred": true, "unlimited": true}))]
+#[schemars(extend("x-results" = descriptors::RESULTS, "x-metrics" = descriptors::metric_descriptors()))]
+#[schemars(extend("x-milestones" = descriptors::milestone_chain(), "x-result-labels" = {"class": "classes"}))]
+#[schemars(extend("x-result-keys" = {
+    "update_to_reconciled": "update", "controller_*": "metrics", "idle_*": "idle", "objects_existing": "lifetime",
+}))]
 #[schemars(extend("x-live-results" = ["create_to_ready", "update_to_reconciled", "delete_to_gone"]))]
+#[schemars(extend("if" = {"not": {"required": ["classes"]}}, "then" = {"required": ["ready"]}))]
 pub struct OperatorFile {
     /// A short description of the benchmark.
     pub operator: String,
     /// The variables whose values differ between objects. The host has substituted all others.
     #[serde(default)]
-    pub(crate) variables: Map<String, Value>,
+    variables: Map<String, Value>,
     /// The manifest of the objects to measure. Its `metadata.name` must contain `$index`. Set either `manifest` or
     /// `file`.
-    pub(crate) manifest: Option<Map<String, Value>>,
+    manifest: Option<Map<String, Value>>,
     /// A file with the manifest, relative to the operator file.
-    pub(crate) file: Option<String>,
-    /// Number of objects.
-    #[serde(default = "default_count")]
-    #[schemars(range(min = 1, max = MAX_COUNT))]
-    pub count: u64,
-    /// Creates, updates or deletes per second. With 0, there is no rate limit.
-    #[serde(default = "default_rate")]
-    #[schemars(range(min = 0))]
-    pub rate: f64,
-    /// When an object is ready.
-    pub(crate) ready: Ready,
-    /// How long to change nothing after all objects are ready. The `idle_*` metrics show what the controller does in that time.
+    file: Option<String>,
+    /// Number of objects of all classes. Excludes `duration` and `stages`.
+    #[schemars(range(min = 1, max = MAX_OBJECTS), extend("default" = DEFAULT_COUNT, "x-default-unless" = ["duration", "stages"]))]
+    pub(crate) count: Option<u64>,
+    /// New objects per second; without `lifetime`, also updates and deletes. With 0, there is no rate limit. With `stages` or
+    /// `client`, the default is 0.
+    #[schemars(range(min = 0), extend("default" = DEFAULT_RATE, "x-default-unless" = ["stages", "client"]))]
+    pub(crate) rate: Option<f64>,
+    /// How long to create objects, in seconds or with a unit (`90s`).
     #[schemars(extend("x-yields-to-variable" = true))]
-    pub(crate) idle: Option<String>,
+    pub(crate) duration: Option<Duration>,
+    /// Linear ramps of the rate, each from the previous rate. The first starts at `rate`.
+    #[schemars(length(min = 1, max = 1000), extend("x-yields-to-variable" = true))]
+    pub(crate) stages: Option<Vec<Stage>>,
+    /// How the creates are spaced: evenly (the default), or with random, exponentially distributed gaps.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    pub(crate) arrivals: Option<Arrivals>,
+    /// The limit on concurrent creates. With `lifetime` and without a rate, the number of objects that exist at once. With
+    /// `auto` or 0, it follows the rate, and is 50 without one.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    pub(crate) client: Option<Clients>,
+    /// How long to create unmeasured objects before the measured ones.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    pub(crate) warm_up: Option<Duration>,
+    /// Deletes each object this long after it is ready, or reconciled if there is an `update`. Objects then proceed
+    /// independently, instead of in batches.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    lifetime: Option<Duration>,
+    /// States before `ready`, in order. Each has the keys of `ready`, and a `name`.
+    #[schemars(length(max = MAX_CONDITIONS), extend("x-yields-to-variable" = true))]
+    milestones: Option<Vec<NamedCondition>>,
+    /// When an object is ready. Required, unless each class has its own.
+    ready: Option<Condition>,
+    /// One or more states, with the keys of `ready`, in which an object has failed.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    failed: Option<Conditions>,
+    /// How long to change nothing after all objects are ready. The `idle_*` metrics show what the controller does in that
+    /// time. Excludes `lifetime`.
+    #[schemars(extend("x-yields-to-variable" = true))]
+    pub(crate) idle: Option<Duration>,
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
-    pub(crate) update: Option<Map<String, Value>>,
+    update: Option<Map<String, Value>>,
     /// When an update is reconciled, for a controller that writes no `observedGeneration`, or if the update changes the field
     /// of `ready`. It must not hold before the update.
-    updated: Option<Ready>,
+    updated: Option<Condition>,
     /// JSON pointer to the generation that the controller has reconciled. Defaults to `/status/observedGeneration` or,
     /// if the objects lack that field, to `observedGeneration` of the `ready` condition.
     observed_generation: Option<String>,
-    /// How long to wait for the controller after the last create, the last update and the last delete.
+    /// A mix of different objects. A class inherits the keys that it does not set.
+    #[schemars(length(min = 1, max = MAX_CLASSES), extend("x-yields-to-variable" = true))]
+    pub(crate) classes: Option<Vec<ClassEntry>>,
+    /// How long to wait for the controller after the last create, the last update and the last delete. With `lifetime`, after
+    /// each of them.
     #[serde(default = "default_timeout")]
-    pub(crate) timeout: String,
+    pub(crate) timeout: Duration,
     /// The controller's Prometheus metrics endpoint.
     pub(crate) metrics: Option<Metrics>,
 }
 
-fn default_count() -> u64 {
-    100
-}
-
-fn default_rate() -> f64 {
-    10.0
-}
-
-fn default_timeout() -> String {
-    "2m".to_owned()
+fn default_timeout() -> Duration {
+    Duration::Text("2m".to_owned())
 }
 
 fn default_interval() -> String {
     "1s".to_owned()
 }
 
-/// Set either `condition` or `field`.
+/// The host has added the inherited keys, and substituted the class's variables in them.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(description = "A class of objects.")]
+pub(crate) struct ClassEntry {
+    /// The value of the label `class` in the results.
+    #[schemars(pattern(r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$"))]
+    pub(crate) name: String,
+    /// The class's weight in the mix. Defaults to 1.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub(crate) shares: Option<u32>,
+    /// Variables for this class, which also apply to the keys that it inherits.
+    #[serde(default)]
+    pub(crate) variables: Map<String, Value>,
+    /// Replaces `manifest` and `file`.
+    pub(crate) manifest: Option<Map<String, Value>>,
+    /// Replaces `manifest` and `file`.
+    pub(crate) file: Option<String>,
+    /// Replaces `lifetime`. Either all classes have one, or none.
+    pub(crate) lifetime: Option<Duration>,
+    /// Replaces `milestones`.
+    #[schemars(length(max = MAX_CONDITIONS))]
+    pub(crate) milestones: Option<Vec<NamedCondition>>,
+    /// Replaces `ready`.
+    pub(crate) ready: Option<Condition>,
+    /// Replaces `failed`.
+    pub(crate) failed: Option<Conditions>,
+    /// Replaces `update`. With `null`, the class has no update.
+    pub(crate) update: Option<Map<String, Value>>,
+    /// Replaces `updated`.
+    pub(crate) updated: Option<Condition>,
+    /// Replaces `observedGeneration`.
+    pub(crate) observed_generation: Option<String>,
+}
+
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Ready {
-    /// The type of a status condition that must be `True`, such as `Ready`.
-    condition: Option<String>,
+pub(crate) struct Stage {
+    /// Length of the stage, in seconds or with a unit (`30s`). 0 jumps to the rate.
+    pub(crate) duration: Duration,
+    /// The rate at the end of the stage.
+    #[schemars(range(min = 0))]
+    pub(crate) rate: f64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+pub(crate) enum Arrivals {
+    Uniform,
+    Poisson,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Clients {
+    Count(u32),
+    Auto(#[expect(dead_code, reason = "the schema allows only `auto`")] String),
+}
+
+impl JsonSchema for Clients {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "Clients".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({"type": ["integer", "string"], "minimum": 0, "maximum": 10_000, "pattern": "^auto$"})
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(untagged)]
+pub(crate) enum Duration {
+    Seconds(f64),
+    Text(String),
+}
+
+impl JsonSchema for Duration {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "Duration".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({"type": ["number", "string"]})
+    }
+}
+
+impl Duration {
+    pub(crate) fn to_ns(&self, key: &str) -> Result<u64, Failure> {
+        let seconds = match self {
+            Self::Seconds(seconds) => Some(*seconds),
+            Self::Text(text) => text
+                .parse()
+                .ok()
+                .or_else(|| Some(go_duration::parse(text).ok()? as f64 / 1e9)),
+        };
+        let seconds = seconds.filter(|seconds| (0.0..=MAX_SECONDS).contains(seconds));
+        let seconds = seconds
+            .ok_or_else(|| Failure::invalid_config(key, "expected a duration, such as 30s"))?;
+        Ok((seconds * 1e9).round() as u64)
+    }
+
+    pub(crate) fn to_positive_ns(&self, key: &str) -> Result<u64, Failure> {
+        let ns = self.to_ns(key).ok().filter(|ns| *ns > 0);
+        ns.ok_or_else(|| Failure::invalid_config(key, "expected a positive duration, such as 30s"))
+    }
+}
+
+/// Set either `condition` or `field`.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Condition {
+    /// The type of a status condition, such as `Ready`.
+    pub(crate) condition: Option<String>,
     /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
+    pub(crate) field: Option<String>,
+    /// The value of `field`, or the status of `condition`. Without it, the field must exist, and the condition must be `True`.
+    #[schemars(extend("x-keeps-text" = true))]
+    pub(crate) equals: Option<Value>,
+    /// Evaluates `condition` or `field` on an object that the measured object owns.
+    pub(crate) child: Option<Child>,
+}
+
+/// Set either `condition` or `field`.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NamedCondition {
+    /// Names the latencies `create_to_NAME` and `PREVIOUS_to_NAME`.
+    #[schemars(pattern(r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"))]
+    pub(crate) name: String,
+    /// As in `ready`.
+    condition: Option<String>,
+    /// As in `ready`.
     field: Option<String>,
-    /// The value that `field` must have. Without it, the field must exist.
+    /// As in `ready`.
     #[schemars(extend("x-keeps-text" = true))]
     equals: Option<Value>,
-    /// Evaluates `condition` or `field` on an object that the measured object owns.
+    /// As in `ready`.
     child: Option<Child>,
+}
+
+impl NamedCondition {
+    pub(crate) fn to_condition(&self) -> Condition {
+        Condition {
+            condition: self.condition.clone(),
+            field: self.field.clone(),
+            equals: self.equals.clone(),
+            child: self.child.clone(),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline)]
+pub(crate) enum Conditions {
+    Many(#[schemars(length(max = MAX_CONDITIONS))] Vec<Condition>),
+    One(Condition),
 }
 
 /// Objects with an owner reference to a measured object. The first child that meets the condition counts.
@@ -146,147 +330,38 @@ pub(crate) struct Metrics {
     pub(crate) interval: String,
 }
 
-/// The resolved form of [`Ready`].
-#[derive(Clone, Debug)]
-pub(crate) struct Goal {
-    pub(crate) readiness: Readiness,
-    pub(crate) child: Option<Child>,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum Readiness {
-    Condition(String),
-    Field { path: String, value: Option<Value> },
-}
-
 impl OperatorFile {
-    pub(crate) fn update_goal(&self) -> Result<Option<Goal>, Failure> {
-        if self.updated.is_some() && (self.update.is_none() || self.observed_generation.is_some()) {
-            return Err(Failure::invalid_config(
-                "updated",
-                "requires `update`, and cannot be combined with `observedGeneration`",
-            ));
-        }
-        self.updated
-            .as_ref()
-            .map(|updated| updated.resolve("updated"))
-            .transpose()
-    }
-
-    pub(crate) fn observed_generation_path(&self) -> Result<Option<String>, Failure> {
-        let Some(path) = &self.observed_generation else {
-            return Ok(None);
-        };
-        if self.update.is_none() {
-            return Err(Failure::invalid_config(
-                "observedGeneration",
-                "requires `update`",
-            ));
-        }
-        check_pointer("observedGeneration", path)?;
-        Ok(Some(path.clone()))
-    }
-}
-
-impl Ready {
-    pub(crate) fn resolve(&self, key: &str) -> Result<Goal, Failure> {
-        Ok(Goal {
-            readiness: self.readiness(key)?,
-            child: self.child.clone(),
-        })
-    }
-
-    fn readiness(&self, key: &str) -> Result<Readiness, Failure> {
-        match (&self.condition, &self.field, &self.equals) {
-            (Some(condition), None, None)
-                if condition.is_empty() || condition.contains([']', '=']) =>
-            {
-                let message = "expected the type of a condition, such as Ready";
-                Err(Failure::invalid_config(format!("{key}.condition"), message))
-            }
-            (Some(condition), None, None) => Ok(Readiness::Condition(condition.clone())),
-            (None, Some(_), Some(Value::String(value)))
-                if kperf_variables::used_in(value, &Map::new()).contains("index") =>
-            {
-                let message =
-                    "the expected value is the same for all objects, so it cannot contain `$index`";
-                Err(Failure::invalid_config(format!("{key}.equals"), message))
-            }
-            (None, Some(path), value) => {
-                check_pointer(&format!("{key}.field"), path)?;
-                Ok(Readiness::Field {
-                    path: path.clone(),
-                    value: value.clone(),
-                })
-            }
-            _ => {
-                let message =
-                    "expected either {condition: Ready} or {field: /status/phase, equals: Running}";
-                Err(Failure::invalid_config(key, message))
-            }
-        }
-    }
-}
-
-impl Readiness {
-    pub(crate) fn check(&self) -> Check {
-        match self {
-            Self::Condition(condition) => Check::condition(condition),
-            Self::Field { path, value: None } => Check::exists(path),
-            Self::Field {
-                path,
-                value: Some(value),
-            } => Check::one_of(path, equal_values(value)),
+    /// Returns the keys that describe the objects of a file without `classes`.
+    pub(crate) fn top_level_class(&self) -> ClassEntry {
+        ClassEntry {
+            name: String::new(),
+            shares: None,
+            variables: self.variables.clone(),
+            manifest: self.manifest.clone(),
+            file: self.file.clone(),
+            lifetime: self.lifetime.clone(),
+            milestones: self.milestones.clone(),
+            ready: self.ready.clone(),
+            failed: self.failed.clone(),
+            update: self.update.clone(),
+            updated: self.updated.clone(),
+            observed_generation: self.observed_generation.clone(),
         }
     }
 
-    /// Returns the path of a field of the condition, or `None` if readiness is not a condition.
-    pub(crate) fn condition_field(&self, field: &str) -> Option<String> {
-        match self {
-            Self::Condition(condition) => {
-                Some(format!("/status/conditions/[type={condition}]/{field}"))
-            }
-            Self::Field { path, .. } => {
-                let condition = path
-                    .strip_suffix("]/status")
-                    .filter(|path| path.contains("/conditions/["))?;
-                Some(format!("{condition}]/{field}"))
-            }
-        }
+    /// False for a file that has only the three plain batches.
+    pub(crate) fn has_flow_keys(&self) -> bool {
+        let keys = [
+            self.duration.is_some(),
+            self.stages.is_some(),
+            self.arrivals.is_some(),
+            self.client.is_some(),
+            self.warm_up.is_some(),
+            self.lifetime.is_some(),
+            self.milestones.is_some(),
+            self.failed.is_some(),
+            self.classes.is_some(),
+        ];
+        keys.contains(&true)
     }
-}
-
-impl fmt::Display for Goal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.readiness {
-            Readiness::Condition(condition) => write!(f, "the condition {condition} is True"),
-            Readiness::Field { path, value: None } => write!(f, "{path} exists"),
-            Readiness::Field {
-                path,
-                value: Some(value),
-            } => write!(f, "{path} is {value}"),
-        }?;
-        self.child
-            .as_ref()
-            .map_or(Ok(()), |child| write!(f, " in its {}", child.kind))
-    }
-}
-
-/// The host parses a path only when a tracker starts, which is after the setup.
-fn check_pointer(key: &str, path: &str) -> Result<(), Failure> {
-    if kperf_formats::json_pointer::parse(path).is_ok_and(|segments| !segments.is_empty()) {
-        return Ok(());
-    }
-    let message =
-        "expected a JSON pointer, such as /status/phase or /status/conditions/[type=Synced]/status";
-    Err(Failure::invalid_config(key, message))
-}
-
-/// Parses a positive duration into nanoseconds.
-pub(crate) fn parse_duration(key: &str, text: &str) -> Result<u64, Failure> {
-    let ns = go_duration::parse(text)
-        .ok()
-        .and_then(|ns| u64::try_from(ns).ok());
-    ns.filter(|ns| *ns > 0)
-        .ok_or_else(|| Failure::invalid_config(key, "expected a positive duration, such as 30s"))
 }

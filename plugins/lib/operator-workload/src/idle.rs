@@ -1,16 +1,20 @@
 //! Measures what a controller does while its objects are ready and nothing changes. An endless reconcile shows here.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{label, ms};
+use workload::label;
 
 use crate::{
     controller_metrics::IdleObserver,
-    file::{Metrics, parse_duration},
+    file::{Duration, Metrics},
     names::metric,
+    object::Write,
+    population::Population,
+    watch::Watch,
 };
 
 /// The write that makes an object ready usually causes one more reconcile, which is not idle work.
-const SETTLE_MS: u64 = 1000;
+const SETTLE_NS: u64 = 1_000_000_000;
+const POLL_MS: u64 = 50;
 const NS_PER_MINUTE: f64 = 60e9;
 
 pub(crate) struct IdlePeriod {
@@ -28,50 +32,70 @@ pub(crate) struct IdleTotal {
 }
 
 impl IdlePeriod {
-    pub(crate) fn new(duration: &str, metrics: Option<&Metrics>) -> Result<Self, Failure> {
+    pub(crate) fn new(duration: &Duration, metrics: Option<&Metrics>) -> Result<Self, Failure> {
         Ok(Self {
-            duration_ns: parse_duration("idle", duration)?,
+            duration_ns: duration.to_positive_ns("idle")?,
             controller: metrics.map(IdleObserver::new).transpose()?,
         })
     }
 
-    /// Waits for the period, and reports the work per object and minute. `scope` selects the `count` ready objects.
+    /// Waits for the period, and reports the work per object and minute. All objects are ready.
     pub(crate) fn measure(
         &self,
-        (kind, scope): (&Kind, &Scope),
-        count: u64,
-        labels: &[Label],
+        population: &mut Population<'_>,
+        part: Option<&str>,
     ) -> Result<(), Failure> {
         run::progress("idle", 0, 0);
-        let options = TrackerOptions::new(&kind.kind, kind.clone(), scope.clone());
-        let tracker = Tracker::start(&options.milestone(Milestone::new("seen")))?;
-        run::sleep(SETTLE_MS)?;
+        wait(population, SETTLE_NS)?;
         // The results of the whole measurement explain an unreachable controller.
         let controller = self.controller.as_ref().filter(|observer| observer.start());
-        let (before, start_ns) = (tracker.counts(), run::now_ns());
-        let slept = run::sleep(ms(self.duration_ns));
-        let (after, end_ns) = (tracker.counts(), run::now_ns());
-        tracker.stop();
-        let mut totals = controller.map_or_else(Vec::new, IdleObserver::finish);
-        slept?;
-        totals.push(IdleTotal {
-            metric: metric::IDLE_CHANGES,
-            unit: "count",
-            value: (after.events - before.events) as f64,
-            // A list shows only the last of the changes that the watch has missed.
-            bound: (after.relists > before.relists).then(|| "at-least".to_owned()),
-        });
-        let object_minutes = count as f64 * (end_ns - start_ns) as f64 / NS_PER_MINUTE;
+        let counts = |population: &Population<'_>| {
+            Vec::from_iter(population.watches.iter().map(Watch::counts))
+        };
+        let (before, start_ns) = (counts(population), run::now_ns());
+        let waited = wait(population, self.duration_ns);
+        let (after, end_ns) = (counts(population), run::now_ns());
+        let totals = controller.map_or_else(Vec::new, IdleObserver::finish);
+        waited?;
+        let minutes = (end_ns - start_ns) as f64 / NS_PER_MINUTE;
+        let mut all_objects = 0;
+        for ((results, before), after) in population.results.iter().zip(before).zip(after) {
+            let objects = results.planned(Write::Create);
+            all_objects += objects;
+            let changes = IdleTotal {
+                metric: metric::IDLE_CHANGES,
+                unit: "count",
+                value: (after.events - before.events) as f64,
+                // A list shows only the last of the changes that the watch has missed.
+                bound: (after.relists > before.relists).then(|| "at-least".to_owned()),
+            };
+            changes.report(objects as f64 * minutes, results.labels.clone());
+        }
         for total in totals {
-            let mut labels = labels.to_vec();
-            labels.extend(total.bound.map(|bound| label("bound", bound)));
-            run::report_metric(
-                total.metric,
-                total.value / object_minutes,
-                total.unit,
-                &labels,
+            total.report(
+                all_objects as f64 * minutes,
+                Vec::from_iter(part.map(|part| label("part", part))),
             );
         }
         Ok(())
     }
+}
+
+impl IdleTotal {
+    fn report(self, object_minutes: f64, mut labels: Vec<Label>) {
+        labels.extend(self.bound.map(|bound| label("bound", bound)));
+        if object_minutes > 0.0 {
+            run::report_metric(self.metric, self.value / object_minutes, self.unit, &labels);
+        }
+    }
+}
+
+/// Keeps reading the events, because an endless reconcile would fill the host's queue.
+fn wait(population: &mut Population<'_>, duration_ns: u64) -> Result<(), Failure> {
+    let end_ns = run::now_ns().saturating_add(duration_ns);
+    while let Some(remaining_ns @ 1..) = end_ns.checked_sub(run::now_ns()) {
+        run::sleep(workload::ms(remaining_ns).min(POLL_MS))?;
+        population.poll()?;
+    }
+    Ok(())
 }

@@ -1,4 +1,7 @@
-//! Detects a growing backlog from the latencies of one stage, without a baseline from a lower rate.
+//! Decides whether the backlog of a search step grows.
+//!
+//! A latency often rises for a while and then settles, for example behind a client-side rate limiter. So a step goes on while
+//! its backlog rises, and fails only if its latency is still rising at the end.
 
 /// The objects are divided into this many groups, in the order of their requests.
 const GROUPS: usize = 4;
@@ -7,10 +10,37 @@ const MIN_GROUP_SIZE: usize = 5;
 const MIN_RISE_SECONDS: f64 = 0.05;
 /// The standard error of a median is about the interquartile range divided by the square root of the group's size.
 const STANDARD_ERRORS: f64 = 2.0;
+/// A backlog grows if it gains more than this fraction of the arrivals. The latency then gains this fraction of the time.
+const MAX_GROWTH_RATIO: f64 = 0.01;
+/// A backlog that gains this fraction of the arrivals in a longer step will not settle.
+const OVERLOAD_RATIO: f64 = 0.1;
+/// A smaller rise of the latency in a quarter of a step is the jitter of a busy machine.
+const MIN_QUARTER_RISE_SECONDS: f64 = 0.0125;
+
+/// How far a step may be extended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Extension {
+    /// The number of objects of a step of the usual length.
+    pub(crate) base_count: u64,
+    pub(crate) max_count: u64,
+}
+
+impl Extension {
+    /// Returns the new number of objects if a step should go on after `count` objects. `growth` is that of its backlog, in
+    /// objects per second.
+    pub(crate) fn longer_count(self, count: u64, rate: f64, growth: f64) -> Option<u64> {
+        let (ratio, quarter_seconds) = (growth / rate, count as f64 / rate / GROUPS as f64);
+        // Half of the limit, so that a step never ends in doubt for want of time.
+        let is_rising =
+            ratio > MAX_GROWTH_RATIO / 2.0 && ratio * quarter_seconds > MIN_QUARTER_RISE_SECONDS;
+        let is_overloaded = count > self.base_count && ratio > OVERLOAD_RATIO;
+        (is_rising && !is_overloaded && 2 * count <= self.max_count).then_some(2 * count)
+    }
+}
 
 /// Returns how much the latency rose, if it rose steadily. After a stall, the latency falls again instead.
 /// `times_ns` has the timestamps of each object's request and of its watch event.
-pub fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f64> {
+pub(crate) fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f64> {
     if rate <= 0.0 || times_ns.len() < GROUPS * MIN_GROUP_SIZE {
         return None;
     }
@@ -20,16 +50,17 @@ pub fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f
         .iter()
         .enumerate()
         .map(|(index, (_, done))| *done as f64 / 1e9 - index as f64 / rate);
-    steady_rise(behind_schedule.collect())?;
+    let min_last_rise = MAX_GROWTH_RATIO * (times_ns.len() / GROUPS) as f64 / rate;
+    steady_rise(behind_schedule.collect(), min_last_rise)?;
     let latencies = times_ns
         .iter()
         .map(|(sent, done)| done.saturating_sub(*sent) as f64 / 1e9);
-    steady_rise(latencies.collect())
+    steady_rise(latencies.collect(), min_last_rise)
 }
 
 /// Returns the difference between the medians of the last and the first group, if each median is significantly above
-/// the previous one.
-fn steady_rise(mut seconds: Vec<f64>) -> Option<f64> {
+/// the previous one, and the last by more than `min_last_rise`.
+fn steady_rise(mut seconds: Vec<f64>, min_last_rise: f64) -> Option<f64> {
     let size = seconds.len() / GROUPS;
     let mut medians: Vec<f64> = Vec::new();
     for group in seconds.chunks_exact_mut(size) {
@@ -47,12 +78,15 @@ fn steady_rise(mut seconds: Vec<f64>) -> Option<f64> {
         }
         medians.push(median);
     }
-    Some(medians.last()? - medians.first()?).filter(|rise| *rise > MIN_RISE_SECONDS)
+    let [first, .., previous, last] = *medians else {
+        return None;
+    };
+    Some(last - first).filter(|rise| *rise > MIN_RISE_SECONDS && last - previous > min_last_rise)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::added_delay_seconds;
+    use super::*;
 
     /// Sends 20 objects at 20/s to one worker. Neither side works before its start time.
     fn is_growing(service_ms: u64, client_start_ms: u64, worker_start_ms: u64) -> bool {
@@ -84,6 +118,45 @@ mod tests {
             });
             let delay = added_delay_seconds(times_ns.collect(), rate as f64);
             assert_eq!(delay.is_some(), is_growing, "{rate}");
+        }
+    }
+
+    #[test]
+    fn latency_that_settles_is_no_backlog() {
+        // The latency approaches 0.75 s with a time constant of 4 s.
+        for (seconds, is_growing) in [(5, true), (20, false)] {
+            let times_ns = (0..16 * seconds).map(|index| {
+                let sent = f64::from(index) / 16.0;
+                let done = sent + 0.75 * (1.0 - (-sent / 4.0).exp());
+                ((sent * 1e9) as u64, (done * 1e9) as u64)
+            });
+            assert_eq!(
+                added_delay_seconds(times_ns.collect(), 16.0).is_some(),
+                is_growing,
+                "{seconds}"
+            );
+        }
+    }
+
+    #[test]
+    fn step_doubles_until_its_backlog_settles_or_is_clearly_growing() {
+        let extension = Extension {
+            base_count: 100,
+            max_count: 800,
+        };
+        for (count, growth, expected) in [
+            (100, 0.0, None),
+            (100, 1.0, Some(200)),
+            (100, 10.0, Some(200)),
+            (200, 10.0, None),
+            (400, 1.0, Some(800)),
+            (800, 1.0, None),
+        ] {
+            assert_eq!(
+                extension.longer_count(count, 20.0, growth),
+                expected,
+                "{count}, {growth}"
+            );
         }
     }
 

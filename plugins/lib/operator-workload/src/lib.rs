@@ -1,224 +1,228 @@
 //! Measures how fast a controller reconciles the objects of an operator file. Used by `operator` and `search`.
 //!
 //! ```text
-//! file → template (validated) → lifecycle (create, update, delete; each is a stage) → report
-//!                               controller_metrics (observed meanwhile) ────────────┘
+//! file → class, schedule → measurement (when to write) → population (writer, watch) → object (state machine)
+//!                                                                      ↓
+//!        controller_metrics, idle → report ← class_results (latencies, problems, gauges), timeline
 //! ```
 //!
 //! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
-//!
-//! | result | meaning |
-//! | --- | --- |
-//! | `create_to_ready`, `update_to_reconciled`, `delete_to_gone` | the latency distribution of each stage |
-//! | `reconcile_throughput` | objects per second, from the first request of a stage to its last event; label `operation` |
-//! | `idle_…` | the work while nothing changes; see [`idle`] |
-//! | `controller_…` | the controller's own metrics; see [`controller_metrics`] |
+//! `docs/reference/operator.md` describes the results.
 
-mod backlog;
+mod class;
+mod class_results;
 mod controller_metrics;
-mod descriptors;
+pub mod descriptors;
 mod file;
+mod gauge;
+mod goal;
 mod idle;
-mod lifecycle;
+mod latencies;
+mod latency_trend;
+mod measurement;
 pub mod names;
-mod object_counts;
-mod stage;
+mod object;
+mod population;
+mod preview;
+mod problems;
+mod schedule;
+mod status_text;
 mod template;
+mod timeline;
 mod watch;
-
-use std::cell::Cell;
+mod writer;
 
 use kperf_sdk::benchmark::prelude::*;
-use kperf_variables::Variables;
-use workload::{dry_run_preview, namespaces};
 
-pub use backlog::added_delay_seconds;
-use controller_metrics::Controller;
-pub use descriptors::metric_descriptors;
-use file::Goal;
-pub use file::OperatorFile;
-use idle::IdlePeriod;
-pub use lifecycle::Measurement;
-pub use stage::StageResult;
-use template::{Renderer, Template};
+use crate::{
+    class::Class,
+    controller_metrics::Controller,
+    idle::IdlePeriod,
+    latency_trend::Extension,
+    measurement::Part,
+    names::metric,
+    object::Write,
+    schedule::{Length, Pace, Plan},
+};
+pub use crate::{
+    file::{MAX_OBJECTS, OperatorFile},
+    latencies::MeanLatency,
+    measurement::Measurement,
+    problems::Problem,
+};
 
-use crate::names::{code, metric};
+const RUN_LABEL: &str = "kperf-host.io/run";
+const FLOW_METRICS: [&str; 4] = [
+    metric::OBJECTS_FAILED.as_str(),
+    metric::OBJECTS_UNFINISHED.as_str(),
+    metric::BACKLOG_PEAK.as_str(),
+    metric::BACKLOG_GROWTH.as_str(),
+];
 
 /// A validated operator file.
 pub struct OperatorWorkload {
     run_id: String,
+    seed: u64,
     start_unix_us: u64,
-    objects: Template,
-    ready: Goal,
+    classes: Vec<Class>,
+    plan: Plan,
     idle: Option<IdlePeriod>,
-    updated: Option<Goal>,
-    update: Option<Template>,
-    observed_generation_path: Option<String>,
     timeout_ns: u64,
     controller: Option<Controller>,
-    /// The `$index` of the next object. Each measurement has new names, because objects of an earlier one may remain.
-    next_index: Cell<u64>,
+    /// The user's thresholds, which may allow objects to fail.
+    thresholds: Vec<String>,
+    /// A file with only the keys of the three batches keeps its metrics, unless a threshold needs another.
+    has_flow_metrics: bool,
+    /// The name of the latency from a create to readiness.
+    ready_name: &'static str,
+    last_write: Write,
+}
+
+/// A step of a search, which replaces the rate and the length of the file.
+pub struct Step<'a> {
+    pub name: &'a str,
+    pub rate: f64,
+    /// The number of objects of a step of the usual length.
+    pub base_count: u64,
+    /// The step starts with this many objects, and doubles them up to `max_count` while its backlog rises.
+    pub count: u64,
+    pub max_count: u64,
+    /// The expected time from a create to readiness.
+    pub ready_seconds: f64,
 }
 
 impl OperatorWorkload {
     /// Validates the file. Changes nothing in the cluster.
-    pub fn new(context: &RunContext, file: &OperatorFile) -> Result<Self, Failure> {
-        let namespace = namespaces::for_run(context);
-        let renderer = Renderer {
-            variables: Variables::new(file.variables.clone(), &namespace, &context.run_id),
-            seed: context.seed,
+    pub fn new(
+        context: &RunContext,
+        file: &OperatorFile,
+        thresholds: Vec<String>,
+    ) -> Result<Self, Failure> {
+        let is_on_flow_metric = |threshold: &String| {
+            FLOW_METRICS
+                .iter()
+                .any(|name| thresholds::is_on(threshold, name))
         };
-        let objects = Template::load(file.manifest.as_ref(), file.file.as_deref(), &renderer)?;
-        let update = file.update.clone();
-        let update = update
-            .map(|patch| Template::new("update", patch.into(), &renderer))
-            .transpose()?;
-        let mut workload = Self {
+        let workload = Self {
             run_id: context.run_id.clone(),
+            seed: context.seed,
             start_unix_us: context.start_unix_us,
-            objects,
-            ready: file.ready.resolve("ready")?,
-            idle: (file.idle.as_deref())
+            classes: class::resolve(context, file)?,
+            plan: Plan::from_file(file)?,
+            idle: (file.idle.as_ref())
                 .map(|duration| IdlePeriod::new(duration, file.metrics.as_ref()))
                 .transpose()?,
-            updated: file.update_goal()?,
-            update,
-            observed_generation_path: file.observed_generation_path()?,
-            timeout_ns: file::parse_duration("timeout", &file.timeout)?,
+            timeout_ns: file.timeout.to_positive_ns("timeout")?,
             controller: file.metrics.as_ref().map(Controller::new).transpose()?,
-            next_index: Cell::new(0),
+            has_flow_metrics: file.has_flow_keys() || thresholds.iter().any(is_on_flow_metric),
+            thresholds,
+            ready_name: metric::CREATE_TO_READY,
+            last_write: Write::Delete,
         };
-        workload.objects.resolve_kind(&namespace, context.dry_run)?;
-        for (key, child) in workload.children() {
-            template::discover_namespaced(key, &child.kind(), context.dry_run)?;
+        if workload.idle.is_some() && workload.is_flow() {
+            let message = "cannot be combined with `lifetime`, because the objects must stay; measure the idle period in another run";
+            return Err(Failure::invalid_config("idle", message));
         }
-        workload.declare_changes(context, file.count);
-        workload.warn_about_ignored_aborts(|name| {
-            let mut thresholds = run::thresholds().into_iter();
-            thresholds
-                .any(|threshold| threshold.can_abort && threshold.metric.as_deref() == Some(name))
-        });
         Ok(workload)
     }
 
-    /// The host times an object from the run's own request, which a child lacks. `aborts` takes the name of a distribution.
-    pub fn warn_about_ignored_aborts(&self, aborts: impl Fn(&str) -> bool) {
-        for (name, goal) in [
-            (metric::CREATE_TO_READY, Some(&self.ready)),
-            (metric::UPDATE_TO_RECONCILED, self.updated.as_ref()),
-        ] {
-            if goal.is_some_and(|goal| goal.child.is_some()) && aborts(name.as_str()) {
-                let message = format!(
-                    "`{name}` ends at a child, so its thresholds are evaluated at the end and cannot abort; set `timeout` to limit the wait"
-                );
-                findings::warning(code::ABORT_IGNORED, &message);
-            }
+    /// Measures only the time to readiness, under this name. The caller deletes the objects.
+    #[must_use]
+    pub fn until_ready(self, name: &'static str) -> Self {
+        Self {
+            ready_name: name,
+            last_write: Write::Create,
+            ..self
         }
     }
 
-    /// The time that each measurement spends without writes.
-    pub fn idle_seconds(&self) -> f64 {
-        self.idle
-            .as_ref()
-            .map_or(0.0, |idle| idle.duration_ns as f64 / 1e9)
+    /// True if the objects proceed independently.
+    fn is_flow(&self) -> bool {
+        self.classes.iter().any(|class| class.lifetime_ns.is_some())
     }
 
-    fn children(&self) -> impl Iterator<Item = (&str, &file::Child)> {
-        [
-            ("ready.child", Some(&self.ready)),
-            ("updated.child", self.updated.as_ref()),
-        ]
-        .into_iter()
-        .filter_map(|(key, goal)| Some((key, goal?.child.as_ref()?)))
+    /// Selects the run's objects of a class.
+    fn scope(&self, class: &Class) -> Scope {
+        Scope::namespace(class.manifest.namespace().unwrap_or_default())
+            .labels(format!("{RUN_LABEL}={}", self.run_id))
     }
 
-    /// Describes a run and declares its watches, for a dry run. `amount` describes the objects that the run creates.
-    pub fn preview(&self, amount: &str) {
-        let kind = self.objects.kind();
-        let mut lines = vec![format!(
-            "{}: creates {amount}, and waits until {}",
-            kind.kind, self.ready
-        )];
-        lines.extend(self.idle.iter().map(|idle| {
-            let duration = kperf_text::time(idle.duration_ns);
-            format!("{}: changes nothing for {duration}", kind.kind)
-        }));
-        if let Some(goal) = &self.updated {
-            lines.push(format!(
-                "{}: updates each object, and waits until {goal}",
-                kind.kind
-            ));
-        } else if self.update.is_some() {
-            lines.push(format!(
-                "{}: updates each object, and waits for its observedGeneration and until it is ready",
-                kind.kind
-            ));
-        }
-        lines.push(format!(
-            "{}: deletes each object, and waits until it is gone",
-            kind.kind
-        ));
-        lines.extend(self.controller.iter().map(|controller| {
-            format!(
-                "scrapes the controller's metrics from {}",
-                controller.address
-            )
-        }));
-        for line in lines {
-            findings::info(code::DRY_RUN, &line);
-        }
+    /// Checks the file for a run of its own.
+    pub fn check_run(&self) -> Result<(), Failure> {
+        self.plan.check(self.is_flow())
+    }
 
-        let namespace = self.objects.namespace().unwrap_or_default();
-        for (_, child) in self.children() {
-            Tracker::start(
-                &child
-                    .tracker_options(&namespace)
-                    .milestone(Milestone::new("seen")),
-            )
-            .ok();
+    /// Checks the file for a search.
+    pub fn check_search(&self) -> Result<(), Failure> {
+        match self.plan.pace {
+            Pace::Staged(_) => Err(Failure::invalid_config(
+                "stages",
+                "a search sets a constant rate for each step; remove `stages`",
+            )),
+            Pace::Constant(_) | Pace::Unlimited => Ok(()),
         }
-        let scope =
-            Scope::namespace(namespace).labels(format!("{}={}", lifecycle::RUN_LABEL, self.run_id));
-        Tracker::start(
-            &TrackerOptions::new("dry run", kind, scope).milestone(Milestone::new("seen")),
+    }
+
+    /// Runs the file as written, and reports the results.
+    pub fn measure(&self) -> Result<Measurement, Failure> {
+        measurement::run(self, &self.plan, None)
+    }
+
+    pub fn measure_step(&self, step: &Step<'_>) -> Result<Measurement, Failure> {
+        let plan = Plan {
+            pace: Pace::Constant(step.rate),
+            length: Length::Count(step.count),
+            warm_up_ns: (self.warm_up_seconds(step.ready_seconds) * 1e9) as u64,
+            ..self.plan.clone()
+        };
+        let extension = Extension {
+            base_count: step.base_count,
+            max_count: step.max_count,
+        };
+        measurement::run(
+            self,
+            &plan,
+            Some(Part {
+                name: step.name,
+                extension,
+            }),
         )
-        .ok();
     }
 
-    /// Lets the host check the grants and, in a dry run, the permissions and the quotas.
-    fn declare_changes(&self, context: &RunContext, count: u64) {
-        let kind = self.objects.kind();
-        if let Ok(manifest) = self.objects.render(0) {
-            let namespace = manifest["metadata"]["namespace"].as_str();
-            dry_run_preview::declare_creations(&manifest, namespace.unwrap_or_default(), count);
-        }
-        let mut operations = Vec::new();
-        // The run changes only objects that it created, so a placeholder name declares the permissions.
-        let (namespace, name) = (
-            self.objects.namespace().unwrap_or_default(),
-            context.name("object"),
+    /// A flow has settled once its first objects are deleted.
+    fn warm_up_seconds(&self, ready_seconds: f64) -> f64 {
+        let settled = if self.is_flow() {
+            self.lifetime_seconds() + ready_seconds
+        } else {
+            0.0
+        };
+        settled.max(self.plan.warm_up_ns as f64 / 1e9)
+    }
+
+    fn lifetime_seconds(&self) -> f64 {
+        let lifetimes = self.classes.iter().filter_map(|class| class.lifetime_ns);
+        lifetimes.max().unwrap_or(0) as f64 / 1e9
+    }
+
+    /// Returns how long a step takes if the controller keeps up.
+    pub fn step_seconds(&self, step: &Step<'_>) -> f64 {
+        let (arrivals, warm_up) = (
+            step.count as f64 / step.rate,
+            self.warm_up_seconds(step.ready_seconds),
         );
-        if self.update.is_some() {
-            operations.push(Operation::merge_patch(
-                kind.clone(),
-                &namespace,
-                &name,
-                &json!({}),
-            ));
+        if self.is_flow() {
+            return warm_up + arrivals + self.lifetime_seconds();
         }
-        operations.push(Operation::delete(kind, &namespace, &name));
-        dry_run_preview::declare(operations);
-    }
-
-    /// Takes `count` new objects through their lifecycle at `rate` objects per second (0 for no limit), and reports the
-    /// results. A search passes the name of its step as `part`.
-    pub fn measure(
-        &self,
-        count: u64,
-        rate: f64,
-        part: Option<&str>,
-    ) -> Result<Measurement, Failure> {
-        let first_index = self.next_index.replace(self.next_index.get() + count);
-        lifecycle::run(self, first_index..first_index + count, rate, part)
+        let has_updates = self.classes.iter().any(|class| class.update.is_some());
+        let deletes = if self.last_write == Write::Delete {
+            step.base_count as f64 / step.rate
+        } else {
+            0.0
+        };
+        let idle = self
+            .idle
+            .as_ref()
+            .map_or(0.0, |idle| idle.duration_ns as f64 / 1e9);
+        warm_up + arrivals * if has_updates { 2.0 } else { 1.0 } + deletes + idle
     }
 }

@@ -7,11 +7,12 @@ use workload::manifest;
 
 use crate::names::code;
 
-/// The values that all templates of a run share.
-#[derive(Clone, Debug)]
-pub(crate) struct Renderer {
+/// The values that all templates of a class share.
+pub(crate) struct Renderer<'a> {
     pub(crate) variables: Variables,
     pub(crate) seed: u64,
+    /// Returns the place of one of the class's keys in the file.
+    pub(crate) key: &'a dyn Fn(&str) -> String,
 }
 
 #[derive(Clone, Debug)]
@@ -19,20 +20,19 @@ pub(crate) struct Template {
     /// The key in the operator file, for errors.
     key: String,
     source: Value,
-    renderer: Renderer,
+    variables: Variables,
+    seed: u64,
     /// The namespace for a manifest that has none. Unset until the kind is known to be namespaced.
     default_namespace: Option<String>,
 }
 
 impl Template {
-    pub(crate) fn new(key: &str, source: Value, renderer: &Renderer) -> Result<Self, Failure> {
+    pub(crate) fn new(key: &str, source: Value, renderer: &Renderer<'_>) -> Result<Self, Failure> {
         let template = Self {
-            key: key.to_owned(),
+            key: (renderer.key)(key),
             source,
-            renderer: Renderer {
-                seed: derive_seed(renderer.seed, key),
-                ..renderer.clone()
-            },
+            variables: renderer.variables.clone(),
+            seed: derive_seed(renderer.seed, key),
             default_namespace: None,
         };
         template.render(0)?;
@@ -43,7 +43,7 @@ impl Template {
     pub(crate) fn load(
         inline: Option<&Map<String, Value>>,
         file: Option<&str>,
-        renderer: &Renderer,
+        renderer: &Renderer<'_>,
     ) -> Result<Self, Failure> {
         let template = match (inline, file) {
             (Some(inline), None) => Self::new("manifest", inline.clone().into(), renderer)?,
@@ -52,7 +52,7 @@ impl Template {
             }
             // The host does not read the file if the user writes the configuration of `search` directly.
             (None, Some(file)) => {
-                let invalid = |message| Failure::invalid_config("file", message);
+                let invalid = |message| Failure::invalid_config((renderer.key)("file"), message);
                 let text = run::read_file(file).map_err(|failure| invalid(failure.message))?;
                 let document = manifest::parse_single(&text)
                     .map_err(|reason| invalid(format!("{file} {reason}")))?;
@@ -60,7 +60,7 @@ impl Template {
             }
             _ => {
                 return Err(Failure::invalid_config(
-                    "manifest",
+                    (renderer.key)("manifest"),
                     "set either `manifest` or `file`",
                 ));
             }
@@ -82,12 +82,9 @@ impl Template {
         let object = ObjectValues {
             index,
             payload_bytes: 0,
-            seed: self.renderer.seed,
+            seed: self.seed,
         };
-        let rendered = self
-            .renderer
-            .variables
-            .substitute_manifest(&self.source, object);
+        let rendered = self.variables.substitute_manifest(&self.source, object);
         let mut rendered = rendered.map_err(|message| self.invalid(message))?;
         if let Some(namespace) = &self.default_namespace {
             manifest::default_namespace(&mut rendered, namespace);
@@ -114,7 +111,6 @@ impl Template {
     pub(crate) fn namespace(&self) -> Option<String> {
         let source = json!([self.source["metadata"]["namespace"]]);
         let is_per_object = self
-            .renderer
             .variables
             .substitute(&source, None)
             .ok()?

@@ -1,92 +1,211 @@
-//! Watches the objects of a stage and, if the milestone is that of a child, their children.
+//! Watches the objects of a class and their children. The host evaluates the checks, and timestamps the events.
 
-use std::collections::BTreeMap;
+use kperf_sdk::benchmark::{prelude::*, tracking::ObjectEvent};
 
-use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
-use workload::tracked_objects;
+use crate::{file::Child, goal::Goal};
 
-use crate::file::Child;
+pub(crate) const CONDITIONS: &str = "/status/conditions";
+pub(crate) const FINALIZERS: &str = "/metadata/finalizers";
+/// Many kinds explain their phase in these fields.
+pub(crate) const STATUS_DETAILS: [&str; 2] = ["/status/reason", "/status/message"];
+/// The index of the source that has the measured objects themselves.
+pub(crate) const OWN: usize = 0;
+/// The host returns at most this many events at once.
+const PAGE_SIZE: usize = 1000;
 
-pub(crate) struct Watch {
-    /// Tracks the objects that reach the milestone.
-    pub(crate) tracker: Tracker,
-    /// Tracks the measured objects, if `tracker` has their children.
-    pub(crate) owners: Option<Tracker>,
+/// One check of one source.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Probe {
+    pub(crate) source: usize,
+    check: usize,
+}
+
+/// What one tracker watches.
+pub(crate) struct Source {
+    index: usize,
+    /// Has the key of the first goal with this child.
+    child: Option<(String, Child)>,
+    checks: Vec<Check>,
+    /// For a child, the first is the UID of its owner.
+    captures: Vec<String>,
+}
+
+pub(crate) struct Sources {
+    owner_kind: String,
+    all: Vec<Source>,
+}
+
+/// The state of a measured object, or of one of its children, in one watch event.
+#[derive(Clone, Debug)]
+pub(crate) struct Observation {
+    pub(crate) source: usize,
+    pub(crate) event: ObjectEvent,
 }
 
 impl Child {
     pub(crate) fn kind(&self) -> Kind {
         Kind::new(&self.api_version, &self.kind)
     }
+}
 
-    pub(crate) fn tracker_options(&self, namespace: &str) -> TrackerOptions {
-        let scope = Scope::namespace(namespace).labels(self.selector.clone().unwrap_or_default());
-        TrackerOptions::new(&self.kind, self.kind(), scope)
+impl Source {
+    fn new(index: usize, child: Option<(String, Child)>, first_capture: String) -> Self {
+        let captures = [&first_capture, CONDITIONS]
+            .into_iter()
+            .chain(STATUS_DETAILS);
+        Self {
+            index,
+            child,
+            checks: Vec::new(),
+            captures: captures.map(str::to_owned).collect(),
+        }
+    }
+
+    pub(crate) fn probe(&mut self, check: Check) -> Probe {
+        self.checks.push(check);
+        Probe {
+            source: self.index,
+            check: self.checks.len() - 1,
+        }
+    }
+
+    pub(crate) fn capture(&mut self, path: &str) {
+        if self.captures.iter().all(|known| known != path) {
+            self.captures.push(path.to_owned());
+        }
+    }
+
+    pub(crate) fn child(&self) -> Option<(&str, &Child)> {
+        self.child
+            .as_ref()
+            .map(|(key, child)| (key.as_str(), child))
+    }
+
+    /// `scope` selects the measured objects.
+    fn options(&self, kind: &Kind, scope: &Scope) -> TrackerOptions {
+        let mut options = match self.child() {
+            None => TrackerOptions::new(&kind.kind, kind.clone(), scope.clone()),
+            Some((_, child)) => {
+                let scope = Scope::namespace(&scope.namespace)
+                    .labels(child.selector.clone().unwrap_or_default());
+                TrackerOptions::new(&child.kind, child.kind(), scope)
+            }
+        };
+        let checks = self.checks.iter().enumerate();
+        options.milestones = checks
+            .map(|(index, check)| Milestone::new(format!("check {index}")).when(check.clone()))
+            .collect();
+        options.capture.clone_from(&self.captures);
+        // A tracker needs a milestone, even if all goals are those of children.
+        options.milestone(Milestone::new("seen"))
     }
 }
 
-impl Watch {
-    /// `options` select the measured objects. `state_paths` are captured from the objects that reach the milestone.
-    pub(crate) fn start(
-        mut options: TrackerOptions,
-        child: Option<&Child>,
-        milestone: Milestone,
-        mut state_paths: Vec<String>,
-    ) -> Result<Self, Failure> {
-        let mut owners = None;
-        if let Some(child) = child {
-            owners = Some(Tracker::start(
-                &options.clone().milestone(Milestone::new("seen")),
-            )?);
-            state_paths.push(format!(
-                "/metadata/ownerReferences/[kind={}]/uid",
-                options.of.kind
-            ));
-            options = child.tracker_options(&options.within.namespace);
+impl Sources {
+    pub(crate) fn new(owner_kind: String) -> Self {
+        Self {
+            owner_kind,
+            all: vec![Source::new(OWN, None, FINALIZERS.to_owned())],
         }
-        options.capture.extend(state_paths);
-        let tracker = Tracker::start(&options.milestone(milestone))?;
-        Ok(Self { tracker, owners })
     }
 
-    pub(crate) fn stop(&self) {
-        self.tracker.stop();
-        self.owners.iter().for_each(Tracker::stop);
+    pub(crate) fn own(&mut self) -> &mut Source {
+        &mut self.all[OWN]
     }
 
-    /// Returns the measured objects. An owner gets the timestamp and the state of its child.
-    pub(crate) fn objects(&self) -> impl Iterator<Item = (ObjectRecord, ObjectWrites)> {
-        let mut children = self.owners.as_ref().map(|_| self.first_child_by_owner());
-        let measured = self.owners.as_ref().unwrap_or(&self.tracker);
-        let objects = measured.all_records().map(move |mut object| {
-            if let Some(children) = &mut children {
-                object.timestamps.clear();
-                if let Some(child) = children.remove(&object.uid) {
-                    object.timestamps = child.timestamps;
-                    object.captures.extend(child.captures);
+    /// Goals with the same child share a source.
+    pub(crate) fn for_goal(&mut self, goal: &Goal) -> &mut Source {
+        let is_same =
+            |source: &Source| source.child().map(|(_, child)| child) == goal.child.as_ref();
+        let index = self.all.iter().position(is_same).unwrap_or(self.all.len());
+        if index == self.all.len() {
+            let child = goal
+                .child
+                .clone()
+                .map(|child| (format!("{}.child", goal.key), child));
+            let owner_uid = format!("/metadata/ownerReferences/[kind={}]/uid", self.owner_kind);
+            self.all.push(Source::new(index, child, owner_uid));
+        }
+        &mut self.all[index]
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Source> {
+        self.all.iter()
+    }
+
+    /// Returns the JSON of a captured field, if the object has it.
+    pub(crate) fn field<'a>(&self, observation: &'a Observation, path: &str) -> Option<&'a str> {
+        let paths = &self.all.get(observation.source)?.captures;
+        let json = observation
+            .event
+            .captures
+            .get(paths.iter().position(|known| known == path)?)?;
+        Some(json.as_str()).filter(|json| !json.is_empty())
+    }
+
+    /// Declares the watches in a dry run.
+    pub(crate) fn declare(&self, kind: &Kind, scope: &Scope) {
+        for source in &self.all {
+            Tracker::start(&source.options(kind, scope)).ok();
+        }
+    }
+}
+
+impl Observation {
+    pub(crate) fn satisfies(&self, probe: Probe) -> bool {
+        self.source == probe.source && self.event.satisfied.get(probe.check) == Some(&true)
+    }
+
+    /// The UID of the measured object. Empty for a child of another kind of owner.
+    pub(crate) fn owner_uid(&self) -> &str {
+        match self.source {
+            OWN => &self.event.uid,
+            _ => self
+                .event
+                .captures
+                .first()
+                .map_or("", |json| json.trim_matches('"')),
+        }
+    }
+}
+
+/// The running trackers of a class, in the order of its sources.
+pub(crate) struct Watch(Vec<Tracker>);
+
+impl Watch {
+    pub(crate) fn start(sources: &Sources, kind: &Kind, scope: &Scope) -> Result<Self, Failure> {
+        let trackers = sources.iter().map(|source| {
+            let tracker = Tracker::start(&source.options(kind, scope))?;
+            // The first call starts the recording.
+            tracker.events()?;
+            Ok(tracker)
+        });
+        trackers.collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Returns the new events in the order of their arrival.
+    pub(crate) fn poll(&self) -> Result<Vec<Observation>, Failure> {
+        let mut observations = Vec::new();
+        for (source, tracker) in self.0.iter().enumerate() {
+            loop {
+                let events = tracker.events()?;
+                let is_last_page = events.len() < PAGE_SIZE;
+                observations.extend(
+                    events
+                        .into_iter()
+                        .map(|event| Observation { source, event }),
+                );
+                if is_last_page {
+                    break;
                 }
             }
-            object
-        });
-        objects.zip(tracked_objects::writes(measured))
+        }
+        observations.sort_by_key(|observation| observation.event.received_ns);
+        Ok(observations)
     }
 
-    fn first_child_by_owner(&self) -> BTreeMap<String, ObjectRecord> {
-        let reached_ns = |child: &ObjectRecord| {
-            let stamp = child.timestamps.first().filter(|stamp| stamp.is_reached());
-            stamp.map_or(u64::MAX, |stamp| stamp.received_ns)
-        };
-        let mut children = BTreeMap::new();
-        for mut child in self.tracker.all_records() {
-            let owner_json = child.captures.pop().unwrap_or_default();
-            let owner = owner_json.trim_matches('"');
-            if children
-                .get(owner)
-                .is_none_or(|first| reached_ns(&child) < reached_ns(first))
-            {
-                children.insert(owner.to_owned(), child);
-            }
-        }
-        children
+    /// The counters of the tracker of the measured objects.
+    pub(crate) fn counts(&self) -> TrackerCounts {
+        self.0[OWN].counts()
     }
 }

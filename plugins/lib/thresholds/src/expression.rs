@@ -65,6 +65,14 @@ pub fn is_on(threshold: &str, metric: &str) -> bool {
     metric_name(threshold).is_some_and(|name| name == metric)
 }
 
+/// Returns the value that the threshold requires of a label. The values of its labels must not contain commas or braces.
+pub fn label<'a>(threshold: &'a str, key: &str) -> Option<&'a str> {
+    let (labels, _) = threshold.split_once('{')?.1.split_once('}')?;
+    let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
+    let (_, value) = pairs.find(|(name, _)| name.trim() == key)?;
+    Some(value.trim().trim_matches('"'))
+}
+
 /// Returns true if `family` is the first word in the name of the threshold's metric.
 fn is_on_family(threshold: &str, family: &str) -> bool {
     metric_name(threshold).is_some_and(|name| name.split('_').next() == Some(family))

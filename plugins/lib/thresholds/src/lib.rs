@@ -8,7 +8,7 @@ use kperf_text::Amount;
 
 pub use crate::expression::{
     can_abort, comparison, has_options, is_on, is_on_components, is_on_ratio, is_on_servers,
-    is_on_workflows, is_upper_bound, latency_bound, parse_bound, quantile,
+    is_on_workflows, is_upper_bound, label, latency_bound, parse_bound, quantile,
 };
 use crate::names::metric;
 

@@ -99,11 +99,17 @@ async fn gather(
     let records = Vec::from_iter(jobs.objects());
     let labels = execution.distribution_labels("JobLifecycleLatency", identifier);
     let labels = [&labels[..], &[definition.report_label()]].concat();
+    let arrivals_ns = Vec::from_iter(records.iter().map(ObjectRecord::arrival_ns));
     for (name, from, to) in TRANSITIONS {
         let samples = records
             .iter()
             .map(|job| sample(definition, &stamp(job, from), &stamp(job, to)));
-        tracking::report_latencies(name, &labels, &jobs.samples("jobs", samples));
+        tracking::report_latencies_by_arrival(
+            name,
+            &labels,
+            &jobs.samples("jobs", samples),
+            &arrivals_ns,
+        );
     }
     Ok(())
 }

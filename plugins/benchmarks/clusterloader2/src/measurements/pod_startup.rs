@@ -305,7 +305,13 @@ impl Execution<'_> {
                 let latencies = startups.latencies(transition, set);
                 let mut samples = state.pods.samples("pods", latencies.samples());
                 samples.uncreated = uncreated;
-                tracking::report_latencies(transition.name, &set_labels, &samples);
+                let arrivals_ns = startups.arrivals_ns(&latencies, set);
+                tracking::report_latencies_by_arrival(
+                    transition.name,
+                    &set_labels,
+                    &samples,
+                    &arrivals_ns,
+                );
                 if let Some(ns) = latencies.untimed_upper_bound_ns() {
                     let labels =
                         [&set_labels[..], &[label("transition", transition.name)]].concat();

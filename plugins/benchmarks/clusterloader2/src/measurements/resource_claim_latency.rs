@@ -90,7 +90,13 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
     let allocations = claims.iter().map(|claim| sample(claim, 0, 1, end_ns));
     let mut allocations = state.claims.samples("resourceclaims", allocations);
-    let allocation = tracking::report_latencies(metric::CLAIM_ALLOCATION, &labels, &allocations);
+    let arrivals_ns = Vec::from_iter(claims.iter().map(ObjectRecord::arrival_ns));
+    let allocation = tracking::report_latencies_by_arrival(
+        metric::CLAIM_ALLOCATION,
+        &labels,
+        &allocations,
+        &arrivals_ns,
+    );
     let is_untimed = |sample: &LatencySample| matches!(sample, LatencySample::Untimed(_));
     if let untimed @ 1.. = allocations
         .objects
@@ -109,16 +115,17 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let after_pod = claims.iter().filter_map(|claim| {
         let pod_created = pods.get(capture(claim, 0).as_str()?).copied();
         let pod_created = pod_created.unwrap_or(Timestamp::at(0));
-        Some(LatencySample::between(
-            &pod_created,
-            &stamp(claim, 0),
-            end_ns,
+        Some((
+            pod_created.received_ns,
+            LatencySample::between(&pod_created, &stamp(claim, 0), end_ns),
         ))
     });
-    tracking::report_latencies(
+    let (arrivals_ns, after_pod): (Vec<_>, Vec<_>) = after_pod.unzip();
+    tracking::report_latencies_by_arrival(
         metric::POD_CREATE_TO_CLAIM_CREATE,
         &labels,
-        &after_pod.collect(),
+        &LatencySamples::from_iter(after_pod),
+        &arrivals_ns,
     );
     // Some claims may be allocated too quickly to be timed. They count only if no claim could be timed.
     if allocation.count > 0 {

@@ -255,14 +255,19 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
             // missing.
             let samples = received.iter().filter_map(|stamps| {
                 let start = stamps.get(from).filter(|stamp| stamp.is_reached())?;
-                Some(LatencySample::between(
-                    start,
-                    stamps.get(to)?,
-                    run::now_ns(),
+                Some((
+                    start.received_ns,
+                    LatencySample::between(start, stamps.get(to)?, run::now_ns()),
                 ))
             });
+            let (arrivals_ns, samples): (Vec<_>, Vec<_>) = samples.unzip();
             let samples = tracker.services.samples("services", samples);
-            tracking::report_latencies(&format!("{name}_{service_type}"), &labels, &samples);
+            tracking::report_latencies_by_arrival(
+                &format!("{name}_{service_type}"),
+                &labels,
+                &samples,
+                &arrivals_ns,
+            );
         }
     }
     if !has_services {

@@ -57,10 +57,15 @@ impl JobMeasurements {
         &self,
         tracked: &MeasurementTracker,
         condition: &str,
-        samples: &LatencySamples,
+        (samples, arrivals_ns): &(LatencySamples, Vec<u64>),
     ) {
         let labels = [self.labels(), vec![label("condition", condition)]].concat();
-        tracking::report_latencies(tracked.definition.distribution, &labels, samples);
+        tracking::report_latencies_by_arrival(
+            tracked.definition.distribution,
+            &labels,
+            samples,
+            arrivals_ns,
+        );
     }
 
     /// Reports the latencies of each condition, and returns the results of the thresholds.
@@ -94,8 +99,8 @@ impl JobMeasurements {
                 let (samples_ns, total) = services.finish()?;
                 let mut samples = LatencySamples::from_iter(samples_ns).padded_to(total);
                 samples.creations = Some(tracked.measured_creations());
-                self.report_samples(tracked, name, &samples);
                 results.extend(evaluate(thresholds, &samples));
+                self.report_samples(tracked, name, &(samples, Vec::new()));
                 continue;
             }
             let reached = counts.milestones.iter().find(|count| count.name == *name);
@@ -115,11 +120,10 @@ impl JobMeasurements {
             let with_other_objects =
                 |finished| tracked.all_samples(finished, name, self.has_given_up);
             if uses_host_samples {
-                let mut finished = tracked
-                    .tracker
-                    .samples("created", name, clock::RECEIVED)?
-                    .objects;
-                finished.retain(|sample| {
+                let samples = tracked.tracker.samples("created", name, clock::RECEIVED)?;
+                let arrivals_ns = tracked.tracker.arrivals("created", name, clock::RECEIVED)?;
+                let mut finished = Vec::from_iter(arrivals_ns.into_iter().zip(samples.objects));
+                finished.retain(|(_, sample)| {
                     !matches!(
                         sample,
                         LatencySample::Pending(_) | LatencySample::Unfinished
@@ -132,6 +136,7 @@ impl JobMeasurements {
             }
             let samples = with_other_objects(latency_samples::finished(tracked, name, vms));
             let has_values = samples
+                .0
                 .objects
                 .iter()
                 .any(|sample| sample.value_ns().is_some());
@@ -139,7 +144,7 @@ impl JobMeasurements {
             if !uses_host_samples && (has_values || is_required) {
                 self.report_samples(tracked, name, &samples);
             }
-            results.extend(evaluate(thresholds, &samples));
+            results.extend(evaluate(thresholds, &samples.0));
         }
         Ok(results)
     }

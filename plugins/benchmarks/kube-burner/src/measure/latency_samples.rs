@@ -5,12 +5,12 @@ use kperf_sdk::benchmark::{prelude::*, tracking::BoundedLatency};
 
 use super::{MeasurementTracker, vm_creation::VmCreationTimes};
 
-/// Returns the samples of the objects that have reached a condition.
+/// Returns the arrivals and the samples of the objects that have reached a condition.
 pub(super) fn finished(
     tracked: &MeasurementTracker,
     condition: &str,
     vms: &VmCreationTimes,
-) -> Vec<LatencySample> {
+) -> Vec<(u64, LatencySample)> {
     let index = tracked.milestone_index(condition);
     let mut samples = Vec::new();
     tracked.for_each(|object, is_preexisting| {
@@ -19,7 +19,10 @@ pub(super) fn finished(
             && let Some((start, sent_ns)) =
                 vms.start_and_request(object, tracked.definition.vm_name(object))
         {
-            samples.push(sample(sent_ns, &start, reached, is_preexisting));
+            samples.push((
+                object.arrival_ns(),
+                sample(sent_ns, &start, reached, is_preexisting),
+            ));
         }
     });
     samples

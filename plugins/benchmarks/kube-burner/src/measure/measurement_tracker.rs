@@ -154,7 +154,7 @@ impl MeasurementTracker {
     }
 
     /// Returns the ages of the objects that have not reached a condition, at `end_ns` or at their deletion.
-    fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<u64> {
+    fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<(u64, u64)> {
         let index = self.milestone_index(condition);
         let mut ages_ns = Vec::new();
         // Reading all objects is expensive, and usually none is pending.
@@ -165,9 +165,9 @@ impl MeasurementTracker {
         }
         self.for_each(|object, _| {
             let end_ns = self.deleted_ns(object).unwrap_or(end_ns);
-            ages_ns.extend(
-                index.and_then(|index| tracked_objects::pending_age_ns(object, index, end_ns)),
-            );
+            let age_ns =
+                index.and_then(|index| tracked_objects::pending_age_ns(object, index, end_ns));
+            ages_ns.extend(age_ns.map(|age_ns| (object.arrival_ns(), age_ns)));
         });
         ages_ns
     }
@@ -196,21 +196,23 @@ impl MeasurementTracker {
     /// Completes the samples of the objects that have reached a condition with all other objects.
     pub(super) fn all_samples(
         &self,
-        mut objects: Vec<LatencySample>,
+        mut objects: Vec<(u64, LatencySample)>,
         condition: &str,
         has_given_up: bool,
-    ) -> LatencySamples {
+    ) -> (LatencySamples, Vec<u64>) {
         let ages_ns = self.pending_ages_ns(condition, self.end_ns).into_iter();
-        objects.extend(ages_ns.map(|age_ns| match has_given_up {
-            true => LatencySample::Unfinished,
-            false => LatencySample::Pending(age_ns),
+        objects.extend(ages_ns.map(|(arrival_ns, age_ns)| match has_given_up {
+            true => (arrival_ns, LatencySample::Unfinished),
+            false => (arrival_ns, LatencySample::Pending(age_ns)),
         }));
-        LatencySamples {
+        let (arrivals_ns, objects) = objects.into_iter().unzip();
+        let samples = LatencySamples {
             objects,
             uncreated: self.count_uncreated(),
             failed: 0,
             creations: Some(self.measured_creations()),
-        }
+        };
+        (samples, arrivals_ns)
     }
 
     /// Selects the requests whose failures count against the thresholds.
@@ -240,6 +242,7 @@ impl MeasurementTracker {
         let youngest_ns = self
             .pending_ages_ns(condition, run::now_ns())
             .into_iter()
+            .map(|(_, age_ns)| age_ns)
             .min();
         youngest_ns.map_or(Ok(()), |age_ns| {
             let timeout_ns = limit_ns.saturating_sub(age_ns);

@@ -47,10 +47,11 @@ impl Group {
         // The tracker cannot count the objects that its watch never delivered.
         let unseen = self.created.saturating_sub(self.tracker.counts().seen);
         let total = samples.objects.len() as u64 + unseen;
-        tracking::report_latencies(
+        tracking::report_latencies_by_arrival(
             &format!("{from}_to_{to}"),
             labels,
             &samples.padded_to(total),
+            &self.tracker.arrivals(from, to, clock)?,
         );
         Ok(())
     }
@@ -85,6 +86,13 @@ impl Group {
                 false => LatencySample::Untimed(Some(latency_ns)),
             })
         });
-        tracking::report_latencies(metric::DELETION, &self.labels, &samples.collect());
+        let samples: LatencySamples = samples.collect();
+        let arrivals_ns = vec![requested_ns; samples.objects.len()];
+        tracking::report_latencies_by_arrival(
+            metric::DELETION,
+            &self.labels,
+            &samples,
+            &arrivals_ns,
+        );
     }
 }

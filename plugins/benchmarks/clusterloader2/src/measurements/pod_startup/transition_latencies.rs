@@ -407,6 +407,7 @@ pub struct PodStartups {
     /// `namespace/name`.
     pub pods: Vec<String>,
     timestamps: Vec<PodTimestamps>,
+    arrivals_ns: Vec<u64>,
     stateless: Vec<bool>,
     never_ran: Vec<usize>,
 }
@@ -423,6 +424,7 @@ impl PodStartups {
         }
         self.pods.push(format!("{}/{}", pod.namespace, pod.name));
         self.timestamps.push(extractor.extract(pod));
+        self.arrivals_ns.push(pod.arrival_ns());
         let volumes = pod.captures.get(VOLUMES).map_or("", String::as_str);
         self.stateless.push(is_stateless(volumes));
     }
@@ -466,6 +468,20 @@ impl PodStartups {
             PodSet::Stateless => stateless,
             PodSet::Stateful => !stateless,
         }
+    }
+
+    /// Returns the arrival of each of the [samples](Latencies::samples) of a set.
+    pub fn arrivals_ns(&self, latencies: &Latencies, set: PodSet) -> Vec<u64> {
+        let measured = Vec::from_iter(latencies.sorted.iter().map(|(_, index)| *index));
+        let is_measured = std::collections::BTreeSet::from_iter(measured.iter().copied());
+        let missing = (0..self.pods.len())
+            .filter(|index| self.is_in_set(*index, set) && !is_measured.contains(index));
+        measured
+            .iter()
+            .copied()
+            .chain(missing)
+            .map(|index| self.arrivals_ns[index])
+            .collect()
     }
 
     /// Latencies of one transition for the pods of a set.

@@ -1,0 +1,277 @@
+//! Accounts for every object of a class, and reports the class's metrics.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::label;
+
+use crate::{
+    class::Class,
+    gauge::Gauge,
+    latencies::Latencies,
+    latency_trend::added_delay_seconds,
+    names::{code, metric},
+    object::{Object, Outcome, Write},
+    problems::{Problem, Problems},
+};
+
+/// The measured writes of one kind.
+#[derive(Default)]
+pub(crate) struct WriteCounts {
+    /// The objects that should get this write.
+    pub(crate) planned: u64,
+    pub(crate) sent: u64,
+    pub(crate) reached: u64,
+    /// The part of `reached` without a latency.
+    untimed: u64,
+    unfinished: u64,
+    first_sent_ns: Option<u64>,
+    last_reached_ns: Option<u64>,
+    /// In a search, the times of each object's request and of its goal.
+    times_ns: Vec<(u64, u64)>,
+}
+
+pub(crate) struct ClassResults<'a> {
+    pub(crate) class: &'a Class,
+    pub(crate) labels: Vec<Label>,
+    pub(crate) latencies: Latencies,
+    pub(crate) problems: Problems,
+    /// Has the writes that the class's objects get.
+    pub(crate) writes: BTreeMap<Write, WriteCounts>,
+    /// The objects that wait for the controller, including unmeasured objects.
+    pub(crate) backlog: Gauge,
+    pub(crate) existing: Gauge,
+    /// Each object counts once, by its first problem.
+    counters: BTreeMap<&'static str, u64>,
+    counted: BTreeSet<u64>,
+    /// The writes that were not measured, and did not reach their goal.
+    pub(crate) unmeasured_problems: u64,
+    keeps_times: bool,
+}
+
+impl<'a> ClassResults<'a> {
+    pub(crate) fn start(
+        class: &'a Class,
+        part: Option<&str>,
+        ready_name: &str,
+        last_write: Write,
+    ) -> Result<Self, Failure> {
+        let has_write = |write: &Write| {
+            *write <= last_write && (*write != Write::Update || class.update.is_some())
+        };
+        let writes = Vec::from_iter(Write::ALL.into_iter().filter(has_write));
+        let labels = class.labels(part);
+        Ok(Self {
+            class,
+            latencies: Latencies::start(class, &labels, ready_name, &writes)?,
+            labels,
+            problems: Problems::default(),
+            writes: writes
+                .into_iter()
+                .map(|write| (write, WriteCounts::default()))
+                .collect(),
+            backlog: Gauge::default(),
+            existing: Gauge::default(),
+            counters: BTreeMap::new(),
+            counted: BTreeSet::new(),
+            unmeasured_problems: 0,
+            keeps_times: part.is_some(),
+        })
+    }
+
+    pub(crate) fn planned(&self, write: Write) -> u64 {
+        self.writes.get(&write).map_or(0, |counts| counts.planned)
+    }
+
+    pub(crate) fn count(&self, counter: &str) -> u64 {
+        self.counters.get(counter).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn on_arrival(&mut self, object: &Object) {
+        for (write, counts) in &mut self.writes {
+            counts.planned += u64::from(object.is_measured(*write));
+        }
+    }
+
+    pub(crate) fn on_sent(&mut self, id: u64, object: &Object) {
+        self.backlog.value += 1;
+        self.existing.value += u64::from(object.write == Write::Create);
+        if let Some(counts) = self
+            .writes
+            .get_mut(&object.write)
+            .filter(|_| object.is_measured(object.write))
+        {
+            counts.sent += 1;
+            counts.first_sent_ns.get_or_insert(object.sent_ns);
+            self.latencies.on_sent(id, object);
+        }
+    }
+
+    /// Records the end of the object's current write. `next` is its next write, if it has one.
+    pub(crate) fn on_outcome(
+        &mut self,
+        id: u64,
+        object: &Object,
+        outcome: &Outcome,
+        next: Option<Write>,
+    ) {
+        let (write, was_sent) = (object.write, object.is_pending());
+        let end = match outcome {
+            Outcome::Reached(end) => Some(*end),
+            _ => None,
+        };
+        self.backlog.value -= u64::from(was_sent);
+        let is_final = next.is_none() || write == Write::Create && end.is_none();
+        self.latencies.on_milestones(id, object, is_final);
+        // The writes up to the next one will get no other sample.
+        let is_over = |other: &Write| {
+            *other >= write.max(Write::Update) && next.is_none_or(|next| *other < next)
+        };
+        for other in Write::ALL
+            .into_iter()
+            .filter(|other| is_over(other) && object.is_measured(*other))
+        {
+            self.latencies.on_write_end(
+                id,
+                (other, object.sent_ns),
+                end.filter(|_| other == write),
+            );
+        }
+        match self
+            .writes
+            .get_mut(&write)
+            .filter(|_| object.is_measured(write))
+        {
+            Some(counts) => {
+                counts.unfinished += u64::from(
+                    was_sent && matches!(outcome, Outcome::TimedOut | Outcome::Abandoned),
+                );
+                if let Some(end) = end {
+                    counts.reached += 1;
+                    counts.untimed += u64::from(!end.is_exact);
+                    counts.last_reached_ns = counts.last_reached_ns.max(Some(end.at_ns));
+                    counts
+                        .times_ns
+                        .extend(self.keeps_times.then_some((object.sent_ns, end.at_ns)));
+                }
+                self.problems.add(self.class, object, outcome);
+                if let Some(counter) = outcome.counted_by().filter(|_| self.counted.insert(id)) {
+                    *self.counters.entry(counter).or_default() += 1;
+                }
+            }
+            None => {
+                self.unmeasured_problems +=
+                    u64::from(end.is_none() && *outcome != Outcome::Abandoned)
+            }
+        }
+        if next.is_none() {
+            self.counted.remove(&id);
+            self.existing.value -= u64::from(object.created_ns > 0);
+        }
+    }
+
+    /// Reports a write that has had all the time that it gets. `max_rate` is the class's part of an even rate.
+    ///
+    /// A write with unfinished objects has a value too, so that a threshold cannot pass on the other writes alone.
+    pub(crate) fn report_throughput(&self, write: Write, max_rate: Option<f64>) {
+        let Some(counts) = self.writes.get(&write).filter(|counts| counts.sent > 0) else {
+            return;
+        };
+        let mut labels = [self.labels.clone(), vec![label("operation", write.verb())]].concat();
+        let (mut objects, mut last_ns) = (counts.reached, counts.last_reached_ns);
+        if counts.unfinished > 0 {
+            // At best, the remaining objects finish now.
+            (objects, last_ns) = (objects + counts.unfinished, last_ns.map(|_| run::now_ns()));
+            labels.push(label("bound", "at-most"));
+        }
+        let throughput = match counts.first_sent_ns.zip(last_ns) {
+            Some((first, last)) if first >= last => return,
+            Some((first, last)) => objects as f64 * 1e9 / (last - first) as f64,
+            None => 0.0,
+        };
+        // N paced requests span only N - 1 intervals, so a fast controller would seem to exceed the rate.
+        let throughput = throughput.min(max_rate.unwrap_or(f64::INFINITY));
+        run::report_metric(
+            metric::RECONCILE_THROUGHPUT,
+            throughput,
+            "objects-per-second",
+            &labels,
+        );
+    }
+
+    /// `(start, end)` is the period of the measured arrivals, in seconds since the start of the run.
+    pub(crate) fn report_flow_metrics(&self, (start, end): (f64, f64)) {
+        let report = |name: &str, value: f64, unit: &str| {
+            run::report_metric(name, value, unit, &self.labels)
+        };
+        for counter in [metric::OBJECTS_FAILED, metric::OBJECTS_UNFINISHED] {
+            report(counter, self.count(counter) as f64, "objects");
+        }
+        if self.class.lifetime_ns.is_some() {
+            report(
+                metric::OBJECTS_EXISTING,
+                self.existing.mean(start, end),
+                "objects",
+            );
+        }
+        report(metric::BACKLOG_PEAK, self.backlog.peak as f64, "objects");
+        report(
+            metric::BACKLOG_GROWTH,
+            self.backlog.growth(start, end),
+            "objects-per-second",
+        );
+    }
+
+    /// Warns about objects that finished without a latency. If a write has no latency at all, that is a problem.
+    pub(crate) fn report_untimed(&self) -> Vec<Problem> {
+        let (prefix, total) = (self.class.prefix(), self.planned(Write::Create));
+        for (count, milestone) in self
+            .latencies
+            .skipped
+            .iter()
+            .zip(&self.class.milestones)
+            .filter(|(count, _)| **count > 0)
+        {
+            let message = format!(
+                "{prefix}{count} of {total} objects were ready without the milestone `{}` ({}), so they have no latency for it",
+                milestone.name, milestone.watched.goal
+            );
+            findings::warning(code::NOT_MEASURED, &message);
+        }
+        let mut problems = Vec::new();
+        for (write, counts) in self.writes.iter().filter(|(_, counts)| counts.untimed > 0) {
+            let message = format!(
+                "{prefix}{} of {} objects were {}, but have no latency because the watch was interrupted",
+                counts.untimed,
+                counts.planned,
+                write.goal()
+            );
+            match counts.untimed == counts.reached {
+                true => problems.push(Problem {
+                    message,
+                    is_tolerated: false,
+                }),
+                false => findings::warning(code::NOT_MEASURED, &message),
+            }
+        }
+        problems
+    }
+
+    /// Describes each write whose latency was still rising at the end. `rate` is that of the class.
+    pub(crate) fn describe_growth(&self, rate: f64) -> Vec<String> {
+        // The deletes of a batch are too few to show a trend.
+        let writes = self
+            .writes
+            .iter()
+            .filter(|(write, _)| **write != Write::Delete || self.class.lifetime_ns.is_some());
+        let messages = writes.filter_map(|(write, counts)| {
+            let seconds = added_delay_seconds(counts.times_ns.clone(), rate)?;
+            Some(format!(
+                "{}the controller's backlog of {}s is growing ({seconds:.2} s of added delay)",
+                self.class.prefix(),
+                write.verb()
+            ))
+        });
+        messages.collect()
+    }
+}

@@ -1,0 +1,263 @@
+//! Turns the timestamps of a class's objects into its distributions, and passes them to the host while the objects come and go.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kperf_sdk::benchmark::{
+    prelude::*,
+    tracking::{LatencyRecorder, ObjectLatency},
+};
+
+use crate::{
+    class::Class,
+    object::{Object, Stamp, Write},
+};
+
+/// Where a latency starts and ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Span {
+    /// From a milestone, or else from the create, to a later milestone.
+    Milestones { from: Option<usize>, to: usize },
+    /// From the update or the delete to its goal.
+    Write(Write),
+}
+
+impl Span {
+    fn write(self) -> Write {
+        match self {
+            Self::Milestones { .. } => Write::Create,
+            Self::Write(write) => write,
+        }
+    }
+}
+
+struct Distribution {
+    name: String,
+    span: Span,
+    recorder: LatencyRecorder,
+    /// The samples that the host has yet to receive.
+    ended: Vec<ObjectLatency>,
+    /// The objects whose sample is outstanding, with their arrivals.
+    pending: BTreeMap<u64, u64>,
+    has_started: bool,
+}
+
+/// The summary of a distribution in the report.
+#[derive(Clone, Debug)]
+pub struct MeanLatency {
+    pub name: String,
+    pub class: String,
+    pub seconds: f64,
+    /// False if other distributions divide this one.
+    pub is_single_step: bool,
+}
+
+pub(crate) struct Latencies {
+    distributions: Vec<Distribution>,
+    /// The number of ready objects that have not reached each milestone.
+    pub(crate) skipped: Vec<u64>,
+    /// The objects that have reached the goal of their create, but whose events may still show further milestones.
+    unsettled: BTreeSet<u64>,
+}
+
+impl Latencies {
+    /// `ready_name` replaces `create_to_ready`. The class has distributions for `writes` only.
+    pub(crate) fn start(
+        class: &Class,
+        labels: &[Label],
+        ready_name: &str,
+        writes: &[Write],
+    ) -> Result<Self, Failure> {
+        let mut spans = Vec::new();
+        for (to, milestone) in class.milestones.iter().enumerate() {
+            if let Some(from) = to.checked_sub(1) {
+                let name = format!("{}_to_{}", class.milestones[from].name, milestone.name);
+                spans.push((
+                    name,
+                    Span::Milestones {
+                        from: Some(from),
+                        to,
+                    },
+                ));
+            }
+            let name = match to + 1 == class.milestones.len() {
+                true => ready_name.to_owned(),
+                false => format!("create_to_{}", milestone.name),
+            };
+            spans.push((name, Span::Milestones { from: None, to }));
+        }
+        for &write in writes.iter().filter(|write| **write != Write::Create) {
+            spans.push((
+                format!("{}_to_{}", write.verb(), write.goal()),
+                Span::Write(write),
+            ));
+        }
+        let distributions = spans.into_iter().map(|(name, span)| {
+            Ok(Distribution {
+                recorder: LatencyRecorder::start(&name, labels)?,
+                name,
+                span,
+                ended: Vec::new(),
+                pending: BTreeMap::new(),
+                has_started: false,
+            })
+        });
+        Ok(Self {
+            distributions: distributions.collect::<Result<_, Failure>>()?,
+            skipped: vec![0; class.milestones.len()],
+            unsettled: BTreeSet::new(),
+        })
+    }
+
+    fn of_write(&mut self, write: Write) -> impl Iterator<Item = &mut Distribution> {
+        self.distributions
+            .iter_mut()
+            .filter(move |distribution| distribution.span.write() == write)
+    }
+
+    pub(crate) fn on_sent(&mut self, id: u64, object: &Object) {
+        for distribution in self.of_write(object.write) {
+            distribution.has_started = true;
+            distribution.pending.insert(id, object.sent_ns);
+        }
+        if object.write == Write::Create {
+            self.unsettled.insert(id);
+        }
+    }
+
+    /// Records the latencies between the milestones that the object has reached. With `is_final`, it will reach no others.
+    pub(crate) fn on_milestones(&mut self, id: u64, object: &Object, is_final: bool) {
+        if !self.unsettled.contains(&id) {
+            return;
+        }
+        let created = Stamp {
+            at_ns: object.created_ns,
+            is_exact: true,
+        };
+        let ready = object.milestones.last().copied().flatten();
+        for distribution in self.of_write(Write::Create) {
+            let Span::Milestones { from, to } = distribution.span else {
+                continue;
+            };
+            let start = from.map_or(Some(created), |from| object.milestones[from]);
+            let sample = match (start, object.milestones[to]) {
+                (Some(start), Some(end)) if start.is_exact => sample(start.at_ns, end),
+                (None, _) | (_, None) if !is_final => continue,
+                // The object has skipped a milestone, or its start is unknown.
+                (_, end) => end.or(ready).map_or(LatencySample::Unfinished, |end| {
+                    LatencySample::Untimed(Some(end.at_ns.saturating_sub(created.at_ns)))
+                }),
+            };
+            if distribution.pending.remove(&id).is_some() {
+                distribution.ended.push(ObjectLatency {
+                    arrival_ns: created.at_ns,
+                    sample,
+                });
+            }
+        }
+        if is_final || object.milestones.iter().all(Option::is_some) {
+            self.unsettled.remove(&id);
+            for (skipped, reached) in self.skipped.iter_mut().zip(&object.milestones) {
+                *skipped += u64::from(ready.is_some() && reached.is_none());
+            }
+        }
+    }
+
+    /// Records the latency of an update or a delete. `end` is `None` if the object did not reach its goal, or never got that far.
+    pub(crate) fn on_write_end(
+        &mut self,
+        id: u64,
+        (write, sent_ns): (Write, u64),
+        end: Option<Stamp>,
+    ) {
+        for distribution in self.of_write(write) {
+            let was_sent = distribution.pending.remove(&id).is_some();
+            distribution.ended.push(ObjectLatency {
+                arrival_ns: if was_sent { sent_ns } else { 0 },
+                sample: end.map_or(LatencySample::Unfinished, |end| sample(sent_ns, end)),
+            });
+        }
+    }
+
+    /// Passes the samples to the host. `planned` returns the final number of objects with a write. Returns true if a threshold has
+    /// aborted the step of a search.
+    pub(crate) fn flush(
+        &mut self,
+        objects: &BTreeMap<u64, Object>,
+        planned: impl Fn(Write) -> u64,
+    ) -> Result<bool, Failure> {
+        let (now_ns, mut is_aborted) = (run::now_ns(), false);
+        for distribution in &mut self.distributions {
+            let pending = distribution.pending.iter().map(|(id, &arrival_ns)| {
+                let start_ns = match (distribution.span, objects.get(id)) {
+                    // A ready object is not late for a milestone that it has skipped.
+                    (Span::Milestones { .. }, Some(object)) if object.write != Write::Create => {
+                        now_ns
+                    }
+                    (
+                        Span::Milestones {
+                            from: Some(from), ..
+                        },
+                        Some(object),
+                    ) => object.milestones[from].map_or(now_ns, |start| start.at_ns),
+                    _ => arrival_ns,
+                };
+                ObjectLatency {
+                    arrival_ns,
+                    sample: LatencySample::Pending(now_ns.saturating_sub(start_ns)),
+                }
+            });
+            let (ended, pending) = (
+                std::mem::take(&mut distribution.ended),
+                Vec::from_iter(pending),
+            );
+            match distribution
+                .recorder
+                .update(&ended, &pending, planned(distribution.span.write()))
+            {
+                Err(failure) if failure.code == "aborted" => is_aborted = true,
+                result => result?,
+            }
+        }
+        Ok(is_aborted)
+    }
+
+    /// Adds the distributions to the report. A measurement that was cut short omits those of the writes that it never began.
+    pub(crate) fn finish(
+        self,
+        class: &Class,
+        is_cut_short: bool,
+    ) -> Result<Vec<MeanLatency>, Failure> {
+        let mut means = Vec::new();
+        for distribution in self.distributions {
+            if is_cut_short
+                && !distribution.has_started
+                && distribution.span.write() != Write::Create
+            {
+                continue;
+            }
+            let latency = distribution.recorder.finish()?;
+            means.extend((latency.count > 0).then(|| MeanLatency {
+                name: distribution.name,
+                class: class.name.clone(),
+                seconds: latency.mean_ns / 1e9,
+                is_single_step: !matches!(
+                    distribution.span,
+                    Span::Milestones {
+                        from: None,
+                        to: 1..
+                    }
+                ),
+            }));
+        }
+        Ok(means)
+    }
+}
+
+/// A milestone that precedes an earlier one has a latency of 0.
+fn sample(start_ns: u64, end: Stamp) -> LatencySample {
+    let latency_ns = end.at_ns.saturating_sub(start_ns);
+    match end.is_exact {
+        true => LatencySample::Exact(latency_ns),
+        false => LatencySample::Untimed(Some(latency_ns)),
+    }
+}

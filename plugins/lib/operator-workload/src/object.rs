@@ -1,0 +1,287 @@
+//! The state machine of one object. It does no I/O, so batches, flows and the steps of searches differ only in when they send the
+//! next write.
+//!
+//! ```text
+//! for each of create, update (optional) and delete:
+//!     Resting → Queued → InFlight → Waiting → an `Outcome`, and Resting before the next write
+//! ```
+
+use kperf_sdk::benchmark::cluster::WrittenObject;
+
+use crate::{
+    class::{Class, GENERATION, Update, UpdateEnd},
+    watch::{OWN, Observation},
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Write {
+    Create,
+    Update,
+    Delete,
+}
+
+impl Write {
+    pub(crate) const ALL: [Self; 3] = [Self::Create, Self::Update, Self::Delete];
+
+    pub(crate) fn verb(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Update => "update",
+            Self::Delete => "delete",
+        }
+    }
+
+    /// The state that the controller should bring about.
+    pub(crate) fn goal(self) -> &'static str {
+        match self {
+            Self::Create => "ready",
+            Self::Update => "reconciled",
+            Self::Delete => "gone",
+        }
+    }
+}
+
+/// The progress of the object's current write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    /// The write waits for the end of the lifetime, or for the other objects of the batch.
+    Resting,
+    /// The write is due, but has not been sent.
+    Queued,
+    InFlight,
+    /// The write has succeeded, and the controller has yet to react.
+    Waiting,
+}
+
+/// The time of a watch event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    pub(crate) at_ns: u64,
+    /// False if the watch was interrupted, so that the event may have happened earlier.
+    pub(crate) is_exact: bool,
+}
+
+/// How a write ends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Reached(Stamp),
+    /// Has the server's message.
+    Rejected(String),
+    /// Has the index of the entry of `failed`.
+    Failed(usize),
+    /// Something else has deleted the object, or removed its labels.
+    Vanished,
+    TimedOut,
+    /// The controller writes no generation, so the update was not sent.
+    NoGeneration,
+    SameGeneration,
+    HeldBeforeUpdate,
+    /// A threshold has ended the step of a search.
+    Abandoned,
+}
+
+#[derive(Debug)]
+pub(crate) struct Object {
+    pub(crate) class: usize,
+    /// The value of `$index`.
+    pub(crate) index: u64,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    /// Empty until the server has created the object.
+    pub(crate) uid: String,
+    pub(crate) write: Write,
+    pub(crate) state: State,
+    /// This write and the later ones are not measured.
+    pub(crate) unmeasured_from: Option<Write>,
+    /// When the create was sent; 0 before.
+    pub(crate) created_ns: u64,
+    /// When the current write was sent.
+    pub(crate) sent_ns: u64,
+    /// The end of the current wait or rest.
+    pub(crate) deadline_ns: Option<u64>,
+    /// When the object first reached each milestone of its class.
+    pub(crate) milestones: Vec<Option<Stamp>>,
+    /// The latest event of each source, which explains a timeout.
+    pub(crate) latest: Vec<Observation>,
+    generation: u64,
+    /// The UIDs of the object or its children for which `updated` holds now.
+    updated_uids: Vec<String>,
+}
+
+impl Object {
+    pub(crate) fn new(
+        class: (usize, &Class),
+        index: u64,
+        (namespace, name): (String, String),
+        unmeasured_from: Option<Write>,
+    ) -> Self {
+        Self {
+            class: class.0,
+            index,
+            namespace,
+            name,
+            uid: String::new(),
+            write: Write::Create,
+            state: State::Queued,
+            unmeasured_from,
+            created_ns: 0,
+            sent_ns: 0,
+            deadline_ns: None,
+            milestones: vec![None; class.1.milestones.len()],
+            latest: Vec::new(),
+            generation: 0,
+            updated_uids: Vec::new(),
+        }
+    }
+
+    pub(crate) fn is_measured(&self, write: Write) -> bool {
+        self.unmeasured_from.is_none_or(|first| write < first)
+    }
+
+    /// True while the object counts towards the backlog.
+    pub(crate) fn is_pending(&self) -> bool {
+        matches!(self.state, State::InFlight | State::Waiting)
+    }
+
+    /// The index of the milestone after the last one that the object has reached.
+    pub(crate) fn next_milestone(&self) -> usize {
+        let last = self.milestones.iter().rposition(Option::is_some);
+        last.map_or(0, |last| (last + 1).min(self.milestones.len() - 1))
+    }
+
+    pub(crate) fn on_sent(&mut self, sent_ns: u64) {
+        (self.state, self.sent_ns) = (State::InFlight, sent_ns);
+        if self.write == Write::Create {
+            self.created_ns = sent_ns;
+        }
+    }
+
+    /// `sent_ns` excludes a wait for credentials, unlike that of [`Self::on_sent`].
+    pub(crate) fn on_response(
+        &mut self,
+        class: &Class,
+        sent_ns: u64,
+        response: Result<WrittenObject, String>,
+    ) -> Option<Outcome> {
+        self.on_sent(sent_ns);
+        let written = match response {
+            Ok(written) => written,
+            Err(message) => return Some(Outcome::Rejected(message)),
+        };
+        self.state = State::Waiting;
+        match (self.write, class.update.as_ref().map(|update| &update.end)) {
+            (Write::Create, _) => (self.uid, self.generation) = (written.uid, written.generation),
+            (Write::Update, Some(UpdateEnd::Goal(_))) if !self.updated_uids.is_empty() => {
+                return Some(Outcome::HeldBeforeUpdate);
+            }
+            // Such an update would reach its goal at once, without the controller.
+            (Write::Update, Some(UpdateEnd::Generation { .. }))
+                if written.generation <= self.generation =>
+            {
+                return Some(Outcome::SameGeneration);
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Must not be called while a write is in flight, because an event can overtake the response.
+    pub(crate) fn on_event(&mut self, class: &Class, observation: Observation) -> Option<Outcome> {
+        let event = &observation.event;
+        let stamp = Stamp {
+            at_ns: event.received_ns,
+            is_exact: event.exact,
+        };
+        let is_waiting_for = |write| self.state == State::Waiting && self.write == write;
+        let [is_creating, is_updating, is_deleting] = Write::ALL.map(is_waiting_for);
+        let is_after_write = stamp.at_ns >= self.sent_ns;
+        // The event of a child can follow that of its ready owner.
+        let was_ready = self.milestones.last().is_some_and(Option::is_some);
+        if is_creating || was_ready {
+            for (reached, milestone) in self.milestones.iter_mut().zip(&class.milestones) {
+                *reached = reached.or(observation
+                    .satisfies(milestone.watched.probe)
+                    .then_some(stamp));
+            }
+        }
+        let is_reconciled = class
+            .update
+            .as_ref()
+            .is_some_and(|update| self.track_update(class, update, &observation));
+        let event = &observation.event;
+        let is_gone = observation.source == OWN && event.deleted;
+        let failure = class
+            .failures
+            .iter()
+            .position(|failure| observation.satisfies(failure.probe));
+        let outcome = match failure {
+            Some(index) if is_creating || is_updating => Some(Outcome::Failed(index)),
+            _ if is_gone && is_deleting && is_after_write => Some(Outcome::Reached(stamp)),
+            _ if is_creating && observation.satisfies(class.ready().probe) && !is_gone => {
+                Some(Outcome::Reached(stamp))
+            }
+            _ if is_gone => Some(Outcome::Vanished),
+            _ if is_updating && is_reconciled && is_after_write => Some(Outcome::Reached(stamp)),
+            _ if is_updating && is_reconciled => Some(Outcome::HeldBeforeUpdate),
+            _ => None,
+        };
+        if is_creating && !matches!(outcome, Some(Outcome::Reached(_))) {
+            // A failure takes precedence over readiness in the same event.
+            self.milestones[class.milestones.len() - 1] = None;
+        }
+        self.latest
+            .retain(|earlier| earlier.source != observation.source);
+        self.latest.push(observation);
+        outcome
+    }
+
+    /// Returns true if the event shows a reconciled update.
+    fn track_update(&mut self, class: &Class, update: &Update, observation: &Observation) -> bool {
+        let is_ready = update
+            .ready
+            .is_none_or(|probe| observation.satisfies(probe));
+        match &update.end {
+            UpdateEnd::Goal(updated) => {
+                let holds =
+                    is_ready && observation.satisfies(updated.probe) && !observation.event.deleted;
+                if observation.source == updated.probe.source {
+                    self.updated_uids
+                        .retain(|uid| *uid != observation.event.uid);
+                    self.updated_uids
+                        .extend(holds.then(|| observation.event.uid.clone()));
+                }
+                holds
+            }
+            UpdateEnd::Generation { .. } if observation.source != OWN => false,
+            UpdateEnd::Generation { label, fields } => {
+                // Some controllers, such as Argo Rollouts, write the generation as a decimal string.
+                let number = |path: &str| {
+                    class
+                        .sources
+                        .field(observation, path)?
+                        .trim_matches('"')
+                        .parse::<u64>()
+                        .ok()
+                };
+                self.generation = number(GENERATION).unwrap_or(self.generation);
+                for field in fields.iter().filter(|field| number(&field.path).is_some()) {
+                    field.is_written.set(true);
+                }
+                let mut written = fields.iter().filter(|field| field.is_written.get());
+                is_ready
+                    && observation.satisfies(*label)
+                    && written.all(|field| observation.satisfies(field.has_caught_up))
+            }
+        }
+    }
+
+    /// Returns the write that follows this outcome of the current write, or `None` if the object has ended.
+    pub(crate) fn next_write(&self, class: &Class, outcome: &Outcome) -> Option<Write> {
+        match (self.write, outcome) {
+            (Write::Delete, _) | (_, Outcome::Vanished) => None,
+            _ if self.uid.is_empty() => None,
+            (Write::Create, Outcome::Reached(_)) if class.update.is_some() => Some(Write::Update),
+            _ => Some(Write::Delete),
+        }
+    }
+}

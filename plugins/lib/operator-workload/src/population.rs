@@ -1,0 +1,426 @@
+//! The objects of one measurement. Sends their writes, and feeds the responses, the watch events and the timeouts to their state
+//! machines. The host timestamps requests and events, so the interval of the polls affects no latency.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kperf_sdk::benchmark::{cluster::ActionEvent, prelude::*};
+use workload::manifest;
+
+use crate::{
+    OperatorWorkload,
+    class::{Class, UPDATED_LABEL},
+    class_results::ClassResults,
+    file::MAX_OBJECTS,
+    object::{Object, Outcome, State, Write},
+    schedule::{Pace, Plan, UNPACED_IN_FLIGHT},
+    template::identity,
+    watch::{Observation, Watch},
+    writer::Writer,
+};
+
+/// Distinguishes the objects of a measurement and a class from the setup and from other objects of the run.
+const BATCH_LABEL: &str = "kperf-host-batch";
+
+/// A write, and whether it is measured.
+type WriterKey = (Write, bool);
+
+pub(crate) struct Population<'a> {
+    workload: &'a OperatorWorkload,
+    plan: &'a Plan,
+    part: Option<&'a str>,
+    /// These three have one entry for each class.
+    batches: Vec<String>,
+    pub(crate) watches: Vec<Watch>,
+    pub(crate) results: Vec<ClassResults<'a>>,
+    /// The objects that have not ended, by their number in the order of arrival.
+    pub(crate) objects: BTreeMap<u64, Object>,
+    next_id: u64,
+    ids_by_uid: BTreeMap<String, u64>,
+    deadlines: BTreeSet<(u64, u64)>,
+    writers: BTreeMap<WriterKey, Writer>,
+    /// The send time of each create without a response.
+    creates_in_flight: BTreeMap<u64, u64>,
+    /// Events that may have overtaken the response to their write, each with its class.
+    deferred: Vec<(usize, Observation)>,
+    /// The objects that the server has created, including unmeasured objects.
+    pub(crate) created: u64,
+    /// True once a threshold has ended the step of a search.
+    pub(crate) is_aborted: bool,
+}
+
+impl<'a> Population<'a> {
+    pub(crate) fn start(
+        workload: &'a OperatorWorkload,
+        plan: &'a Plan,
+        part: Option<&'a str>,
+    ) -> Result<Self, Failure> {
+        let (mut batches, mut watches, mut results) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, class) in workload.classes.iter().enumerate() {
+            let batch = match class.name.is_empty() {
+                true => class.next_index.get().to_string(),
+                false => format!("{}-{index}", class.next_index.get()),
+            };
+            let mut scope = workload.scope(class);
+            scope
+                .label_selector
+                .push_str(&format!(",{BATCH_LABEL}={batch}"));
+            watches.push(Watch::start(&class.sources, &class.kind, &scope)?);
+            results.push(ClassResults::start(
+                class,
+                part,
+                workload.ready_name,
+                workload.last_write,
+            )?);
+            batches.push(batch);
+        }
+        Ok(Self {
+            workload,
+            plan,
+            part,
+            batches,
+            watches,
+            results,
+            objects: BTreeMap::new(),
+            next_id: 0,
+            ids_by_uid: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            writers: BTreeMap::new(),
+            creates_in_flight: BTreeMap::new(),
+            deferred: Vec::new(),
+            created: 0,
+            is_aborted: false,
+        })
+    }
+
+    fn class(&self, index: usize) -> &'a Class {
+        &self.workload.classes[index]
+    }
+
+    /// Starts the bulk operation if it is not running.
+    pub(crate) fn writer(&mut self, key: WriterKey) -> Result<&mut Writer, Failure> {
+        let options = self.bulk_options(key);
+        Ok(match self.writers.entry(key) {
+            std::collections::btree_map::Entry::Occupied(entry) => entry.into_mut(),
+            std::collections::btree_map::Entry::Vacant(entry) => {
+                entry.insert(Writer::start(&options, key.1)?)
+            }
+        })
+    }
+
+    fn bulk_options(&self, (write, is_measured): WriterKey) -> BulkOptions {
+        // The requests of a search step are those with its name.
+        let name = match (self.part, write) {
+            _ if !is_measured => format!("unmeasured {}", write.verb()),
+            (None, _) => write.verb().to_owned(),
+            (Some(part), Write::Create) => part.to_owned(),
+            (Some(part), _) => format!("{part}: {}", write.verb()),
+        };
+        let plan = self.plan;
+        let in_flight = plan.default_in_flight();
+        match (write, &plan.pace, plan.uniform_rate()) {
+            (Write::Create, Pace::Unlimited, _) => BulkOptions::unpaced(name, plan.clients()),
+            (Write::Create, _, Some(rate)) => {
+                BulkOptions::rate(name, rate).in_flight(plan.clients())
+            }
+            (Write::Create, ..) => BulkOptions::scheduled(name).in_flight(plan.clients()),
+            _ if self.workload.is_flow() => {
+                BulkOptions::unpaced(name, in_flight.max(plan.clients()))
+            }
+            (_, Pace::Unlimited, _) => BulkOptions::unpaced(name, in_flight),
+            _ if is_measured => BulkOptions::rate(name, plan.peak_rate()).in_flight(in_flight),
+            _ => BulkOptions::unpaced(name, UNPACED_IN_FLIGHT),
+        }
+    }
+
+    /// True if the bulk operation has nothing left to do.
+    pub(crate) fn is_idle(&self, key: WriterKey) -> bool {
+        self.writers.get(&key).is_none_or(Writer::is_idle)
+    }
+
+    /// Returns `None` if the bulk operation is not running.
+    pub(crate) fn finish_writer(&mut self, key: WriterKey) -> Result<Option<BulkOutcome>, Failure> {
+        self.writers.remove(&key).map(Writer::finish).transpose()
+    }
+
+    /// Queues the create of a new object. `at_ns` is relative to the first create of its bulk operation.
+    pub(crate) fn arrive(
+        &mut self,
+        class_index: usize,
+        at_ns: u64,
+        unmeasured_from: Option<Write>,
+    ) -> Result<(), Failure> {
+        if self.objects.len() as u64 >= MAX_OBJECTS {
+            let message = format!(
+                "more than {MAX_OBJECTS} objects would exist at once; lower `rate`, `duration`, `lifetime` or `timeout`"
+            );
+            return Err(Failure::new("too-large", message));
+        }
+        let class = self.class(class_index);
+        let index = class.next_index.replace(class.next_index.get() + 1);
+        let mut manifest = class.manifest.render(index)?;
+        manifest::add_labels(
+            &mut manifest,
+            [(BATCH_LABEL, self.batches[class_index].as_str())],
+        );
+        let object = Object::new(
+            (class_index, class),
+            index,
+            identity(&manifest),
+            unmeasured_from,
+        );
+        let (id, key) = (
+            self.next_id,
+            (Write::Create, object.is_measured(Write::Create)),
+        );
+        self.next_id += 1;
+        self.results[class_index].on_arrival(&object);
+        self.objects.insert(id, object);
+        self.writer(key)?
+            .push(id, Action::of(Operation::create(&manifest)).at_ns(at_ns))
+    }
+
+    /// Queues this write of all objects that rest before it.
+    pub(crate) fn release(&mut self, (write, is_measured): WriterKey) -> Result<(), Failure> {
+        let is_due = |object: &Object| {
+            object.state == State::Resting
+                && object.write == write
+                && object.is_measured(write) == is_measured
+        };
+        self.select(is_due)
+            .into_iter()
+            .try_for_each(|id| self.queue(id))
+    }
+
+    /// Starts the timeout of all objects of a batch that wait for the controller.
+    pub(crate) fn start_timeouts(&mut self) {
+        let deadline_ns = run::now_ns().saturating_add(self.workload.timeout_ns);
+        for id in self.select(|object| object.state == State::Waiting) {
+            self.set_deadline(id, Some(deadline_ns));
+        }
+    }
+
+    /// Ends the objects that a measurement leaves in the cluster.
+    pub(crate) fn keep_objects(&mut self) {
+        for (id, object) in std::mem::take(&mut self.objects) {
+            self.results[object.class]
+                .latencies
+                .on_milestones(id, &object, true);
+        }
+    }
+
+    fn select(&self, is_selected: impl Fn(&Object) -> bool) -> Vec<u64> {
+        let selected = self
+            .objects
+            .iter()
+            .filter(|(_, object)| is_selected(object));
+        selected.map(|(id, _)| *id).collect()
+    }
+
+    /// Applies all that has happened since the previous call, and sends the writes that are due.
+    pub(crate) fn poll(&mut self) -> Result<(), Failure> {
+        // A timeout must not precede an event that arrived in time. The events are read before the requests, so that the
+        // request of each event is known.
+        let now_ns = run::now_ns();
+        let mut observations = std::mem::take(&mut self.deferred);
+        for (class, watch) in self.watches.iter().enumerate() {
+            observations.extend(
+                watch
+                    .poll()?
+                    .into_iter()
+                    .map(|observation| (class, observation)),
+            );
+        }
+        for key in Vec::from_iter(self.writers.keys().copied()) {
+            self.poll_writer(key)?;
+        }
+        let oldest_create_ns = self.creates_in_flight.values().min().copied();
+        for (class, observation) in observations {
+            self.on_observation(class, observation, oldest_create_ns);
+        }
+        while let Some(&(_, id)) = self
+            .deadlines
+            .first()
+            .filter(|(deadline_ns, _)| *deadline_ns <= now_ns)
+        {
+            self.set_deadline(id, None);
+            match self.objects.get(&id).map(|object| object.state) {
+                Some(State::Resting) => self.queue(id)?,
+                _ => self.conclude(id, &Outcome::TimedOut),
+            }
+        }
+        if self.is_aborted {
+            self.abandon();
+        }
+        self.push_due()
+    }
+
+    fn poll_writer(&mut self, key: WriterKey) -> Result<(), Failure> {
+        let writer = self.writer(key)?;
+        match writer.poll() {
+            Ok(events) => events
+                .into_iter()
+                .for_each(|(id, event)| self.on_action(id, event)),
+            Err(failure) if failure.code == "aborted" => {
+                for id in writer.take_unsent() {
+                    self.conclude(id, &Outcome::Abandoned);
+                }
+                self.is_aborted = true;
+            }
+            Err(failure) => return Err(failure),
+        }
+        Ok(())
+    }
+
+    fn on_action(&mut self, id: u64, event: ActionEvent) {
+        // Something else may have deleted the object while its write was queued.
+        let Some(object) = self.objects.get_mut(&id) else {
+            return;
+        };
+        let Some(response) = event.outcome else {
+            object.on_sent(event.sent_ns);
+            self.results[object.class].on_sent(id, object);
+            self.creates_in_flight
+                .extend((object.write == Write::Create).then_some((id, event.sent_ns)));
+            return;
+        };
+        let class = &self.workload.classes[object.class];
+        let outcome = object.on_response(
+            class,
+            event.sent_ns,
+            response.map_err(|failure| failure.message),
+        );
+        if self.creates_in_flight.remove(&id).is_some() && outcome.is_none() {
+            self.created += 1;
+            self.ids_by_uid.insert(object.uid.clone(), id);
+        }
+        match outcome {
+            Some(outcome) => self.conclude(id, &outcome),
+            None if self.workload.is_flow() => self.set_deadline(
+                id,
+                Some(event.sent_ns.saturating_add(self.workload.timeout_ns)),
+            ),
+            None => {}
+        }
+    }
+
+    /// `oldest_create_ns` is the send time of the oldest create whose UID is still unknown.
+    fn on_observation(
+        &mut self,
+        class: usize,
+        observation: Observation,
+        oldest_create_ns: Option<u64>,
+    ) {
+        let id = self.ids_by_uid.get(observation.owner_uid()).copied();
+        match id.and_then(|id| Some((id, self.objects.get_mut(&id)?))) {
+            // Classes may watch the same children.
+            Some((_, object)) if object.class != class => {}
+            Some((_, object)) if object.state == State::InFlight => {
+                self.deferred.push((class, observation))
+            }
+            Some((id, object)) => match object.on_event(&self.workload.classes[class], observation)
+            {
+                Some(outcome) => self.conclude(id, &outcome),
+                None => self.results[class]
+                    .latencies
+                    .on_milestones(id, object, false),
+            },
+            None if oldest_create_ns
+                .is_some_and(|sent_ns| sent_ns <= observation.event.received_ns) =>
+            {
+                self.deferred.push((class, observation))
+            }
+            // For example an object to which the controller has copied the labels.
+            None => {}
+        }
+    }
+
+    /// Ends the current write of an object, and lets the object rest before its next write.
+    fn conclude(&mut self, id: u64, outcome: &Outcome) {
+        self.set_deadline(id, None);
+        let Some(object) = self.objects.get_mut(&id) else {
+            return;
+        };
+        let class = &self.workload.classes[object.class];
+        let next = object.next_write(class, outcome);
+        self.results[object.class].on_outcome(id, object, outcome, next);
+        let Some(next) = next else {
+            self.ids_by_uid.remove(&object.uid);
+            self.objects.remove(&id);
+            return;
+        };
+        (object.write, object.state) = (next, State::Resting);
+        // An object that has failed or timed out goes at once, so that it releases its quota.
+        let deadline_ns = class.lifetime_ns.map(|lifetime_ns| match (next, outcome) {
+            (Write::Delete, Outcome::Reached(end)) if !self.is_aborted => {
+                end.at_ns.saturating_add(lifetime_ns)
+            }
+            _ => 0,
+        });
+        self.set_deadline(id, deadline_ns);
+    }
+
+    fn set_deadline(&mut self, id: u64, deadline_ns: Option<u64>) {
+        let Some(object) = self.objects.get_mut(&id) else {
+            return;
+        };
+        if let Some(previous_ns) = std::mem::replace(&mut object.deadline_ns, deadline_ns) {
+            self.deadlines.remove(&(previous_ns, id));
+        }
+        self.deadlines
+            .extend(deadline_ns.map(|deadline_ns| (deadline_ns, id)));
+    }
+
+    /// Only the deletes continue after an abort, because the next step needs an idle controller.
+    fn abandon(&mut self) {
+        let is_abandoned = |object: &Object| {
+            object.write != Write::Delete && matches!(object.state, State::Waiting | State::Resting)
+        };
+        for id in self.select(is_abandoned) {
+            self.conclude(id, &Outcome::Abandoned);
+        }
+        for id in
+            self.select(|object| object.state == State::Resting && object.deadline_ns > Some(0))
+        {
+            self.set_deadline(id, Some(0));
+        }
+    }
+
+    fn queue(&mut self, id: u64) -> Result<(), Failure> {
+        let Some(object) = self.objects.get_mut(&id) else {
+            return Ok(());
+        };
+        let update = self.workload.classes[object.class].update.as_ref();
+        if object.write == Write::Update && update.is_some_and(|update| !update.is_measurable()) {
+            self.conclude(id, &Outcome::NoGeneration);
+            return Ok(());
+        }
+        object.state = State::Queued;
+        let key = (object.write, object.is_measured(object.write));
+        self.writer(key)?.due.push_back(id);
+        Ok(())
+    }
+
+    fn push_due(&mut self) -> Result<(), Failure> {
+        for writer in self.writers.values_mut() {
+            while writer.has_capacity()
+                && let Some(id) = writer.due.pop_front()
+            {
+                let Some(object) = self.objects.get(&id) else {
+                    continue;
+                };
+                let class = &self.workload.classes[object.class];
+                let (kind, namespace, name) = (class.kind.clone(), &object.namespace, &object.name);
+                let operation = match &class.update {
+                    Some(update) if object.write == Write::Update => {
+                        let mut patch = update.patch.render(object.index)?;
+                        manifest::add_labels(&mut patch, [(UPDATED_LABEL, "true")]);
+                        Operation::merge_patch(kind, namespace, name, &patch)
+                    }
+                    _ => Operation::delete(kind, namespace, name),
+                };
+                writer.push(id, Action::of(operation))?;
+            }
+        }
+        Ok(())
+    }
+}
