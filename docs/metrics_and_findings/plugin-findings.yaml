@@ -63,13 +63,9 @@
   by: [plugins]
   findings:
     - code: objects-missing
-      severity: [error]
-      meaning: "Objects have no latency: a request failed, the controller did not reconcile them before the timeout, or the update did not change their generation."
+      severity: [warning, error]
+      meaning: "Objects have no latency: they or their requests failed, the controller did not reconcile them before the timeout, or the update did not change their generation. This is a warning if a threshold limits their number."
       fix: "See [missing objects](../guides/operators.md#missing-objects)."
-    - code: abort-ignored
-      severity: [warning]
-      meaning: "A threshold on a latency that ends at a child object is evaluated only at the end."
-      fix: "Set `timeout` to limit the wait."
     - code: controller-metrics
       severity: [warning]
       meaning: "The controller's metrics are incomplete: the endpoint lacks a metric, a scrape failed, the controller restarted, one address reached several processes, or no scrape reached the leader."

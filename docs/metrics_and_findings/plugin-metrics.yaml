@@ -38,14 +38,22 @@
   by: [operator-workload]
   labels: [part]
   notes: >-
-    In a search, the label `part` is the name of the step. The `controller_` metrics need
+    In a search, the label `part` is the name of the step. The `objects_` and `backlog_` metrics need a key of
+    [flows](../guides/flows.md), or a threshold on one of them. The `controller_` metrics need
     [the controller's metrics endpoint](../guides/operators.md#add-the-controllers-metrics), and are absent if it lacks
     their source.
   metrics:
-    - {name: create_to_ready, in: [distributions], meaning: "Time from the create request of an object until a watch observes that it is ready."}
-    - {name: update_to_reconciled, in: [distributions], meaning: "Time from the update request of an object until a watch observes it ready with the new `observedGeneration`."}
-    - {name: delete_to_gone, in: [distributions], meaning: "Time from the delete request of an object until a watch observes its removal."}
-    - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. If objects timed out, an upper bound, or 0 if no object was reconciled."}
+    - {name: create_to_ready, in: [distributions], labels: [class], meaning: "Time from the create request of an object until a watch observes that it is ready."}
+    - {name: create_to_NAME, in: [distributions], labels: [class], meaning: "Time from the create request of an object until it reaches the milestone `NAME`."}
+    - {name: PREVIOUS_to_NAME, in: [distributions], labels: [class], meaning: "Time from a milestone to the next one, or from the last one to `ready`."}
+    - {name: update_to_reconciled, in: [distributions], labels: [class], meaning: "Time from the update request of an object until a watch observes it ready with the new `observedGeneration`."}
+    - {name: delete_to_gone, in: [distributions], labels: [class], meaning: "Time from the delete request of an object until a watch observes its removal."}
+    - {name: reconcile_throughput, unit: objects-per-second, labels: [operation, class], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. If objects timed out, an upper bound, or 0 if no object was reconciled."}
+    - {name: objects_failed, unit: objects, labels: [class], meaning: "Objects that reached a state of `failed`, whose request was rejected, or that something else deleted. An object counts once, by its first problem."}
+    - {name: objects_unfinished, unit: objects, labels: [class], meaning: "Objects that were not ready, reconciled or gone within `timeout`."}
+    - {name: objects_existing, unit: objects, labels: [class], meaning: "Mean number of objects that existed while objects arrived. Needs `lifetime`."}
+    - {name: backlog_peak, unit: objects, labels: [class], meaning: "Highest number of objects that waited for the controller: from a request until they were ready, reconciled or gone."}
+    - {name: backlog_growth, unit: objects-per-second, labels: [class], meaning: "Change of the mean backlog from the third to the last quarter of the arrivals."}
     - {name: controller_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process."}
     - {name: controller_cpu_per_object, unit: seconds, labels: [bound], meaning: "`controller_cpu` per created object."}
     - {name: controller_peak_memory, unit: bytes, labels: [bound], meaning: "Highest resident memory in any scrape."}
@@ -55,7 +63,7 @@
     - {name: controller_reconciles, unit: count, labels: [bound], meaning: "Reconciles of a controller-runtime controller."}
     - {name: controller_reconcile_errors, unit: count, labels: [bound], meaning: "Reconciles that returned an error."}
     - {name: controller_requests_per_object, unit: requests, labels: [bound], meaning: "API requests of the controller's process per created object."}
-    - {name: idle_changes, unit: count, labels: [bound], meaning: "Watch events of the objects during `idle`, per object and minute."}
+    - {name: idle_changes, unit: count, labels: [bound, class], meaning: "Watch events of the objects during `idle`, per object and minute."}
     - {name: idle_reconciles, unit: count, labels: [bound], meaning: "Reconciles during `idle`, per object and minute. Needs `metrics`."}
     - {name: idle_writes, unit: requests, labels: [bound], meaning: "POST, PUT, PATCH and DELETE requests of the controller's process during `idle`, per object and minute. Needs `metrics`."}
     - {name: idle_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process during `idle`, per object and minute. Needs `metrics`."}

@@ -161,3 +161,51 @@ fn deployment_latencies_agree_with_the_audit_log() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs a control plane"]
+fn flows_of_jobs_pass_every_milestone() {
+    let kperf = kperf!();
+    let plane = ControlPlane::start(Options::full().nodes(2)).unwrap();
+    let kubeconfig = super::admin_kubeconfig(&plane);
+    let start_up = [
+        "create_to_pod",
+        "pod_to_scheduled",
+        "scheduled_to_succeeded",
+        "succeeded_to_ready",
+    ];
+    for (example, length, milestones) in [
+        ("start-up", "duration=6s", &start_up[..]),
+        ("concurrency", "count=12", &[]),
+    ] {
+        let file = repo_root().join(format!("examples/operators/jobs/{example}.yaml"));
+        // The examples' thresholds would assert speed.
+        let flags = [
+            "--set",
+            length,
+            "--set=thresholds=[]",
+            "--output=json=r.json",
+        ];
+        kperf
+            .run(
+                &[
+                    &["run", file.to_str().unwrap(), "--kubeconfig", &kubeconfig][..],
+                    &flags,
+                ]
+                .concat(),
+            )
+            .assert_exit_code(0);
+        let report = kperf.json("r.json");
+        for name in milestones
+            .iter()
+            .chain(&["create_to_ready", "delete_to_gone"])
+        {
+            let latency = distribution(&report, name);
+            assert!(
+                latency["times"]["count"] == 12 && latency["missing"] == 0,
+                "{latency}"
+            );
+        }
+        kperf.assert_no_leftovers(&kubeconfig, report["run_id"].as_str());
+    }
+}

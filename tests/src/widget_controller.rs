@@ -11,7 +11,7 @@ use std::{
         atomic::{AtomicU64, Ordering::SeqCst},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use kperf_control_plane::Client;
@@ -56,6 +56,12 @@ pub enum Behaviour {
     IgnoresFirstObject,
     /// Reconciles each Widget again after every [`DELAY`], and writes a new counter into its status.
     ReconcilesEndlessly,
+    /// Follows the annotations of each Widget. It sets the condition `Scheduled` after `schedule-ms`, and `Ready` after a further
+    /// `ready-ms`; with 0, in the same write. `fail`, `stall` and `slow` list the indices, separated by spaces, of the Widgets that
+    /// fail after `Scheduled`, that stop there, and that take `slow-ms` longer.
+    Scripted,
+    /// Like `GenerationInStatus`, with one worker that takes [`DELAY`] for each new Widget.
+    OneWorker,
 }
 
 /// Reconciles all Widgets until it is dropped. The CRD may be created later.
@@ -69,6 +75,8 @@ struct State {
     behaviour: Behaviour,
     reconciles: AtomicU64,
     creates: AtomicU64,
+    /// When the worker of [`Behaviour::OneWorker`] has finished its queue.
+    worker_free_at: Mutex<Instant>,
     /// The header lines of each scrape.
     scrapes: Mutex<Vec<Vec<String>>>,
 }
@@ -81,6 +89,7 @@ impl WidgetController {
             behaviour,
             reconciles: AtomicU64::new(0),
             creates: AtomicU64::new(0),
+            worker_free_at: Mutex::new(Instant::now()),
             scrapes: Mutex::default(),
         });
         let weak = Arc::downgrade(&state);
@@ -151,6 +160,16 @@ impl State {
         );
         let is_deleted = metadata["deletionTimestamp"].is_string();
         let is_new = metadata["generation"] == 1 && !is_deleted;
+        if self.behaviour == Behaviour::Scripted && is_new {
+            return self.follow_script(&path, metadata);
+        }
+        if self.behaviour == Behaviour::OneWorker && is_new {
+            let mut free_at = self.worker_free_at.lock().unwrap();
+            let start = Instant::now().max(*free_at);
+            *free_at = start + DELAY;
+            drop(free_at);
+            thread::sleep(start.saturating_duration_since(Instant::now()));
+        }
         if (self.behaviour == Behaviour::OnlyCreates && !is_new)
             || (self.behaviour == Behaviour::IgnoresFirstObject && text("name").ends_with("-0"))
         {
@@ -208,6 +227,33 @@ impl State {
             .merge_patch(&format!("{path}/status"), &json!({"status": status}))?;
         if self.behaviour == Behaviour::ReconcilesEndlessly && is_new {
             self.reconcile_until_gone(&path)?;
+        }
+        Ok(())
+    }
+
+    fn follow_script(&self, path: &str, metadata: &Value) -> anyhow::Result<()> {
+        let script = |key: &str| metadata["annotations"][key].as_str().unwrap_or_default();
+        let delay = |key| Duration::from_millis(script(key).parse().unwrap_or(0));
+        let index = metadata["name"]
+            .as_str()
+            .and_then(|name| name.rsplit('-').next());
+        let is_listed = |key| script(key).split(' ').any(|listed| Some(listed) == index);
+        let write = |ready: Value| {
+            let conditions = [json!({"type": "Scheduled", "status": "True"}), ready];
+            let patch = json!({"status": {"observedGeneration": 1, "conditions": conditions}});
+            self.client.merge_patch(&format!("{path}/status"), &patch)
+        };
+        thread::sleep(delay("schedule-ms") + delay("slow-ms") * u32::from(is_listed("slow")));
+        if is_listed("stall") || !delay("ready-ms").is_zero() {
+            write(
+                json!({"type": "Ready", "status": "Unknown", "reason": "NoCapacity", "message": "the pool is full"}),
+            )?;
+            thread::sleep(delay("ready-ms"));
+        }
+        if is_listed("fail") {
+            write(json!({"type": "Ready", "status": "False", "reason": "ImageMissing"}))?;
+        } else if !is_listed("stall") {
+            write(json!({"type": "Ready", "status": "True"}))?;
         }
         Ok(())
     }

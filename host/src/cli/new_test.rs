@@ -53,6 +53,7 @@ const TESTS: &[Example] = &[
     example!("webhook", "admission-webhook/", ["profile.yaml", "policy.yaml", "binding.yaml", "compliant-pod.yaml", "violating-pod.yaml"],
         "--dry-run", "the latency of an admission policy or webhook"),
     example!("operator", "operators/", ["deployment.yaml"], "--sim", "how fast a controller reconciles its objects"),
+    example!("flow", "operators/", ["flow.yaml"], "--sim", "a controller under a steady flow of objects"),
     example!("experiment", "", ["list-size.yaml"], "--sim", "repeated runs with varied settings, in one table"),
 ];
 

@@ -362,7 +362,7 @@ fn errors_for_unknown_keys_know_the_common_keys() {
     kperf.write("scenario.yaml", "zzzzzz: 1\n");
     kperf.write("group.yaml", &format!("count: 1\nzzzzzz: 1\nloadProfile: {load}"));
     assert_rejected(&kperf, 2, &[
-        ("validate unknown.yaml", "experiment, file, grants, idle, manifest, metrics, observe, observedGeneration, operator, rate, ready, setup, thresholds,"),
+        ("validate unknown.yaml", "experiment, failed, file, grants, idle, lifetime, manifest, metrics, milestones, observe, observedGeneration, operator,"),
         ("validate misspelt.yaml", "did you mean `thresholds`?"),
         ("validate nested.yaml", "expected one of child, condition, equals, field"),
         // Without `x-common-keys`, a file has only two of them.

@@ -300,7 +300,7 @@ thresholds: [update_to_reconciled p99 < 1s, controller_peak_memory < 1GiB]
     let output = kperf.run(&[
         "validate",
         "operator.yaml",
-        "--set=timeout=30",
+        "--set=timeout=soon",
         "-o",
         "json",
     ]);

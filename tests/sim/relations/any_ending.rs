@@ -65,6 +65,7 @@ pub(super) const SAMPLE: &[Row] = &[
     (Kind::Experiment, &[FailedThreshold, FailedCleanup]),
     (Kind::Operator, &[]),
     (Kind::Operator, &[SignalInSetup]),
+    (Kind::OperatorFlow, &[SignalInMeasurement]),
     (Kind::KubeBurner, &[Timeout]),
     (Kind::ClusterLoader2, &[FailedThreshold, FailedOutput]),
     (Kind::ClusterLoader2, &[Abort]),

@@ -42,7 +42,7 @@ pub(super) fn impossible(kind: Kind, event: Event) -> Option<&'static str> {
 
 /// An operator file deletes its objects during the measurement, so a failed deletion is a result of the run.
 pub(super) fn deletes_only_in_cleanup(kind: Kind) -> bool {
-    kind != Kind::Operator
+    !kind.is_operator()
 }
 
 /// Whether the input file can change existing objects. The loads of a third-party benchmark are denied that.
@@ -59,9 +59,10 @@ pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
         // The failing generator is in the disruption. An incident that did not happen as configured is inconclusive.
         (Kind::Incident | Kind::IncidentWithRunners, Event::FailedPlugin) => Some(Exit::NotPassed),
         // These benchmarks apply their set-up themselves, after they have validated their input.
-        (Kind::Incident | Kind::IncidentWithRunners | Kind::Operator, Event::FailedSetup) => {
-            Some(Exit::Plugin)
-        }
+        (
+            Kind::Incident | Kind::IncidentWithRunners | Kind::Operator | Kind::OperatorFlow,
+            Event::FailedSetup,
+        ) => Some(Exit::Plugin),
         // A benchmark that has not finished has no result of its own, so it has failed.
         (_, Event::Timeout) if !kind.is_profile() => Some(Exit::Plugin),
         _ => None,

@@ -68,6 +68,10 @@ pub(super) fn write(kperf: &Kperf, scenario: &Scenario) -> Vec<String> {
             "operator": "gadgets", "count": total, "rate": RATE,
             "manifest": measured_gadget("$index"), "ready": {"field": "/status/phase"},
         }),
+        Kind::OperatorFlow => json!({
+            "operator": "gadgets", "duration": seconds, "rate": RATE, "lifetime": "100ms",
+            "manifest": measured_gadget("$index"), "ready": {"field": "/status/phase"},
+        }),
         Kind::KubeBurner => kube_burner(kperf, scenario, total),
         Kind::ClusterLoader2 => clusterloader2(kperf, total),
         Kind::Perfscale => perfscale(kperf, total),

@@ -27,6 +27,7 @@ enum_with_list! {
         RunnerGroup,
         Experiment,
         Operator,
+        OperatorFlow,
         KubeBurner,
         ClusterLoader2,
         Perfscale,
@@ -60,7 +61,11 @@ enum_with_list! {
 impl Kind {
     /// Whether the input file has the requests of a load profile.
     pub(super) fn has_load(self) -> bool {
-        self.has_common_keys() && self != Self::Operator
+        self.has_common_keys() && !self.is_operator()
+    }
+
+    pub(super) fn is_operator(self) -> bool {
+        matches!(self, Self::Operator | Self::OperatorFlow)
     }
 
     /// The files of other tools and kperf's scenarios have no `setup`.

@@ -205,8 +205,8 @@ fn rejects_typos_and_options_without_an_effect() {
         ("run", operator("server_latncy < 1s"), "`server_latency`?"),
         (
             "run",
-            operator("create_to_ready p99 < 1s over 5s"),
-            "no window",
+            operator("create_to_ready count > 1 over 5s"),
+            "only for an upper limit",
         ),
         (
             "run",

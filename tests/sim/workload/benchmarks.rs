@@ -15,6 +15,8 @@ mod operator_benchmark;
 mod operator_conditions;
 mod operator_diagnostics;
 mod operator_experiments;
+mod operator_flow_files;
+mod operator_flows;
 mod operator_idle;
 mod pod_startup;
 mod tenant_isolation;

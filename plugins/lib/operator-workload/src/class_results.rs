@@ -214,12 +214,10 @@ impl<'a> ClassResults<'a> {
                 "objects",
             );
         }
+        // Further digits are noise. Adding 0 turns -0 into 0.
+        let growth = (self.backlog.growth(start, end) * 100.0).round() / 100.0 + 0.0;
         report(metric::BACKLOG_PEAK, self.backlog.peak as f64, "objects");
-        report(
-            metric::BACKLOG_GROWTH,
-            self.backlog.growth(start, end),
-            "objects-per-second",
-        );
+        report(metric::BACKLOG_GROWTH, growth, "objects-per-second");
     }
 
     /// Warns about objects that finished without a latency. If a write has no latency at all, that is a problem.

@@ -92,7 +92,7 @@ pub struct OperatorFile {
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
     update: Option<Map<String, Value>>,
     /// When an update is reconciled, for a controller that writes no `observedGeneration`, or if the update changes the field
-    /// of `ready`. It must not hold before the update.
+    /// of `ready`. It has the keys of `ready`, and must not hold before the update.
     updated: Option<Condition>,
     /// JSON pointer to the generation that the controller has reconciled. Defaults to `/status/observedGeneration` or,
     /// if the objects lack that field, to `observedGeneration` of the `ready` condition.

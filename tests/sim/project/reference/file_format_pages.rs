@@ -126,15 +126,42 @@ fn assert_operator_page_current(tables: &mut KeyTables) {
         "file",
         "count",
         "rate",
+        "duration",
+        "stages",
+        "arrivals",
+        "client",
+        "warmUp",
+        "lifetime",
+        "milestones",
         "ready",
+        "failed",
         "idle",
         "update",
+        "updated",
         "observedGeneration",
+        "classes",
         "timeout",
         "metrics",
     ];
     let link = heading_link("an operator file", "operator.md", "Keys");
     let keys = tables.render(link, &PLUGINS["operator"].file_schema(), &order);
+    // The descriptions refer to `ready` and to the top level for these keys.
+    let is_repeated = |row: &&str| {
+        let key = row.split('`').nth(1).unwrap_or_default();
+        let depth = key.matches('.').count();
+        ["failed", "updated"]
+            .iter()
+            .any(|parent| key.starts_with(parent))
+            && depth > 0
+            || ["classes", "milestones"]
+                .iter()
+                .any(|parent| key.starts_with(parent))
+                && depth > 1
+    };
+    let keys: String = keys
+        .split_inclusive('\n')
+        .filter(|row| !is_repeated(row))
+        .collect();
     assert_sections_current(
         "docs/reference/operator.md",
         &[("keys", with_common_keys(&keys))],

@@ -3,7 +3,7 @@
 # Exemptions
 - exempt: a search sets the rate, the length and the name of each step, as documented
   kinds: [search]
-  inputs: {spec.rate: {at: spec}, spec.total: {at: spec}, spec.duration: {at: spec}, spec.name: {at: spec}, operator.count: {at: operator}, operator.rate: {at: operator}}
+  inputs: {spec.rate: {at: spec}, spec.total: {at: spec}, spec.duration: {at: spec}, spec.name: {at: spec}, operator.count: {at: operator}, operator.rate: {at: operator}, operator.duration: {at: operator}}
 - exempt: a search sets the rate, the length and the name of each step, as documented
   case: with total
   kinds: [search]
@@ -577,6 +577,106 @@
     operator/update: {spec: {minReadySeconds: 1}}
   inputs:
     operator.observedGeneration: {value: /spec/replicas, effect: *neverUpdated}
+- at: operator
+  given: {operator/timeout: 2s}
+  inputs:
+    operator.duration: {value: 400ms, change: {operator/count: null}, effect: {more: request verb=create load-}}
+    operator.arrivals: {value: poisson, effect: {more: report/phases/settings scheduled}}
+    operator.client: {value: 77, effect: {more: report/phases/settings 77}}
+    operator.warmUp: {value: 200ms, effect: {more: request verb=create load-}}
+    operator.lifetime: {value: 4s, effect: {delay: [request load-0, request verb=delete]}}
+    operator.milestones: {value: [{name: marker, field: /data}], effect: {more: report/distributions name=create_to_marker}}
+    operator.failed: {value: [{field: /data}], effect: *neverReady}
+    operator.classes: {value: [{name: marker}], effect: {more: report/distributions/labels class=marker}}
+- kinds: [OperatorSearch]
+  at: operator
+  inputs:
+    operator.stages: {value: &stages [{duration: 0, rate: 20}, {duration: 400ms, rate: 20}], change: {operator/count: null}}
+- exempt: a search rejects `stages`
+  kinds: [OperatorSearch]
+  inputs: {operator.stages.duration: {at: operator/stages/0}, operator.stages.rate: {at: operator/stages/0}}
+- at: operator/stages/0
+  given: {operator/count: null, operator/stages: [{duration: 200ms, rate: 20}]}
+  inputs:
+    operator.stages: {at: operator, value: *stages, effect: {more: request verb=create load-}}
+    operator.stages.duration: {value: 400ms, effect: {more: request verb=create load-}}
+    operator.stages.rate: {value: 60, effect: {more: request verb=create load-}}
+- at: operator/milestones/0
+  given: {operator/milestones: [{name: first, field: /data/ready}]}
+  inputs:
+    operator.milestones.name: {value: marker, effect: {more: report/distributions name=create_to_marker}}
+- at: operator/milestones/0
+  given: {--grant: ["*:*.*", "*:secrets"], operator/timeout: 2s, operator/milestones: [{name: first, field: /data/ready}]}
+  inputs:
+    operator.milestones.field: {value: /missing, effect: {fewer: report/distributions name=create_to_first missing=0}}
+    operator.milestones.equals: {value: b, effect: {fewer: report/distributions name=create_to_first missing=0}}
+    operator.milestones.condition: {value: Ready, change: {operator/milestones/0/field: null}, effect: {fewer: report/distributions name=create_to_first missing=0}}
+    operator.milestones.child: {value: *child, effect: {more: request /secrets}}
+- at: operator/milestones/0/child
+  given: {--grant: ["*:*.*", "*:secrets"], operator/timeout: 100ms, operator/milestones: [{name: first, field: /data/ready}], operator/milestones/0/child: *child}
+  inputs:
+    operator.milestones.child.apiVersion: {value: marker/v1, effect: *marker}
+    operator.milestones.child.kind: {value: Service, effect: {more: request /services}}
+    operator.milestones.child.selector: {value: a=marker, effect: *marker}
+- at: operator/failed/0
+  given: {--grant: ["*:*.*", "*:secrets"], operator/timeout: 2s, operator/failed: [{field: /data/ready}]}
+  inputs:
+    operator.failed.field: {value: /missing, effect: {more: report/distributions name=create_to_ready missing=0}}
+    operator.failed.equals: {value: b, effect: {more: report/distributions name=create_to_ready missing=0}}
+    operator.failed.condition: {value: Ready, change: {operator/failed/0/field: null}, effect: {more: report/distributions name=create_to_ready missing=0}}
+    operator.failed.child: {value: *child, effect: {more: request /secrets}}
+- at: operator/failed/0/child
+  given: {--grant: ["*:*.*", "*:secrets"], operator/timeout: 100ms, operator/failed: [{field: /data/ready}], operator/failed/0/child: *child}
+  inputs:
+    operator.failed.child.apiVersion: {value: marker/v1, effect: *marker}
+    operator.failed.child.kind: {value: Service, effect: {more: request /services}}
+    operator.failed.child.selector: {value: a=marker, effect: *marker}
+- at: operator/classes/0
+  given: {operator/timeout: 2s, operator/classes: [{name: first}]}
+  inputs:
+    operator.classes.name: {value: marker, effect: {more: report/distributions/labels class=marker}}
+    operator.classes.shares: {value: 3, given: {operator/classes/1: {name: second, manifest: *measured}}, effect: {fewer: request verb=create marker}}
+    operator.classes.variables: {value: {name: marker}, given: {common/variables: {name: load}, operator/manifest/metadata/name: $name-$index}, effect: *marker}
+    operator.classes.manifest: {value: *measured, effect: *marker}
+    operator.classes.file: {value: object.yaml, given: {/files/object.yaml: *measured}, effect: *marker}
+    operator.classes.lifetime: {value: 4s, effect: {delay: [request load-0, request verb=delete]}}
+    operator.classes.milestones: {value: [{name: marker, field: /data}], effect: {more: report/distributions name=create_to_marker}}
+    operator.classes.ready: {value: {field: /missing}, effect: *neverReady}
+    operator.classes.failed: {value: [{field: /data}], effect: *neverReady}
+    operator.classes.update: {value: {data: {a: marker}}, given: {operator/update: {data: {a: a}}, operator/updated: {field: /data/a}}, effect: *marker}
+    operator.classes.updated: {value: {field: /missing}, given: {operator/update: {data: {a: a}}, operator/updated: {field: /data/a}}, effect: *neverUpdated}
+    operator.classes.observedGeneration: {value: /spec/replicas}
+- exempt: the keys of a class are read by the same code as those of the top level
+  inputs:
+    operator.classes.ready.field: {at: operator/classes/0}
+    operator.classes.ready.equals: {at: operator/classes/0}
+    operator.classes.ready.condition: {at: operator/classes/0}
+    operator.classes.ready.child: {at: operator/classes/0}
+    operator.classes.ready.child.apiVersion: {at: operator/classes/0}
+    operator.classes.ready.child.kind: {at: operator/classes/0}
+    operator.classes.ready.child.selector: {at: operator/classes/0}
+    operator.classes.updated.field: {at: operator/classes/0}
+    operator.classes.updated.equals: {at: operator/classes/0}
+    operator.classes.updated.condition: {at: operator/classes/0}
+    operator.classes.updated.child: {at: operator/classes/0}
+    operator.classes.updated.child.apiVersion: {at: operator/classes/0}
+    operator.classes.updated.child.kind: {at: operator/classes/0}
+    operator.classes.updated.child.selector: {at: operator/classes/0}
+    operator.classes.failed.field: {at: operator/classes/0}
+    operator.classes.failed.equals: {at: operator/classes/0}
+    operator.classes.failed.condition: {at: operator/classes/0}
+    operator.classes.failed.child: {at: operator/classes/0}
+    operator.classes.failed.child.apiVersion: {at: operator/classes/0}
+    operator.classes.failed.child.kind: {at: operator/classes/0}
+    operator.classes.failed.child.selector: {at: operator/classes/0}
+    operator.classes.milestones.field: {at: operator/classes/0}
+    operator.classes.milestones.equals: {at: operator/classes/0}
+    operator.classes.milestones.condition: {at: operator/classes/0}
+    operator.classes.milestones.child: {at: operator/classes/0}
+    operator.classes.milestones.child.apiVersion: {at: operator/classes/0}
+    operator.classes.milestones.child.kind: {at: operator/classes/0}
+    operator.classes.milestones.child.selector: {at: operator/classes/0}
+    operator.classes.milestones.name: {at: operator/classes/0}
 - at: operator/metrics
   given: {operator/metrics: *controller}
   inputs:

@@ -47,30 +47,16 @@ fn measures_conditions_on_fields_and_children() {
 }
 
 #[test]
-fn warns_that_the_latency_of_a_child_cannot_abort() {
-    for (child, warns) in [(Some("ReplicaSet"), true), (None, false)] {
-        let kperf = kperf!();
-        let file = json!({
-            "operator": "test", "count": 1, "timeout": "1s", "ready": ready_replicas(1, child),
-            "thresholds": ["create_to_ready max < 1m abort"],
-            "manifest": {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web-$index"}},
-        });
-        kperf.write("o.yaml", &file.to_string());
-        let output = kperf.run(&["run", "o.yaml", "--sim"]);
-        assert_eq!(
-            output.stderr.contains("ends at a child"),
-            warns,
-            "{output:?}"
-        );
-        // A search has its own check, which must know every spelling of the name.
-        let threshold = "--threshold=create-to-ready max < 1m abort";
-        let mut file = file;
-        file["thresholds"] = json!([]);
-        kperf.write("o.yaml", &file.to_string());
-        let output = kperf.run(&["search", "o.yaml", "--sim", "--dry-run", threshold]);
-        let has_warning = output.text().contains("ends at a child");
-        assert_eq!(has_warning, warns, "{output:?}");
-    }
+fn latency_of_a_child_can_abort() {
+    let kperf = kperf!();
+    let file = json!({
+        "operator": "test", "count": 1, "timeout": "10m", "ready": ready_replicas(1, Some("StatefulSet")),
+        "thresholds": ["create_to_ready max < 100ms abort"],
+        "manifest": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web-$index"}},
+    });
+    kperf.write("o.yaml", &file.to_string());
+    let output = kperf.run(&["run", "o.yaml", "--sim"]).assert_exit_code(3);
+    assert!(output.text().contains("aborted the run"), "{output:?}");
 }
 
 #[test]

@@ -25,7 +25,9 @@ mod diagnosis_accuracy;
 mod event_counter;
 mod experiment_overhead;
 mod fixed_cost;
+mod flow_cost;
 mod idle_cpu;
+mod kueue_accuracy;
 mod memory_usage;
 mod nginx_server;
 mod object_cost;
@@ -161,6 +163,15 @@ enum Benchmark {
         #[arg(long, default_value_t = 3)]
         rounds: usize,
     },
+    /// CPU time per object and resident memory of a flow of ConfigMaps, against a simulator in another process.
+    Flow {
+        #[arg(long, default_value_t = 300)]
+        rate: u64,
+        #[arg(long, default_value_t = 600)]
+        seconds: u64,
+    },
+    /// Accuracy of the latencies and of the capacity that operator benchmarks report for a real Kueue.
+    Kueue(kueue_accuracy::Arguments),
     /// CPU time per request of typical loads against a real API server, compared with kperf (Go) and k6.
     #[command(alias = "kperf")]
     Peers(cpu_vs_peers::Arguments),
@@ -303,6 +314,8 @@ fn main() -> anyhow::Result<()> {
             rounds,
         } => startup_and_latency::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
         Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
+        Benchmark::Flow { rate, seconds } => flow_cost::measure(&kperf, rate, seconds),
+        Benchmark::Kueue(arguments) => kueue_accuracy::measure(&kperf, &arguments),
         Benchmark::Peers(arguments) => cpu_vs_peers::peers(&builds, &arguments),
         Benchmark::Objects(arguments) => object_cost::measure(&builds, &arguments),
         Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),

@@ -14,7 +14,7 @@ use nix::sys::{
 };
 
 /// A program that runs longer than this is killed.
-const RUN_TIMEOUT: Duration = Duration::from_secs(600);
+const RUN_TIMEOUT: Duration = Duration::from_secs(1800);
 
 pub(crate) struct Usage {
     pub(crate) user: Duration,
