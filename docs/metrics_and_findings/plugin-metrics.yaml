@@ -49,11 +49,11 @@
     - {name: update_to_reconciled, in: [distributions], labels: [class], meaning: "Time from the update request of an object until a watch observes it ready with the new `observedGeneration`."}
     - {name: delete_to_gone, in: [distributions], labels: [class], meaning: "Time from the delete request of an object until a watch observes its removal."}
     - {name: reconcile_throughput, unit: objects-per-second, labels: [operation, class], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. If objects timed out, an upper bound, or 0 if no object was reconciled."}
-    - {name: objects_failed, unit: objects, labels: [class], meaning: "Objects that reached a state of `failed`, whose request was rejected, or that something else deleted. An object counts once, by its first problem."}
-    - {name: objects_unfinished, unit: objects, labels: [class], meaning: "Objects that were not ready, reconciled or gone within `timeout`."}
+    - {name: objects_failed, unit: objects, labels: [class, bound], meaning: "Objects that reached a state of `failed`, whose request was rejected, or that something else deleted."}
+    - {name: objects_unfinished, unit: objects, labels: [class, bound], meaning: "Objects that were not ready, reconciled or gone within `timeout`."}
     - {name: objects_existing, unit: objects, labels: [class], meaning: "Mean number of objects that existed while objects arrived. Needs `lifetime`."}
-    - {name: backlog_peak, unit: objects, labels: [class], meaning: "Highest number of objects that waited for the controller: from a request until they were ready, reconciled or gone."}
-    - {name: backlog_growth, unit: objects-per-second, labels: [class], meaning: "Change of the mean backlog from the third to the last quarter of the arrivals."}
+    - {name: backlog_peak, unit: objects, labels: [class, bound], meaning: "Highest number of objects that waited for the controller: from a request until they were ready, reconciled or gone."}
+    - {name: backlog_growth, unit: objects-per-second, labels: [class, bound], meaning: "Change of the mean backlog from the third to the last quarter of the arrivals. In a flow with timeouts, a lower bound."}
     - {name: controller_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process."}
     - {name: controller_cpu_per_object, unit: seconds, labels: [bound], meaning: "`controller_cpu` per created object."}
     - {name: controller_peak_memory, unit: bytes, labels: [bound], meaning: "Highest resident memory in any scrape."}

@@ -58,7 +58,7 @@ pub enum Behaviour {
     ReconcilesEndlessly,
     /// Follows the annotations of each Widget. It sets the condition `Scheduled` after `schedule-ms`, and `Ready` after a further
     /// `ready-ms`; with 0, in the same write. `fail`, `stall` and `slow` list the indices, separated by spaces, of the Widgets that
-    /// fail after `Scheduled`, that stop there, and that take `slow-ms` longer.
+    /// fail after `Scheduled`, that stop there, and that take `slow-ms` longer. With `keep`, finalizers remain.
     Scripted,
     /// Like `GenerationInStatus`, with one worker that takes [`DELAY`] for each new Widget.
     OneWorker,
@@ -162,6 +162,9 @@ impl State {
         let is_new = metadata["generation"] == 1 && !is_deleted;
         if self.behaviour == Behaviour::Scripted && is_new {
             return self.follow_script(&path, metadata);
+        }
+        if self.behaviour == Behaviour::Scripted && metadata["annotations"]["keep"].is_string() {
+            return Ok(());
         }
         if self.behaviour == Behaviour::OneWorker && is_new {
             let mut free_at = self.worker_free_at.lock().unwrap();

@@ -4,8 +4,8 @@ operator: Kueue admission
 variables: {quota: 20}
 setup: [{file: queues.yaml}, {wait: 1s}]
 file: workload.yaml
-rate: 5
-count: 200
+rate: 3
+count: 120
 ready: {condition: Admitted}
 classes:
   - {name: small, shares: 7, lifetime: 200ms, variables: {cpu: 1}}

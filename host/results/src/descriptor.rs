@@ -58,6 +58,8 @@ pub struct MetricDescriptor {
 
     /// The metric that has the failures of this latency's requests, with the same labels.
     pub(crate) failures: Option<String>,
+    /// A threshold that does not select a value of this label applies to the sum over its values.
+    pub(crate) sum_over: Option<String>,
     /// The latency is a median, so only a majority of failures invalidates it.
     pub(crate) median: bool,
     /// A metric that has the same labels, and is reported even if this metric is unknown.

@@ -25,6 +25,20 @@ impl<'a> Step<'a> {
         metrics.filter_map(Self::from_metric).collect()
     }
 
+    /// Returns the names of the last tries of the highest passing step and of the lowest failing step.
+    pub fn bounds(steps: &[Self]) -> Vec<&'a str> {
+        let by_value = |a: &&Self, b: &&Self| a.value.total_cmp(&b.value);
+        let passed = steps.iter().filter(|step| step.passed).max_by(by_value);
+        let is_above =
+            |step: &&Self| !step.passed && passed.is_none_or(|passed| step.value > passed.value);
+        let failed = steps.iter().rev().filter(is_above).min_by(by_value);
+        passed
+            .into_iter()
+            .chain(failed)
+            .map(|step| step.name)
+            .collect()
+    }
+
     /// Returns the name of the distribution that represents the steps, or `None` for the response time of their requests.
     /// It is the subject of the first latency threshold that failed a step, or else of the first latency threshold.
     pub fn latency_name(report: &'a Report) -> Option<&'a str> {
@@ -55,7 +69,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Returns the step's latencies. `name` comes from [`Self::latency_name`].
+    /// Returns the step's latencies, or those of its slowest class. `name` comes from [`Self::latency_name`].
     pub fn latency<'r>(&self, report: &'r Report, name: Option<&str>) -> Option<&'r Histogram> {
         let Some(name) = name else {
             let phase = report.phases.iter().find(|phase| phase.name == self.name)?;
@@ -64,10 +78,11 @@ impl<'a> Step<'a> {
         report
             .distributions
             .iter()
-            .find(|distribution| {
+            .filter(|distribution| {
                 distribution.name == name && distribution.label("part") == Some(self.name)
             })
             .map(|distribution| &distribution.times)
+            .max_by_key(|times| times.quantile_ns(0.99))
     }
 
     /// Returns the number of scheduled requests that the step never sent. Thresholds count them as errors.

@@ -35,6 +35,13 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .filter(|distribution| out.is_verbose() || !is_detail(distribution, &descriptors))
         .collect();
     if !out.is_verbose() {
+        let bounds = Step::bounds(&Step::from_report(report));
+        distributions.retain(|latency| {
+            bounds.is_empty()
+                || latency
+                    .label("part")
+                    .is_none_or(|part| bounds.contains(&part))
+        });
         // Some of ClusterLoader2's latencies lie between the same two events.
         distributions.dedup_by(|next, previous| {
             next.times.count > 0

@@ -87,9 +87,16 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
 pub(super) fn write_bulks(report: &Report, out: &mut Layout) {
     let (setup, others) = measured::split_setup(report);
     let bulks = others.iter().filter(|phase| phase.is_bulk());
-    let mut groups = group_by_name(bulks, &Step::from_report(report));
+    let steps = Step::from_report(report);
+    let is_step = |phase: &Phase| steps.iter().any(|step| step.name == phase.name);
+    let has_bulk_steps = bulks.clone().any(is_step);
+    let mut groups = group_by_name(bulks, &steps);
     if !setup.is_empty() {
         groups.insert(0, (measured::SETUP, setup.iter().collect()));
+    }
+    // The other writes of each step would displace the result of a search.
+    if has_bulk_steps && !out.is_verbose() {
+        groups.retain(|(_, phases)| phases.iter().any(|phase| phase.overall.failed > 0));
     }
     let rows = groups.iter().map(|(name, phases)| {
         let mut errors = Counts::new();

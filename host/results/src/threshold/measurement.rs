@@ -81,6 +81,16 @@ impl Measurement {
         measurement
     }
 
+    fn plus(mut self, other: Self) -> Self {
+        self.estimate.value += other.estimate.value;
+        self.estimate.lower += other.estimate.lower;
+        self.estimate.upper += other.estimate.upper;
+        if self.estimate.reasons.is_empty() {
+            self.estimate.reasons = other.estimate.reasons;
+        }
+        self
+    }
+
     pub(super) fn is_lower_bound(&self) -> bool {
         use Uncertainty::{HistogramBucket, RecoveryNotObserved, Restart, ScrapeGap};
         matches!(
@@ -331,6 +341,16 @@ impl ThresholdSpec {
                 let metrics = selector.metrics(report);
                 if metrics.is_empty() {
                     selector.counter(report).into_iter().collect()
+                } else if self
+                    .descriptor(report)
+                    .sum_over
+                    .is_some_and(|label| self.label(&label).is_none())
+                {
+                    metrics
+                        .into_iter()
+                        .reduce(Measurement::plus)
+                        .into_iter()
+                        .collect()
                 } else {
                     metrics
                 }

@@ -40,7 +40,7 @@ impl Format<'_> {
         let mut variants = Vec::new();
         for (list, inherited) in &opt_in.variants {
             let entries = substituted[list].as_array().map_or(&[][..], Vec::as_slice);
-            reject_hidden_overrides(list, entries, overrides)
+            reject_hidden_overrides((list, entries), inherited, source, overrides)
                 .map_err(|message| document.problem(list, message))?;
             for (index, entry) in entries.iter().enumerate() {
                 // The plugin's schema rejects any other entry.
@@ -103,24 +103,31 @@ fn inherit(
     entry
 }
 
-/// Rejects a flag that could have no effect.
+/// Rejects a flag that could have no effect, because every entry of the list has its own value.
 fn reject_hidden_overrides(
-    list: &str,
-    entries: &[Value],
+    (list, entries): (&str, &[Value]),
+    inherited: &[String],
+    source: &Source<'_>,
     overrides: &Overrides,
 ) -> Result<(), String> {
-    let mut names = overrides.0.iter().filter_map(|item| match &*item.path {
-        [name] => Some(name),
-        [parent, name] if parent == "variables" => Some(name),
+    let paths = overrides.0.iter().filter_map(|item| match &*item.path {
+        [parent, name] if parent == "variables" => Some(format!("variables.{name}")),
+        [key, ..] if inherited.contains(key) && !source.variables.contains_key(key) => {
+            Some(key.clone())
+        }
+        [name] => Some(format!("variables.{name}")),
         _ => None,
     });
-    let is_hidden = |name: &&String| {
-        !entries.is_empty()
-            && entries
-                .iter()
-                .all(|entry| entry["variables"].get(name).is_some())
-    };
-    names.find(is_hidden).map_or(Ok(()), |name| {
-        Err(format!("every entry has its own value of the variable `{name}`; set that of one entry, as in `--set {list}.0.variables.{name}=VALUE`"))
-    })
+    for path in paths.filter(|_| !entries.is_empty()) {
+        let pointer = format!("/{}", path.replace('.', "/"));
+        if entries
+            .iter()
+            .all(|entry| entry.pointer(&pointer).is_some())
+        {
+            return Err(format!(
+                "every entry has its own `{path}`; set that of one entry, as in `--set {list}.0.{path}=VALUE`"
+            ));
+        }
+    }
+    Ok(())
 }

@@ -65,7 +65,7 @@ fn conclude(measurement: &Measurement) -> Verdict {
         )),
         None => Verdict::passed(format!(
             "of {objects}, {} completed, {failed} failed and {unfinished} did not finish",
-            planned - failed - unfinished
+            planned - measurement.incomplete
         )),
     }
 }

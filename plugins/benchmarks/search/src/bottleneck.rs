@@ -108,7 +108,7 @@ fn largest_increase<'a>(
     let steps = attempt
         .object_latencies
         .iter()
-        .filter(|latency| latency.is_single_step);
+        .filter(|latency| latency.is_segment);
     let increases = steps.map(|latency| {
         let mut earlier = baseline
             .iter()

@@ -65,7 +65,7 @@ pub(crate) struct StepResult {
     inconclusive: Vec<String>,
     /// Whether objects are missing, which makes a retry expensive.
     is_incomplete: bool,
-    /// Whether the step was longer than usual, so that its failure needs no retry.
+    /// Whether the step was long enough that its failure needs no retry.
     is_long: bool,
     /// By how much the step extended itself.
     added_seconds: f64,

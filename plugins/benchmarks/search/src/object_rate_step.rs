@@ -140,7 +140,9 @@ impl ObjectSteps {
                     .fold(0.0, f64::max),
             );
         } else {
-            self.failed_steps.borrow_mut().push((rate, *planned));
+            self.failed_steps
+                .borrow_mut()
+                .push((rate, step.count.max(*planned)));
         }
         let is_on_requests = |threshold: &String| {
             !thresholds::is_on_components(threshold) && !is_on_objects(threshold, &measurement)
@@ -156,7 +158,11 @@ impl ObjectSteps {
         };
         Ok(StepResult {
             is_incomplete: !is_complete && !has_failed_creates,
-            is_long: *planned > step.base_count,
+            // A stall also extends a step, but its backlog shrinks again.
+            is_long: step.count > step.base_count
+                || *planned > step.count
+                    && slow_creates.is_none()
+                    && !measurement.growing_backlogs.is_empty(),
             added_seconds: (self.workload.step_seconds(&longer)
                 - self.workload.step_seconds(&step))
             .max(0.0),

@@ -144,7 +144,8 @@ impl RateSearch {
         let upper = (self.tallies.iter())
             .find(|tally| tally.is_failing() && !tally.needs_retry(MARGIN_TO_BISECT))?;
         let is_close = upper.rate / lower.rate <= 1.0 + self.precision.max(FALLBACK_PRECISION);
-        is_close.then_some((lower.rate, upper.rate))
+        let is_adjacent = self.is_integer && upper.rate - lower.rate <= 1.0;
+        (is_close || is_adjacent).then_some((lower.rate, upper.rate))
     }
 
     /// Returns true if the search has reached the maximum number of steps without converging.

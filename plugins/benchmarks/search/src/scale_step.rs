@@ -232,7 +232,7 @@ impl<'c> GrowthWorkload<'c> {
                     name: metric::REACHED.to_string(),
                     class: String::new(),
                     seconds,
-                    is_single_step: true,
+                    is_segment: true,
                 }));
             failures = evaluation.failures;
         }

@@ -19,12 +19,17 @@ use crate::{
 
 /// Shorter gaps between periods are rounding errors.
 const MIN_GAP_SECONDS: f64 = 0.01;
+const MAX_UNFILTERED_LINES: usize = 4;
+const MIN_SHOWN_RATIO: f64 = 0.02;
 
 /// One distribution, or the same distribution of all steps of a search.
 struct Latency {
     distribution: String,
     name: String,
+    /// In order.
     periods: Vec<ArrivalPeriod>,
+    /// The start of each step.
+    step_starts: Vec<f64>,
 }
 
 type Statistic = fn(&ArrivalPeriod) -> Option<f64>;
@@ -39,6 +44,21 @@ fn latencies(report: &Report) -> Vec<Latency> {
             .cloned()
     });
     let mut all = Vec::from_iter(main);
+    // Among many lines, those that are far faster than the slowest only clutter the chart.
+    let peak = |latency: &LatencyByArrival| {
+        latency
+            .periods
+            .iter()
+            .filter_map(|period| period.p50)
+            .fold(0.0, f64::max)
+    };
+    let slowest = all.iter().map(peak).fold(0.0, f64::max);
+    if all.len() > MAX_UNFILTERED_LINES {
+        all.retain(|latency| {
+            peak(latency) >= slowest * MIN_SHOWN_RATIO
+                || latency.periods.iter().any(|period| period.missing > 0)
+        });
+    }
     for latency in &mut all {
         latency.labels.remove("part");
     }
@@ -67,6 +87,10 @@ fn latencies(report: &Report) -> Vec<Latency> {
             distribution: distribution.clone(),
             name: name(distribution, labels),
             periods,
+            step_starts: group
+                .iter()
+                .filter_map(|step| Some(step.periods.first()?.start))
+                .collect(),
         }
     });
     latencies.take(MAX_LINES).collect()
@@ -114,18 +138,15 @@ pub(crate) fn over_time(report: &Report, axis: &XAxis) -> Chart {
         axis.clone(),
         &latencies,
         |latency, statistic| {
-            // A low rate leaves periods without arrivals, which are no gaps.
-            let has_gaps = latency.periods.iter().any(|period| period.count > 1);
-            let (mut points, mut previous_end) = (Vec::new(), f64::INFINITY);
+            let mut points = Vec::new();
             for period in &latency.periods {
-                if has_gaps && period.start > previous_end + MIN_GAP_SECONDS {
-                    points.push((elapsed(previous_end), f64::NAN));
+                if latency.step_starts.contains(&period.start) {
+                    points.push((elapsed(period.start), f64::NAN));
                 }
                 points.push((
                     elapsed(period.start.midpoint(period.end)),
                     statistic(period).unwrap_or(f64::NAN),
                 ));
-                previous_end = period.end;
             }
             Line {
                 points,

@@ -41,7 +41,7 @@ pub(crate) struct Chart {
 /// The tables that a chart follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Section {
-    /// The charts that show together where objects wait. They are stacked, so that their time axes line up.
+    /// The charts that show together where objects wait.
     Objects,
     Workload,
     Components,

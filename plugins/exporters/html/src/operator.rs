@@ -36,15 +36,25 @@ const METRICS: [(&str, &str, &str); 3] = [
     ),
 ];
 
-/// Returns `None` if the report is not that of an operator benchmark.
+/// Returns `None` if the report is not that of an operator benchmark. A latency is that of the worst class.
 pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
     let latencies = DISTRIBUTIONS.into_iter().filter_map(|(name, title)| {
-        let mut distributions = report.distributions.iter();
-        let distribution = distributions.find(|distribution| distribution.name == name)?;
-        let detail = match distribution.missing {
+        let classes = report
+            .distributions
+            .iter()
+            .filter(|distribution| distribution.name == name);
+        let distribution = classes.max_by_key(|distribution| {
+            (distribution.missing, distribution.times.quantile_ns(0.99))
+        })?;
+        let mut detail = match distribution.missing {
             0 => format!("p50 {}", format_nanos(distribution.times.quantile_ns(0.5))),
             missing => format!("{} missing", format_count(missing)),
         };
+        detail.extend(
+            distribution
+                .label("class")
+                .map(|class| format!(", class {class}")),
+        );
         Some(Tile::new(
             &format!("{title} p99"),
             format_nanos(distribution.times.quantile_ns(0.99)),
@@ -62,7 +72,10 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
     }
     tiles.extend(METRICS.into_iter().filter_map(|(name, title, detail)| {
         let metric = report.metrics.iter().find(|metric| {
-            metric.name == name && matches!(metric.label("operation"), None | Some("create"))
+            // The throughput of one class is not that of the controller.
+            metric.name == name
+                && metric.label("class").is_none()
+                && matches!(metric.label("operation"), None | Some("create"))
         })?;
         // "objects/s" does not fit a tile.
         let unit = metric.unit.trim_start_matches("objects-");

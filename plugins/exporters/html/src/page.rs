@@ -151,8 +151,7 @@ fn chart_grid(charts: &[Chart], section: Section) -> Markup {
         .filter(|chart| chart.section == section && chart.has_data());
     let class = match section {
         Section::Components | Section::Servers => "multiples",
-        Section::Workload | Section::Metrics => "row",
-        Section::Objects => "stack",
+        Section::Objects | Section::Workload | Section::Metrics => "row",
     };
     html! { div.(class) { @for chart in charts { (chart) } } }
 }

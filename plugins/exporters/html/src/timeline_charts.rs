@@ -52,6 +52,7 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
     let timeline = Timeline::from_report(report);
     let start = measurement(report).start;
     let all_components = Component::from_report(report);
+    let has_backlog = timeline.series.iter().any(|series| series.name == BACKLOG);
     let groups = group_by(&timeline.series, |series| Some(title(series)));
     let charts = groups.iter().map(|(title, group)| {
         let name = component::name_of(&group[0].name, &group[0].labels);
@@ -62,23 +63,13 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
         let events = events
             .filter(|event| Some(&*event.component) == name && elapsed(report, event.at) >= start);
         chart.bands.extend(events.map(|event| band(report, event)));
+        if has_backlog && name == Some(CONTROLLER) && group[0].name == metric::COMPONENT_CPU {
+            chart.section = Section::Objects;
+            return (None, chart);
+        }
         (quantity(group[0]), chart)
     });
-    let mut charts = align(charts);
-    if let Some(backlog) = charts
-        .iter()
-        .position(|chart| chart.section == Section::Objects)
-    {
-        let title = format!("{CONTROLLER}: {}", TITLES[2].1);
-        if let Some(cpu) = charts[..backlog]
-            .iter()
-            .position(|chart| chart.title == title)
-        {
-            charts[cpu].section = Section::Objects;
-            charts[cpu..=backlog].rotate_left(1);
-        }
-    }
-    charts
+    align(charts)
 }
 
 /// Overlays compared runs, coloured by their side.

@@ -1,7 +1,7 @@
 //! A class of objects, validated: its manifest, the states that its objects pass, and the watches that show these states. A file
 //! without `classes` has one class without a name.
 
-use std::cell::Cell;
+use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::{Variables, derive_seed};
@@ -11,7 +11,7 @@ use crate::{
     file::{ClassEntry, Condition, Conditions, OperatorFile},
     goal::{self, Goal, Test},
     template::{self, Renderer, Template, identity},
-    watch::{Probe, Source, Sources},
+    watch::{CheckId, Source, Sources},
 };
 
 /// Set by the update. Before the update, `observedGeneration` equals `generation` too.
@@ -20,6 +20,8 @@ pub(crate) const GENERATION: &str = "/metadata/generation";
 const STATUS_OBSERVED_GENERATION: &str = "/status/observedGeneration";
 /// These would make the names of latencies ambiguous.
 const RESERVED_NAMES: [&str; 4] = ["create", "ready", "update", "delete"];
+/// Enough to find that `cm-1$index` and `cm-11$index` overlap.
+const COMPARED_NAMES: u64 = 20;
 
 pub(crate) struct Class {
     /// Empty in a file without `classes`.
@@ -39,7 +41,7 @@ pub(crate) struct Class {
 
 pub(crate) struct WatchedGoal {
     pub(crate) goal: Goal,
-    pub(crate) probe: Probe,
+    pub(crate) check_id: CheckId,
 }
 
 pub(crate) struct NamedGoal {
@@ -51,21 +53,21 @@ pub(crate) struct Update {
     pub(crate) patch: Template,
     pub(crate) end: UpdateEnd,
     /// Set if `ready` must hold in the same event as `end`.
-    pub(crate) ready: Option<Probe>,
+    pub(crate) ready: Option<CheckId>,
 }
 
 pub(crate) enum UpdateEnd {
     Goal(WatchedGoal),
     /// All fields that the controller writes must catch up: a condition with an old generation describes the old spec.
     Generation {
-        label: Probe,
+        label: CheckId,
         fields: Vec<GenerationField>,
     },
 }
 
 pub(crate) struct GenerationField {
     pub(crate) path: String,
-    pub(crate) has_caught_up: Probe,
+    pub(crate) has_caught_up: CheckId,
     /// True once an object has had a generation in this field.
     pub(crate) is_written: Cell<bool>,
 }
@@ -170,12 +172,10 @@ impl Class {
     }
 
     fn conflict(&self, other: &Self) -> Option<String> {
-        let first_name = |class: &Self| {
-            class
-                .manifest
-                .render(0)
-                .ok()
-                .map(|manifest| identity(&manifest))
+        let names = |class: &Self| {
+            let manifests =
+                (0..COMPARED_NAMES).filter_map(|index| class.manifest.render(index).ok());
+            BTreeSet::from_iter(manifests.map(|manifest| identity(&manifest)))
         };
         let is_same_kind =
             self.kind.kind == other.kind.kind && self.kind.api_version == other.kind.api_version;
@@ -186,7 +186,7 @@ impl Class {
                 "either all classes have a `lifetime`, or none; set a default at the top level"
                     .to_owned(),
             )
-        } else if is_same_kind && first_name(self) == first_name(other) {
+        } else if is_same_kind && !names(self).is_disjoint(&names(other)) {
             Some(format!(
                 "the objects would have the same names as those of class `{}`, because `$index` counts per class; put a variable of the class or `$unique` into `metadata.name`",
                 other.name
@@ -228,8 +228,8 @@ fn watch(
     if let Test::Field { path, .. } = &goal.test {
         source.capture(path);
     }
-    let probe = source.probe(goal.check());
-    Ok(WatchedGoal { goal, probe })
+    let check_id = source.add_check(goal.check());
+    Ok(WatchedGoal { goal, check_id })
 }
 
 fn milestones(
@@ -295,7 +295,7 @@ impl Update {
             return Ok(Some(Self {
                 patch,
                 end: UpdateEnd::Goal(updated),
-                ready: needs_ready.then_some(ready.probe),
+                ready: needs_ready.then_some(ready.check_id),
             }));
         }
         let is_own = ready.goal.child.is_none();
@@ -315,11 +315,11 @@ impl Update {
         };
         let own = sources.own();
         own.capture(GENERATION);
-        let label = own.probe(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")));
+        let label = own.add_check(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")));
         let fields = paths.into_iter().map(|path| {
             own.capture(&path);
             GenerationField {
-                has_caught_up: own.probe(Check::at_least_field(&path, GENERATION)),
+                has_caught_up: own.add_check(Check::at_least_field(&path, GENERATION)),
                 is_written: Cell::new(false),
                 path,
             }
@@ -330,7 +330,7 @@ impl Update {
                 label,
                 fields: fields.collect(),
             },
-            ready: is_own.then_some(ready.probe),
+            ready: is_own.then_some(ready.check_id),
         }))
     }
 

@@ -15,6 +15,11 @@ use crate::{
     problems::{Problem, Problems},
 };
 
+const COUNTERS: [&str; 2] = [
+    metric::OBJECTS_FAILED.as_str(),
+    metric::OBJECTS_UNFINISHED.as_str(),
+];
+
 /// The measured writes of one kind.
 #[derive(Default)]
 pub(crate) struct WriteCounts {
@@ -41,9 +46,11 @@ pub(crate) struct ClassResults<'a> {
     /// The objects that wait for the controller, including unmeasured objects.
     pub(crate) backlog: Gauge,
     pub(crate) existing: Gauge,
-    /// Each object counts once, by its first problem.
+    /// An object counts at most once in each counter.
     counters: BTreeMap<&'static str, u64>,
-    counted: BTreeSet<u64>,
+    counted: BTreeSet<(u64, &'static str)>,
+    /// The objects that are in any counter.
+    pub(crate) incomplete: u64,
     /// The writes that were not measured, and did not reach their goal.
     pub(crate) unmeasured_problems: u64,
     keeps_times: bool,
@@ -74,6 +81,7 @@ impl<'a> ClassResults<'a> {
             existing: Gauge::default(),
             counters: BTreeMap::new(),
             counted: BTreeSet::new(),
+            incomplete: 0,
             unmeasured_problems: 0,
             keeps_times: part.is_some(),
         })
@@ -155,7 +163,14 @@ impl<'a> ClassResults<'a> {
                         .extend(self.keeps_times.then_some((object.sent_ns, end.at_ns)));
                 }
                 self.problems.add(self.class, object, outcome);
-                if let Some(counter) = outcome.counted_by().filter(|_| self.counted.insert(id)) {
+                let is_first = COUNTERS
+                    .iter()
+                    .all(|counter| !self.counted.contains(&(id, counter)));
+                if let Some(counter) = outcome
+                    .counted_by()
+                    .filter(|counter| self.counted.insert((id, counter)))
+                {
+                    self.incomplete += u64::from(is_first);
                     *self.counters.entry(counter).or_default() += 1;
                 }
             }
@@ -165,12 +180,14 @@ impl<'a> ClassResults<'a> {
             }
         }
         if next.is_none() {
-            self.counted.remove(&id);
+            for counter in COUNTERS {
+                self.counted.remove(&(id, counter));
+            }
             self.existing.value -= u64::from(object.created_ns > 0);
         }
     }
 
-    /// Reports a write that has had all the time that it gets. `max_rate` is the class's part of an even rate.
+    /// Reports a write whose objects have all finished or timed out. `max_rate` is the class's part of an even rate.
     ///
     /// A write with unfinished objects has a value too, so that a threshold cannot pass on the other writes alone.
     pub(crate) fn report_throughput(&self, write: Write, max_rate: Option<f64>) {
@@ -199,30 +216,52 @@ impl<'a> ClassResults<'a> {
         );
     }
 
+    /// Returns the name, the value and the unit of each metric of a flow, and whether the value is only a lower bound.
     /// `(start, end)` is the period of the measured arrivals, in seconds since the start of the run.
-    pub(crate) fn report_flow_metrics(&self, (start, end): (f64, f64)) {
-        let report = |name: &str, value: f64, unit: &str| {
-            run::report_metric(name, value, unit, &self.labels)
-        };
-        for counter in [metric::OBJECTS_FAILED, metric::OBJECTS_UNFINISHED] {
-            report(counter, self.count(counter) as f64, "objects");
-        }
+    pub(crate) fn flow_metrics(
+        &self,
+        (start, end): (f64, f64),
+        is_cut_short: bool,
+    ) -> Vec<(&'static str, f64, &'static str, bool)> {
+        let mut metrics = Vec::from(
+            COUNTERS.map(|counter| (counter, self.count(counter) as f64, "objects", is_cut_short)),
+        );
         if self.class.lifetime_ns.is_some() {
-            report(
+            metrics.push((
                 metric::OBJECTS_EXISTING,
                 self.existing.mean(start, end),
                 "objects",
-            );
+                false,
+            ));
         }
+        // A timeout takes an object out of the backlog, although the controller has not finished it.
+        let has_timeouts =
+            self.class.lifetime_ns.is_some() && self.count(metric::OBJECTS_UNFINISHED) > 0;
         // Further digits are noise. Adding 0 turns -0 into 0.
         let growth = (self.backlog.growth(start, end) * 100.0).round() / 100.0 + 0.0;
-        report(metric::BACKLOG_PEAK, self.backlog.peak as f64, "objects");
-        report(metric::BACKLOG_GROWTH, growth, "objects-per-second");
+        metrics.push((
+            metric::BACKLOG_PEAK,
+            self.backlog.peak as f64,
+            "objects",
+            has_timeouts,
+        ));
+        metrics.push((
+            metric::BACKLOG_GROWTH,
+            growth,
+            "objects-per-second",
+            has_timeouts,
+        ));
+        metrics
     }
 
     /// Warns about objects that finished without a latency. If a write has no latency at all, that is a problem.
     pub(crate) fn report_untimed(&self) -> Vec<Problem> {
         let (prefix, total) = (self.class.prefix(), self.planned(Write::Create));
+        if total == 0 && !prefix.is_empty() {
+            let message =
+                format!("{prefix}no object arrived; raise its `shares`, or the number of objects");
+            findings::warning(code::NOT_MEASURED, &message);
+        }
         for (count, milestone) in self
             .latencies
             .skipped
@@ -254,22 +293,44 @@ impl<'a> ClassResults<'a> {
         }
         problems
     }
+}
 
-    /// Describes each write whose latency was still rising at the end. `rate` is that of the class.
-    pub(crate) fn describe_growth(&self, rate: f64) -> Vec<String> {
-        // The deletes of a batch are too few to show a trend.
-        let writes = self
-            .writes
+/// Describes each write whose latency was still rising at the end, in a class or else in all classes together. `rate` is that of
+/// all arrivals.
+pub(crate) fn describe_growth(results: &[ClassResults<'_>], rate: f64) -> Vec<String> {
+    let total: u64 = results
+        .iter()
+        .map(|results| results.planned(Write::Create))
+        .sum();
+    let describe = |write: Write, classes: &[ClassResults<'_>]| {
+        let counts = classes
             .iter()
-            .filter(|(write, _)| **write != Write::Delete || self.class.lifetime_ns.is_some());
-        let messages = writes.filter_map(|(write, counts)| {
-            let seconds = added_delay_seconds(counts.times_ns.clone(), rate)?;
-            Some(format!(
-                "{}the controller's backlog of {}s is growing ({seconds:.2} s of added delay)",
-                self.class.prefix(),
-                write.verb()
-            ))
+            .filter_map(|results| results.writes.get(&write));
+        let times_ns = Vec::from_iter(
+            counts
+                .clone()
+                .flat_map(|counts| counts.times_ns.iter().copied()),
+        );
+        let share = counts.map(|counts| counts.planned).sum::<u64>() as f64 / total as f64;
+        let seconds = added_delay_seconds(times_ns, rate * share)?;
+        Some(format!(
+            "the controller's backlog of {}s is growing ({seconds:.2} s of added delay)",
+            write.verb()
+        ))
+    };
+    // The deletes of a batch are too few to show a trend.
+    let is_flow = results
+        .iter()
+        .any(|results| results.class.lifetime_ns.is_some());
+    let writes = Write::ALL
+        .into_iter()
+        .filter(|write| *write != Write::Delete || is_flow);
+    let messages = writes.filter_map(|write| {
+        let mut classes = results.iter();
+        let of_class = classes.find_map(|class| {
+            Some(class.class.prefix() + &describe(write, std::slice::from_ref(class))?)
         });
-        messages.collect()
-    }
+        of_class.or_else(|| describe(write, results))
+    });
+    messages.collect()
 }

@@ -43,8 +43,8 @@ pub fn metric_descriptors() -> Value {
         "reconcile_throughput": {
             "better": "higher", "measure": "throughput", "row": "controller: {operation}", "role": "object-throughput",
         },
-        "objects_failed": {"merge": "sum", "summary": "nonzero"},
-        "objects_unfinished": {"merge": "sum", "summary": "nonzero"},
+        "objects_failed": {"merge": "sum", "summary": "nonzero", "sum_over": "class"},
+        "objects_unfinished": {"merge": "sum", "summary": "nonzero", "sum_over": "class"},
         "controller_cpu_per_object": {"better": "lower", "measure": "cpu", "row": "controller: an object"},
         "controller_requests_per_object": {"better": "lower", "measure": "requests", "row": "controller: an object"},
         "controller_peak_memory": {"better": "lower", "measure": "memory", "row": "controller: process"},

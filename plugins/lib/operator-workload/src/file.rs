@@ -11,7 +11,7 @@ use crate::descriptors;
 /// The plugin keeps up to a few kilobytes for each object that exists.
 pub const MAX_OBJECTS: u64 = 100_000;
 pub(crate) const DEFAULT_COUNT: u64 = 100;
-pub(crate) const DEFAULT_RATE: u32 = 10;
+pub(crate) const DEFAULT_RATE: f64 = 10.0;
 /// A tracker has at most 32 checks and 32 captures.
 const MAX_CONDITIONS: usize = 8;
 /// Each class has its own watch.
@@ -101,7 +101,7 @@ pub struct OperatorFile {
     #[schemars(length(min = 1, max = MAX_CLASSES), extend("x-yields-to-variable" = true))]
     pub(crate) classes: Option<Vec<ClassEntry>>,
     /// How long to wait for the controller after the last create, the last update and the last delete. With `lifetime`, after
-    /// each of them.
+    /// each write of each object.
     #[serde(default = "default_timeout")]
     pub(crate) timeout: Duration,
     /// The controller's Prometheus metrics endpoint.

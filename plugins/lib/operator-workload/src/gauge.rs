@@ -11,21 +11,40 @@ pub(crate) struct Gauge {
     pub(crate) value: u64,
     pub(crate) peak: u64,
     history: TimeSeries,
-    /// The start of the current point, the last call of `advance`, and the integral between them.
-    current: Option<(f64, f64, f64)>,
+    current: Option<OpenPoint>,
+}
+
+/// The period since the last point of the history.
+struct OpenPoint {
+    start: f64,
+    end: f64,
+    integral: f64,
+}
+
+impl OpenPoint {
+    fn new(now: f64) -> Self {
+        Self {
+            start: now,
+            end: now,
+            integral: 0.0,
+        }
+    }
 }
 
 impl Gauge {
     /// Records that the value has held since the previous call.
     pub(crate) fn advance(&mut self, now: f64) {
         self.peak = self.peak.max(self.value);
-        let (start, last, integral) = self.current.unwrap_or((now, now, 0.0));
-        let integral = integral + self.value as f64 * (now - last);
-        self.current = Some((start, now, integral));
-        if now - start >= MIN_POINT_SECONDS {
-            self.history
-                .push(Point::new(start, now, integral / (now - start)));
-            self.current = Some((now, now, 0.0));
+        let point = self.current.get_or_insert(OpenPoint::new(now));
+        point.integral += self.value as f64 * (now - point.end);
+        point.end = now;
+        if now - point.start >= MIN_POINT_SECONDS {
+            self.history.push(Point::new(
+                point.start,
+                now,
+                point.integral / (now - point.start),
+            ));
+            *point = OpenPoint::new(now);
         }
     }
 

@@ -9,7 +9,8 @@ use kperf_sdk::benchmark::{
 
 use crate::{
     class::Class,
-    object::{Object, Stamp, Write},
+    names::metric,
+    object::{EventTime, Object, Write},
 };
 
 /// Where a latency starts and ends.
@@ -48,7 +49,7 @@ pub struct MeanLatency {
     pub class: String,
     pub seconds: f64,
     /// False if other distributions divide this one.
-    pub is_single_step: bool,
+    pub is_segment: bool,
 }
 
 pub(crate) struct Latencies {
@@ -85,11 +86,15 @@ impl Latencies {
             };
             spans.push((name, Span::Milestones { from: None, to }));
         }
-        for &write in writes.iter().filter(|write| **write != Write::Create) {
-            spans.push((
-                format!("{}_to_{}", write.verb(), write.goal()),
-                Span::Write(write),
-            ));
+        for (name, write) in [
+            (metric::UPDATE_TO_RECONCILED, Write::Update),
+            (metric::DELETE_TO_GONE, Write::Delete),
+        ] {
+            spans.extend(
+                writes
+                    .contains(&write)
+                    .then(|| (name.to_string(), Span::Write(write))),
+            );
         }
         let distributions = spans.into_iter().map(|(name, span)| {
             Ok(Distribution {
@@ -129,7 +134,7 @@ impl Latencies {
         if !self.unsettled.contains(&id) {
             return;
         }
-        let created = Stamp {
+        let created = EventTime {
             at_ns: object.created_ns,
             is_exact: true,
         };
@@ -167,7 +172,7 @@ impl Latencies {
         &mut self,
         id: u64,
         (write, sent_ns): (Write, u64),
-        end: Option<Stamp>,
+        end: Option<EventTime>,
     ) {
         for distribution in self.of_write(write) {
             let was_sent = distribution.pending.remove(&id).is_some();
@@ -240,7 +245,7 @@ impl Latencies {
                 name: distribution.name,
                 class: class.name.clone(),
                 seconds: latency.mean_ns / 1e9,
-                is_single_step: !matches!(
+                is_segment: !matches!(
                     distribution.span,
                     Span::Milestones {
                         from: None,
@@ -254,7 +259,7 @@ impl Latencies {
 }
 
 /// A milestone that precedes an earlier one has a latency of 0.
-fn sample(start_ns: u64, end: Stamp) -> LatencySample {
+fn sample(start_ns: u64, end: EventTime) -> LatencySample {
     let latency_ns = end.at_ns.saturating_sub(start_ns);
     match end.is_exact {
         true => LatencySample::Exact(latency_ns),

@@ -30,7 +30,7 @@ impl Extension {
     /// objects per second.
     pub(crate) fn longer_count(self, count: u64, rate: f64, growth: f64) -> Option<u64> {
         let (ratio, quarter_seconds) = (growth / rate, count as f64 / rate / GROUPS as f64);
-        // Half of the limit, so that a step never ends in doubt for want of time.
+        // A step is extended at half of the limit, so that a borderline step gets more samples.
         let is_rising =
             ratio > MAX_GROWTH_RATIO / 2.0 && ratio * quarter_seconds > MIN_QUARTER_RISE_SECONDS;
         let is_overloaded = count > self.base_count && ratio > OVERLOAD_RATIO;

@@ -39,7 +39,7 @@ use crate::{
     controller_metrics::Controller,
     idle::IdlePeriod,
     latency_trend::Extension,
-    measurement::Part,
+    measurement::SearchStep,
     names::metric,
     object::Write,
     schedule::{Length, Pace, Plan},
@@ -182,7 +182,7 @@ impl OperatorWorkload {
         measurement::run(
             self,
             &plan,
-            Some(Part {
+            Some(SearchStep {
                 name: step.name,
                 extension,
             }),

@@ -7,11 +7,12 @@ use kperf_variables::derive_seed;
 
 use crate::{
     OperatorWorkload,
+    class_results::describe_growth,
     latencies::MeanLatency,
     latency_trend::Extension,
     names::{code, metric},
     object::{State, Write},
-    population::Population,
+    population::{Population, WriterKey},
     problems::{Context, Problem},
     schedule::{Length, Mix, Pace, Plan, Schedule},
     timeline::ObjectTimeline,
@@ -36,6 +37,8 @@ pub struct Measurement {
     pub planned: u64,
     pub failed: u64,
     pub unfinished: u64,
+    /// The objects that failed, did not finish, or both.
+    pub incomplete: u64,
     /// Empty if the controller reconciled every change.
     pub problems: Vec<Problem>,
     /// In a search, one sentence for each backlog that grows.
@@ -47,7 +50,7 @@ pub struct Measurement {
 
 /// The step of a search.
 #[derive(Clone, Copy)]
-pub(crate) struct Part<'a> {
+pub(crate) struct SearchStep<'a> {
     pub(crate) name: &'a str,
     pub(crate) extension: Extension,
 }
@@ -55,7 +58,7 @@ pub(crate) struct Part<'a> {
 struct Driver<'a> {
     workload: &'a OperatorWorkload,
     plan: &'a Plan,
-    part: Option<Part<'a>>,
+    part: Option<SearchStep<'a>>,
     population: Population<'a>,
     mix: Mix,
     timeline: ObjectTimeline,
@@ -71,7 +74,7 @@ struct Driver<'a> {
 pub(crate) fn run(
     workload: &OperatorWorkload,
     plan: &Plan,
-    part: Option<Part<'_>>,
+    part: Option<SearchStep<'_>>,
 ) -> Result<Measurement, Failure> {
     let name = part.map(|part| part.name);
     // The warm-up of a batch is a whole batch, which ends before the measurement.
@@ -110,7 +113,7 @@ impl<'a> Driver<'a> {
     fn start(
         workload: &'a OperatorWorkload,
         plan: &'a Plan,
-        part: Option<Part<'a>>,
+        part: Option<SearchStep<'a>>,
     ) -> Result<Self, Failure> {
         Ok(Self {
             workload,
@@ -134,7 +137,7 @@ impl<'a> Driver<'a> {
         }
         self.create(true)?;
         self.poll_until(Write::Create, |population| {
-            population.is_idle((Write::Create, true))
+            population.is_drained((Write::Create, true))
         })?;
         self.creates = self.population.finish_writer((Write::Create, true))?;
         let is_created = |population: &Population<'_>| {
@@ -188,9 +191,9 @@ impl<'a> Driver<'a> {
     /// Waits for the responses to the queued writes, and then for the controller.
     fn finish_batch(
         &mut self,
-        key @ (write, is_measured): (Write, bool),
+        key @ (write, is_measured): WriterKey,
     ) -> Result<Option<BulkOutcome>, Failure> {
-        self.poll_until(write, |population| population.is_idle(key))?;
+        self.poll_until(write, |population| population.is_drained(key))?;
         let requests = self.population.finish_writer(key)?;
         self.population.start_timeouts();
         self.poll_until(write, |population| {
@@ -267,19 +270,21 @@ impl<'a> Driver<'a> {
                 None => {}
             }
             self.poll(Write::Create)?;
-            if is_measured && self.population.is_idle((Write::Create, false)) {
+            if is_measured && self.population.is_drained((Write::Create, false)) {
                 self.population.finish_writer((Write::Create, false))?;
             }
         }
         if is_measured {
             self.offered_rate = schedule.offered_rate();
-            self.remaining *= u64::from(self.population.is_aborted);
+            if !self.population.is_aborted {
+                self.remaining = 0;
+            }
         }
         Ok(())
     }
 
     /// A closed loop must not queue ahead: in a flow its clients hold the objects, and a duration would be exceeded.
-    fn has_capacity(&mut self, schedule: &Schedule, key: (Write, bool)) -> Result<bool, Failure> {
+    fn has_capacity(&mut self, schedule: &Schedule, key: WriterKey) -> Result<bool, Failure> {
         let (clients, existing) = (
             u64::from(self.plan.clients()),
             self.population.objects.len() as u64,
@@ -317,9 +322,10 @@ impl<'a> Driver<'a> {
         let count =
             part.extension
                 .longer_count(schedule.count, self.plan.peak_rate(), growth.sum());
-        count
-            .map(|count| schedule.length = Length::Count(count))
-            .is_some()
+        if let Some(count) = count {
+            schedule.length = Length::Count(count);
+        }
+        count.is_some()
     }
 
     /// The period of the measured arrivals, in seconds since the start of the run.
@@ -424,6 +430,21 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// The classes of one metric are adjacent.
+    fn report_flow_metrics(&self, period: (f64, f64), is_cut_short: bool) {
+        let mut metrics = Vec::from_iter(self.population.results.iter().flat_map(|results| {
+            let metrics = results.flow_metrics(period, is_cut_short).into_iter();
+            metrics
+                .enumerate()
+                .map(|(position, metric)| (position, metric, results.labels.clone()))
+        }));
+        metrics.sort_by_key(|(position, ..)| *position);
+        for (_, (name, value, unit, is_lower_bound), mut labels) in metrics {
+            labels.extend(is_lower_bound.then(|| workload::label("bound", "at-least")));
+            run::report_metric(name, value, unit, &labels);
+        }
+    }
+
     fn warn_about_unmeasured_objects(&self) {
         let count: u64 = self
             .population
@@ -456,7 +477,10 @@ impl<'a> Driver<'a> {
         }
         self.report_so_far()?;
         self.warn_about_unmeasured_objects();
-        let (period, is_aborted) = (self.period(), self.population.is_aborted);
+        let is_aborted = self.population.is_aborted;
+        if let Some(period) = self.period().filter(|_| self.workload.has_flow_metrics) {
+            self.report_flow_metrics(period, has_ended_early || is_aborted);
+        }
         self.timeline.report();
         let mut measurement = Measurement {
             creates: self.creates,
@@ -465,11 +489,12 @@ impl<'a> Driver<'a> {
             failed: 0,
             unfinished: 0,
             problems: Vec::new(),
-            growing_backlogs: Vec::new(),
+            incomplete: 0,
+            growing_backlogs: describe_growth(&self.population.results, self.offered_rate),
             means: Vec::new(),
             is_aborted,
         };
-        for (index, results) in self.population.results.into_iter().enumerate() {
+        for results in self.population.results {
             let context = Context {
                 class: results.class,
                 total: results.planned(Write::Create),
@@ -483,12 +508,7 @@ impl<'a> Driver<'a> {
                 .problems
                 .extend(results.problems.describe(&context));
             measurement.problems.extend(results.report_untimed());
-            measurement
-                .growing_backlogs
-                .extend(results.describe_growth(self.offered_rate * self.mix.ratio(index)));
-            if let Some(period) = period.filter(|_| self.workload.has_flow_metrics) {
-                results.report_flow_metrics(period);
-            }
+            measurement.incomplete += results.incomplete;
             measurement.means.extend(
                 results
                     .latencies

@@ -55,7 +55,7 @@ pub(crate) enum State {
 
 /// The time of a watch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stamp {
+pub(crate) struct EventTime {
     pub(crate) at_ns: u64,
     /// False if the watch was interrupted, so that the event may have happened earlier.
     pub(crate) is_exact: bool,
@@ -64,7 +64,7 @@ pub(crate) struct Stamp {
 /// How a write ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    Reached(Stamp),
+    Reached(EventTime),
     /// Has the server's message.
     Rejected(String),
     /// Has the index of the entry of `failed`.
@@ -100,7 +100,7 @@ pub(crate) struct Object {
     /// The end of the current wait or rest.
     pub(crate) deadline_ns: Option<u64>,
     /// When the object first reached each milestone of its class.
-    pub(crate) milestones: Vec<Option<Stamp>>,
+    pub(crate) milestones: Vec<Option<EventTime>>,
     /// The latest event of each source, which explains a timeout.
     pub(crate) latest: Vec<Observation>,
     generation: u64,
@@ -143,9 +143,13 @@ impl Object {
         matches!(self.state, State::InFlight | State::Waiting)
     }
 
-    /// The index of the milestone after the last one that the object has reached.
+    /// The index of the milestone after the last one that the object has reached; 0 after its create.
     pub(crate) fn next_milestone(&self) -> usize {
-        let last = self.milestones.iter().rposition(Option::is_some);
+        let last = self
+            .milestones
+            .iter()
+            .rposition(Option::is_some)
+            .filter(|_| self.write == Write::Create);
         last.map_or(0, |last| (last + 1).min(self.milestones.len() - 1))
     }
 
@@ -188,7 +192,7 @@ impl Object {
     /// Must not be called while a write is in flight, because an event can overtake the response.
     pub(crate) fn on_event(&mut self, class: &Class, observation: Observation) -> Option<Outcome> {
         let event = &observation.event;
-        let stamp = Stamp {
+        let stamp = EventTime {
             at_ns: event.received_ns,
             is_exact: event.exact,
         };
@@ -200,7 +204,7 @@ impl Object {
         if is_creating || was_ready {
             for (reached, milestone) in self.milestones.iter_mut().zip(&class.milestones) {
                 *reached = reached.or(observation
-                    .satisfies(milestone.watched.probe)
+                    .satisfies(milestone.watched.check_id)
                     .then_some(stamp));
             }
         }
@@ -213,11 +217,11 @@ impl Object {
         let failure = class
             .failures
             .iter()
-            .position(|failure| observation.satisfies(failure.probe));
+            .position(|failure| observation.satisfies(failure.check_id));
         let outcome = match failure {
             Some(index) if is_creating || is_updating => Some(Outcome::Failed(index)),
             _ if is_gone && is_deleting && is_after_write => Some(Outcome::Reached(stamp)),
-            _ if is_creating && observation.satisfies(class.ready().probe) && !is_gone => {
+            _ if is_creating && observation.satisfies(class.ready().check_id) && !is_gone => {
                 Some(Outcome::Reached(stamp))
             }
             _ if is_gone => Some(Outcome::Vanished),
@@ -239,12 +243,13 @@ impl Object {
     fn track_update(&mut self, class: &Class, update: &Update, observation: &Observation) -> bool {
         let is_ready = update
             .ready
-            .is_none_or(|probe| observation.satisfies(probe));
+            .is_none_or(|check_id| observation.satisfies(check_id));
         match &update.end {
             UpdateEnd::Goal(updated) => {
-                let holds =
-                    is_ready && observation.satisfies(updated.probe) && !observation.event.deleted;
-                if observation.source == updated.probe.source {
+                let holds = is_ready
+                    && observation.satisfies(updated.check_id)
+                    && !observation.event.deleted;
+                if observation.source == updated.check_id.source {
                     self.updated_uids
                         .retain(|uid| *uid != observation.event.uid);
                     self.updated_uids

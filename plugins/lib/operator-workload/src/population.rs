@@ -20,9 +20,10 @@ use crate::{
 
 /// Distinguishes the objects of a measurement and a class from the setup and from other objects of the run.
 const BATCH_LABEL: &str = "kperf-host-batch";
+const GENERATION_RECHECK_NS: u64 = 100_000_000;
 
 /// A write, and whether it is measured.
-type WriterKey = (Write, bool);
+pub(crate) type WriterKey = (Write, bool);
 
 pub(crate) struct Population<'a> {
     workload: &'a OperatorWorkload,
@@ -133,8 +134,8 @@ impl<'a> Population<'a> {
     }
 
     /// True if the bulk operation has nothing left to do.
-    pub(crate) fn is_idle(&self, key: WriterKey) -> bool {
-        self.writers.get(&key).is_none_or(Writer::is_idle)
+    pub(crate) fn is_drained(&self, key: WriterKey) -> bool {
+        self.writers.get(&key).is_none_or(Writer::is_drained)
     }
 
     /// Returns `None` if the bulk operation is not running.
@@ -245,7 +246,7 @@ impl<'a> Population<'a> {
             self.set_deadline(id, None);
             match self.objects.get(&id).map(|object| object.state) {
                 Some(State::Resting) => self.queue(id)?,
-                _ => self.conclude(id, &Outcome::TimedOut),
+                _ => self.finish_write(id, &Outcome::TimedOut),
             }
         }
         if self.is_aborted {
@@ -262,7 +263,7 @@ impl<'a> Population<'a> {
                 .for_each(|(id, event)| self.on_action(id, event)),
             Err(failure) if failure.code == "aborted" => {
                 for id in writer.take_unsent() {
-                    self.conclude(id, &Outcome::Abandoned);
+                    self.finish_write(id, &Outcome::Abandoned);
                 }
                 self.is_aborted = true;
             }
@@ -294,7 +295,7 @@ impl<'a> Population<'a> {
             self.ids_by_uid.insert(object.uid.clone(), id);
         }
         match outcome {
-            Some(outcome) => self.conclude(id, &outcome),
+            Some(outcome) => self.finish_write(id, &outcome),
             None if self.workload.is_flow() => self.set_deadline(
                 id,
                 Some(event.sent_ns.saturating_add(self.workload.timeout_ns)),
@@ -319,11 +320,12 @@ impl<'a> Population<'a> {
             }
             Some((id, object)) => match object.on_event(&self.workload.classes[class], observation)
             {
-                Some(outcome) => self.conclude(id, &outcome),
+                Some(outcome) => self.finish_write(id, &outcome),
                 None => self.results[class]
                     .latencies
                     .on_milestones(id, object, false),
             },
+            None if observation.owner_uid().is_empty() => {}
             None if oldest_create_ns
                 .is_some_and(|sent_ns| sent_ns <= observation.event.received_ns) =>
             {
@@ -335,7 +337,7 @@ impl<'a> Population<'a> {
     }
 
     /// Ends the current write of an object, and lets the object rest before its next write.
-    fn conclude(&mut self, id: u64, outcome: &Outcome) {
+    fn finish_write(&mut self, id: u64, outcome: &Outcome) {
         self.set_deadline(id, None);
         let Some(object) = self.objects.get_mut(&id) else {
             return;
@@ -376,7 +378,7 @@ impl<'a> Population<'a> {
             object.write != Write::Delete && matches!(object.state, State::Waiting | State::Resting)
         };
         for id in self.select(is_abandoned) {
-            self.conclude(id, &Outcome::Abandoned);
+            self.finish_write(id, &Outcome::Abandoned);
         }
         for id in
             self.select(|object| object.state == State::Resting && object.deadline_ns > Some(0))
@@ -391,7 +393,15 @@ impl<'a> Population<'a> {
         };
         let update = self.workload.classes[object.class].update.as_ref();
         if object.write == Write::Update && update.is_some_and(|update| !update.is_measurable()) {
-            self.conclude(id, &Outcome::NoGeneration);
+            // In a flow, the first object may be ready before the controller has written any generation.
+            let now_ns = run::now_ns();
+            if self.workload.is_flow()
+                && now_ns < object.created_ns.saturating_add(self.workload.timeout_ns)
+            {
+                self.set_deadline(id, Some(now_ns + GENERATION_RECHECK_NS));
+            } else {
+                self.finish_write(id, &Outcome::NoGeneration);
+            }
             return Ok(());
         }
         object.state = State::Queued;

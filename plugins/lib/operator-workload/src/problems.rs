@@ -1,4 +1,4 @@
-//! Counts the objects of a class that have no latency by their cause, and words the result.
+//! Counts the objects of a class that have no latency by their cause, and formats the messages.
 
 use std::collections::BTreeMap;
 
@@ -27,6 +27,8 @@ enum Cause {
 #[derive(Default)]
 struct Tally {
     count: u64,
+    /// The metric that counts these objects.
+    counter: Option<&'static str>,
     /// By the state without the object's name: the number of objects, and the state of the first.
     states: BTreeMap<String, (u64, String)>,
 }
@@ -76,11 +78,7 @@ impl Problems {
             ),
             Outcome::Vanished => (Cause::Vanished, String::new()),
             Outcome::TimedOut => {
-                let milestone = if object.write == Write::Create {
-                    object.next_milestone()
-                } else {
-                    0
-                };
+                let milestone = object.next_milestone();
                 (
                     Cause::TimedOut(milestone),
                     status_text::unfinished(class, object),
@@ -92,6 +90,7 @@ impl Problems {
         };
         let tally = self.0.entry((object.write, cause)).or_default();
         tally.count += 1;
+        tally.counter = outcome.counted_by();
         let key = state.replace(&object.name, "");
         if tally.states.len() < MAX_DISTINCT_STATES || tally.states.contains_key(&key) {
             tally.states.entry(key).or_insert((0, state)).0 += 1;
@@ -103,16 +102,11 @@ impl Problems {
     }
 
     pub(crate) fn describe(&self, context: &Context<'_>) -> Vec<Problem> {
-        let problems = self.0.iter().map(|(&(write, cause), tally)| {
-            let counter = match cause {
-                Cause::Rejected | Cause::Failed | Cause::Vanished => Some(metric::OBJECTS_FAILED),
-                Cause::TimedOut(_) => Some(metric::OBJECTS_UNFINISHED),
-                Cause::NoGeneration | Cause::SameGeneration | Cause::HeldBeforeUpdate => None,
-            };
-            Problem {
-                message: context.class.prefix() + &message(context, write, cause, tally),
-                is_tolerated: counter.is_some_and(|counter| context.has_limit(counter)),
-            }
+        let problems = self.0.iter().map(|(&(write, cause), tally)| Problem {
+            message: context.class.prefix() + &message(context, write, cause, tally),
+            is_tolerated: tally
+                .counter
+                .is_some_and(|counter| context.has_limit(counter)),
         });
         problems.collect()
     }
@@ -138,13 +132,13 @@ fn message(context: &Context<'_>, write: Write, cause: Cause, tally: &Tally) -> 
         (Cause::Rejected, _) => format!("{verb}: {share} failed: {typical}"),
         (Cause::Failed, _) => format!("{share} objects failed before they were {goal}: {typical}"),
         (Cause::Vanished, _) => {
-            let moment = if write == Write::Delete {
+            let event = if write == Write::Delete {
                 "the run deleted them".to_owned()
             } else {
                 format!("they were {goal}")
             };
             format!(
-                "{share} objects disappeared before {moment}; check whether something else deletes them or removes their labels"
+                "{share} objects disappeared before {event}; check whether something else deletes them or removes their labels"
             )
         }
         (Cause::TimedOut(next), _) => {

@@ -44,7 +44,7 @@ impl Plan {
         let rate = file.rate.unwrap_or(if has_no_default_rate {
             0.0
         } else {
-            DEFAULT_RATE.into()
+            DEFAULT_RATE
         });
         let constant = if rate > 0.0 {
             Pace::Constant(rate)
@@ -290,12 +290,12 @@ impl Mix {
         for (credit, shares) in self.credits.iter_mut().zip(&self.shares) {
             *credit += shares;
         }
-        let richest = self
+        let selected = self
             .credits
             .iter()
             .enumerate()
             .min_by_key(|(_, credit)| -**credit);
-        let class = richest.map_or(0, |(class, _)| class);
+        let class = selected.map_or(0, |(class, _)| class);
         self.credits[class] -= self.shares.iter().sum::<i64>();
         class
     }

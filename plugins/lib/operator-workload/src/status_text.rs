@@ -56,9 +56,9 @@ pub(crate) fn unfinished(class: &Class, object: &Object) -> String {
                     format!("{name} has {}", Vec::from_iter(values).join(", "))
                 }
             };
-            let is_unready = |probe| {
-                latest(object, class.ready().probe.source)
-                    .is_some_and(|latest| !latest.satisfies(probe))
+            let is_unready = |check_id| {
+                latest(object, class.ready().check_id.source)
+                    .is_some_and(|latest| !latest.satisfies(check_id))
             };
             if update.ready.is_some_and(is_unready) {
                 text = format!("{text}; {}", state(class, object, class.ready()));
@@ -99,10 +99,10 @@ fn latest(object: &Object, source: usize) -> Option<&Observation> {
 pub(crate) fn state(
     class: &Class,
     object: &Object,
-    WatchedGoal { goal, probe }: &WatchedGoal,
+    WatchedGoal { goal, check_id }: &WatchedGoal,
 ) -> String {
     let name = &object.name;
-    let (subject, observation) = match (&goal.child, latest(object, probe.source)) {
+    let (subject, observation) = match (&goal.child, latest(object, check_id.source)) {
         (None, Some(observation)) => (name.clone(), observation),
         (Some(child), Some(observation)) => (format!("the {} of {name}", child.kind), observation),
         (None, None) => {

@@ -92,14 +92,15 @@ impl Template {
         Ok(rendered)
     }
 
-    /// Rejects an unknown kind, and makes `namespace` the default of a namespaced kind.
+    /// Rejects an unknown kind, and makes `namespace` the default of a namespaced kind. It is empty if the run has no namespace.
     pub(crate) fn resolve_kind(
         &mut self,
         namespace: &str,
         is_dry_run: bool,
     ) -> Result<(), Failure> {
         let is_namespaced = discover_namespaced(&self.key, &self.kind(), is_dry_run)?;
-        self.default_namespace = is_namespaced.then(|| namespace.to_owned());
+        self.default_namespace =
+            (is_namespaced && !namespace.is_empty()).then(|| namespace.to_owned());
         Ok(())
     }
 

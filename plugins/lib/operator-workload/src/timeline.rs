@@ -34,11 +34,7 @@ impl ObjectTimeline {
     ) {
         let mut backlog = BTreeMap::<(usize, Write, usize), u64>::new();
         for object in objects.values().filter(|object| object.is_pending()) {
-            let milestone = if object.write == Write::Create {
-                object.next_milestone()
-            } else {
-                0
-            };
+            let milestone = object.next_milestone();
             *backlog
                 .entry((object.class, object.write, milestone))
                 .or_default() += 1;

@@ -15,7 +15,7 @@ const PAGE_SIZE: usize = 1000;
 
 /// One check of one source.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Probe {
+pub(crate) struct CheckId {
     pub(crate) source: usize,
     check: usize,
 }
@@ -61,9 +61,9 @@ impl Source {
         }
     }
 
-    pub(crate) fn probe(&mut self, check: Check) -> Probe {
+    pub(crate) fn add_check(&mut self, check: Check) -> CheckId {
         self.checks.push(check);
-        Probe {
+        CheckId {
             source: self.index,
             check: self.checks.len() - 1,
         }
@@ -152,8 +152,8 @@ impl Sources {
 }
 
 impl Observation {
-    pub(crate) fn satisfies(&self, probe: Probe) -> bool {
-        self.source == probe.source && self.event.satisfied.get(probe.check) == Some(&true)
+    pub(crate) fn satisfies(&self, check_id: CheckId) -> bool {
+        self.source == check_id.source && self.event.satisfied.get(check_id.check) == Some(&true)
     }
 
     /// The UID of the measured object. Empty for a child of another kind of owner.

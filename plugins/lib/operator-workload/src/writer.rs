@@ -43,7 +43,7 @@ impl Writer {
         self.unsent() < MAX_UNSENT
     }
 
-    pub(crate) fn is_idle(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         self.due.is_empty() && self.objects.is_empty()
     }
 

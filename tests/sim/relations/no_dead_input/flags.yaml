@@ -86,7 +86,7 @@
       given: {/files/values.yaml: {a: marker}}
       named: variables
 - case: unused
-  kinds: [Profile, Loads, LocalRunners, RunnerGroup, Search, Operator]
+  kinds: [Profile, Loads, LocalRunners, RunnerGroup, Search, Operator, OperatorFlow]
   inputs:
     --variables: {value: values.yaml, given: {common/variables: {a: plain}, /files/values.yaml: {a: marker}}}
 - kinds: [Replay]

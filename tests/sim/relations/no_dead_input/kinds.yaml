@@ -177,6 +177,11 @@ kinds:
         rate: 20
         manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: load-$index}, data: {ready: "yes", id: load=$index}}
         ready: {field: /data/ready}
+  - name: OperatorFlow
+    command: run test.yaml
+    tags: [operator, benchmark]
+    places: *operatorPlaces
+    given: {/files/test.yaml: *operator, operator/lifetime: 100ms}
   - name: OperatorSearch
     command: search test.yaml
     tags: [operator, search]

@@ -90,6 +90,14 @@ fn validate_rejects_mistakes_with_a_hint() {
         ),
         (&["--set=size=m"], "classes.0.variables.size"),
         (
+            &[
+                "--set=classes.0.lifetime=1s",
+                "--set=classes.1.lifetime=1s",
+                "--set=lifetime=2s",
+            ],
+            "every entry has its own `lifetime`",
+        ),
+        (
             &["--set=classes.1.variables.size=s"],
             "the same names as those of class `small`",
         ),

@@ -168,6 +168,47 @@ fn failures_fail_the_run_unless_a_threshold_allows_them() {
 }
 
 #[test]
+fn limit_on_failures_applies_to_all_classes_together() {
+    let classes = json!([{"name": "a", "variables": {"size": "a"}}, {"name": "b", "variables": {"size": "b"}}]);
+    let keys = json!({"failed": {"condition": "Ready", "equals": false}, "classes": classes});
+    let (mut testbed, _controller) = flow(&json!({"fail": "0 1"}), &keys);
+    testbed.file["manifest"]["metadata"]["name"] = json!("$size-$index");
+    testbed.run("run", &["--threshold=objects_failed <= 3"], 3);
+    testbed.run("run", &["--threshold=objects_failed <= 4"], 0);
+    testbed.run("run", &[r#"--threshold=objects_failed{class="a"} <= 4"#], 3);
+}
+
+#[test]
+fn failed_object_that_does_not_go_is_unfinished_too() {
+    let keys = json!({"failed": {"condition": "Ready", "equals": false}, "duration": null, "count": 1, "timeout": "4s"});
+    let (mut testbed, _controller) = flow(&json!({"fail": "0"}), &keys);
+    testbed.file["manifest"]["metadata"]["finalizers"] = json!(["example.com/held"]);
+    testbed.file["manifest"]["metadata"]["annotations"]["keep"] = json!("true");
+    let limits = [
+        "--threshold=objects_failed <= 1",
+        "--threshold=objects_unfinished <= 0",
+        "--keep",
+    ];
+    let (_, report) = testbed.run("run", &limits, 3);
+    assert_eq!(metric(&report, "objects_unfinished", &[]), Some(1.0));
+}
+
+#[test]
+fn failures_abort_a_flow_whose_counts_are_then_lower_bounds() {
+    let thresholds = json!(["create_to_ready p99 < 1m abort", "objects_unfinished <= 0"]);
+    let keys =
+        json!({"failed": {"condition": "Scheduled"}, "duration": "10m", "thresholds": thresholds});
+    let (testbed, _controller) = flow(&json!({}), &keys);
+    let (_, report) = testbed.run("run", &[], 3);
+    assert!(
+        finding(&report, "threshold/aborted").is_some(),
+        "{}",
+        report["findings"]
+    );
+    assert_eq!(report["thresholds"][1]["passed"], false);
+}
+
+#[test]
 fn rejected_creates_count_as_failed() {
     let (mut testbed, _controller) = flow(&json!({}), &json!({"duration": null, "count": 4}));
     testbed.file["manifest"]["metadata"]["namespace"] = json!("absent");
@@ -304,6 +345,13 @@ fn flow_updates_each_object_before_its_lifetime() {
     let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
     testbed.file["lifetime"] = json!(0);
     assert_all_delayed(&testbed.run("run", &[], 0).1, 6);
+    // The first object is ready before the controller has written a generation.
+    testbed.file["ready"] = json!({"field": "/metadata/uid"});
+    let (_, report) = testbed.run("run", &[], 0);
+    assert_eq!(
+        counts(distribution(&report, "update_to_reconciled")),
+        (6, 0)
+    );
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The objects of one distribution that arrived in one window.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ObjectWindow {
     /// The length in the threshold.
     pub length: Duration,
@@ -32,7 +32,7 @@ pub struct ObjectWindow {
 
 impl ObjectWindow {
     /// `run` supplies the pauses of the process, and the way in which the run ended.
-    fn evaluate(&self, spec: &ThresholdSpec, run: &Report) -> Evaluation {
+    pub(super) fn evaluate(&self, spec: &ThresholdSpec, run: &Report) -> Evaluation {
         let description = Document {
             name: DOCUMENT.to_owned(),
             labels: Labels::new(),

@@ -1,13 +1,17 @@
 //! Decides whether a threshold on the latency of a benchmark's objects has failed while some of them are unfinished.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::histogram::{Bucket, TimeHistogram};
+use kperf_formats::missing_samples::MissingSamples;
 use kperf_report::{Distribution, Labels, Report, Threshold};
 
-use super::verdict::{MIN_SAMPLES, exceeds_significantly};
+use super::{
+    ObjectWindow,
+    verdict::{MIN_SAMPLES, exceeds_significantly},
+};
 use crate::{
-    estimate::MIN_LAG,
+    estimate::{Decision, MIN_LAG},
     histogram::histogram,
     threshold::{Statistic, ThresholdSpec},
 };
@@ -19,6 +23,8 @@ pub struct ObjectProgress<'a> {
     pub labels: &'a Labels,
     /// One value for each object so far: its latency or, if it is unfinished, its age.
     pub times: TimeHistogram,
+    /// The further objects that have failed or timed out.
+    pub unfinished: u64,
     /// The final number of objects.
     pub planned: u64,
     /// The longest pause of the process that times the objects.
@@ -28,6 +34,40 @@ pub struct ObjectProgress<'a> {
 impl ThresholdSpec {
     /// Returns the failure if the remaining objects cannot reverse it, or if it is significant.
     pub(super) fn early_failure(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
+        self.failure_by_latency(progress)
+            .or_else(|| self.failure_by_unfinished(progress))
+    }
+
+    fn failure_by_unfinished(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
+        let unfinished = progress.unfinished as f64;
+        let started = progress.times.len() as f64 + unfinished;
+        let planned = started.max(progress.planned as f64);
+        let is_decided = match self.statistic {
+            Statistic::Quantile(q) => {
+                unfinished > planned - (q * planned).ceil()
+                    || exceeds_significantly(unfinished, started, 1.0 - q)
+            }
+            _ => unfinished > 0.0,
+        };
+        if !is_decided {
+            return None;
+        }
+        let objects = ObjectWindow {
+            times: progress.times.clone(),
+            missing: progress.unfinished,
+            description: MissingSamples {
+                distribution: progress.name.to_owned(),
+                labels: progress.labels.clone(),
+                unfinished: progress.unfinished,
+                ..MissingSamples::default()
+            },
+            ..ObjectWindow::default()
+        };
+        let result = objects.evaluate(self, &Report::default());
+        (result.decision == Decision::Fail).then(|| result.to_threshold())
+    }
+
+    fn failure_by_latency(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
         let times = without_pause(&progress.times, progress.pause);
         let distribution = Distribution {
             name: progress.name.to_owned(),
@@ -73,7 +113,7 @@ pub(super) fn without_pause(times: &TimeHistogram, pause: Duration) -> TimeHisto
         .unwrap_or_default();
     let delay_ns = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
     let lower_bound = |bucket: Bucket| bucket.lowest().saturating_sub(delay_ns).max(times.min());
-    let mut counts = std::collections::BTreeMap::new();
+    let mut counts = BTreeMap::new();
     for (bucket, count) in times.counts() {
         *counts
             .entry(Bucket::from_ns(lower_bound(bucket)))

@@ -5,6 +5,7 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
+use kperf_engine::histogram::TimeHistogram;
 use kperf_formats::missing_samples::MissingSamples;
 use kperf_report::Labels;
 use kperf_results::threshold::ObjectProgress;
@@ -14,6 +15,7 @@ use kperf_runtime::{
     failure,
 };
 use run_result::latency_by_arrival::LatencyByArrival;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
     ObjectLatencies,
@@ -30,8 +32,8 @@ pub(in crate::workload::benchmark) struct LatencyReporter {
     thresholds: LiveThresholds,
     /// The origin of the plugin's timestamps.
     run_start: SystemTime,
-    /// Each open [`LatencyRecorder`] has a clone.
-    open: Arc<Arc<()>>,
+    /// Each open [`LatencyRecorder`] holds a permit.
+    permits: Arc<Semaphore>,
 }
 
 impl LatencyReporter {
@@ -44,7 +46,7 @@ impl LatencyReporter {
             recorder,
             thresholds,
             run_start,
-            open: Arc::default(),
+            permits: Arc::new(Semaphore::new(MAX_OPEN_RECORDERS)),
         }
     }
 
@@ -60,7 +62,7 @@ impl LatencyReporter {
         let objects = Vec::from_iter(
             objects.map(|(&arrival_ns, &sample)| ObjectLatency { arrival_ns, sample }),
         );
-        let mut recorder = self.new_recorder(name, labels);
+        let mut recorder = self.new_recorder(name, labels, None);
         recorder.arrivals.add(&objects, &[]);
         recorder.report(ObjectLatencies::new(
             samples,
@@ -74,16 +76,21 @@ impl LatencyReporter {
         name: String,
         labels: Vec<Label>,
     ) -> Result<LatencyRecorder, Failure> {
-        if Arc::strong_count(&*self.open) > MAX_OPEN_RECORDERS {
-            return Err(failure(
+        let permit = Arc::clone(&self.permits).try_acquire_owned().map_err(|_| {
+            failure(
                 "too-many",
                 format!("at most {MAX_OPEN_RECORDERS} latency recorders may be open"),
-            ));
-        }
-        Ok(self.new_recorder(name, labels))
+            )
+        })?;
+        Ok(self.new_recorder(name, labels, Some(permit)))
     }
 
-    fn new_recorder(&self, name: String, labels: Vec<Label>) -> LatencyRecorder {
+    fn new_recorder(
+        &self,
+        name: String,
+        labels: Vec<Label>,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> LatencyRecorder {
         let (name, labels) = Recorder::stored_identity(name, labels.into_iter().map(Into::into));
         LatencyRecorder {
             arrivals: Arrivals::new(self.thresholds.object_windows(&name, &labels)),
@@ -94,7 +101,7 @@ impl LatencyReporter {
             name,
             labels,
             reporter: self.clone(),
-            _open: Arc::clone(&*self.open),
+            _permit: permit,
         }
     }
 }
@@ -110,7 +117,7 @@ pub(in crate::workload::benchmark) struct LatencyRecorder {
     unstarted: u64,
     started: (Instant, SystemTime),
     reporter: LatencyReporter,
-    _open: Arc<()>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl LatencyRecorder {
@@ -141,7 +148,8 @@ impl LatencyRecorder {
         let mut progress = ObjectProgress {
             name: &self.name,
             labels: &self.labels,
-            times: Default::default(),
+            times: TimeHistogram::default(),
+            unfinished: latencies.absent.unfinished,
             planned,
             pause: recorder.pauses.max_since(self.started.1),
         };

@@ -186,6 +186,7 @@ impl PluginTracker {
                     name: &name,
                     labels: &kperf_report::Labels::new(),
                     times: TimeHistogram::default(),
+                    unfinished: 0,
                     planned,
                     pause: Duration::ZERO,
                 };

@@ -56,6 +56,8 @@ fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
         for result in results
             .iter()
             .filter(|name| !name.starts_with("component:"))
+            // Every report with these metrics has their descriptors.
+            .filter(|name| !["objects_failed", "objects_unfinished"].contains(&name.as_str()))
         {
             // Only the latencies of a tracker have states, and other origins than `sent`.
             let states: &[&str] = match result.ends_with("_to_*") {
@@ -185,6 +187,9 @@ fn benchmarks_declare_exactly_their_registered_metrics() {
         let mut declared: BTreeSet<String> =
             serde_json::from_value(plugin.schema["x-results"].clone()).unwrap();
         declared.retain(|name| !name.starts_with("component:"));
+        if plugin.schema["x-milestones"].is_object() {
+            declared.extend(["create_to_NAME", "PREVIOUS_to_NAME"].map(str::to_owned));
+        }
         assert_eq!(declared, registered, "{}", plugin.name);
     }
 }

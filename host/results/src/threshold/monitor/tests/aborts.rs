@@ -135,6 +135,7 @@ fn objects_abort_once_the_failure_is_certain_or_significant() {
             name: "ready",
             labels: &kperf_report::Labels::new(),
             times: values_ns.into_iter().collect(),
+            unfinished: 0,
             planned,
             pause: Duration::ZERO,
         };
