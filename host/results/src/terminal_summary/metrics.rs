@@ -3,7 +3,11 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, component, missing_objects::count_absent, workflow};
+use run_result::{
+    Breakdown, Impact, Step, component,
+    missing_objects::{cost_sign, count_absent},
+    workflow,
+};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -123,8 +127,8 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         })
         .take(out.limit(MAX_METRICS))
         .map(|metric| {
-            let value = run_result::missing_objects::cost_sign(metric, report).to_owned()
-                + &number_format::value(metric.value, &metric.unit);
+            let sign = bound_sign(&metric.labels).unwrap_or_else(|| cost_sign(metric, report));
+            let value = sign.to_owned() + &number_format::value(metric.value, &metric.unit);
             Row::new(namer.name(&metric.name, &metric.labels), [value])
         })
         .collect();
@@ -132,6 +136,14 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     out.table(&Table::new("Metrics", &["value"], rows));
     out.omitted(metrics.len(), shown);
     out.end_block();
+}
+
+fn bound_sign(labels: &Labels) -> Option<&'static str> {
+    match labels.get("bound")?.as_str() {
+        "at-least" => Some("≥ "),
+        "at-most" => Some("≤ "),
+        _ => None,
+    }
 }
 
 /// True if a distribution or metric covers only a subset of the objects.
@@ -179,6 +191,7 @@ impl<'a> RowNamer<'a> {
         let values: Vec<String> = labels
             .iter()
             .filter(|(label, value)| !value.is_empty() && !self.shared_by_all.contains_key(*label))
+            .filter(|(label, _)| *label != "bound" || bound_sign(labels).is_none())
             .filter_map(|(label, value)| match value.parse::<f64>() {
                 // A constant number is a setting, such as `qps=50`.
                 Ok(_) => (!is_constant(label)).then(|| format!("{label}={value}")),

@@ -83,7 +83,7 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
             diagnosis.breakdown = describe_increase(latency, added);
             // The components are those of the requests, which did not limit the step.
             diagnosis.components.clear();
-            "not the create requests, which do not explain this time: check the scheduler, the controllers and the nodes".to_owned()
+            "the controller of the objects (for pods, the scheduler or the nodes), because the API requests do not explain this time".to_owned()
         }
         (Symptom::Other, None) => {
             "unknown, because the step did not fail on the latency of its requests".to_owned()

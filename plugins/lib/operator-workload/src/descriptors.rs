@@ -35,6 +35,7 @@ pub fn milestone_chain() -> Value {
 }
 
 /// For `x-metrics`. The peak queue depth is not compared: it is often 0, and the queue wait shows the same backlog.
+/// Neither is the growth of the backlog, which scatters around 0.
 pub fn metric_descriptors() -> Value {
     json!({
         "create_to_ready": {"role": "main-latency"},
@@ -43,8 +44,9 @@ pub fn metric_descriptors() -> Value {
         "reconcile_throughput": {
             "better": "higher", "measure": "throughput", "row": "controller: {operation}", "role": "object-throughput",
         },
-        "objects_failed": {"merge": "sum", "summary": "nonzero", "sum_over": "class"},
-        "objects_unfinished": {"merge": "sum", "summary": "nonzero", "sum_over": "class"},
+        "objects_failed": {"unit": "objects", "merge": "sum", "summary": "nonzero", "sum_over": "class"},
+        "objects_unfinished": {"unit": "objects", "merge": "sum", "summary": "nonzero", "sum_over": "class"},
+        "backlog_growth": {"ungated": true},
         "controller_cpu_per_object": {"better": "lower", "measure": "cpu", "row": "controller: an object"},
         "controller_requests_per_object": {"better": "lower", "measure": "requests", "row": "controller: an object"},
         "controller_peak_memory": {"better": "lower", "measure": "memory", "row": "controller: process"},

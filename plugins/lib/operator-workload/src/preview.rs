@@ -1,13 +1,14 @@
 //! Declares and describes what a workload will do, for the checks of the host and for a dry run.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::dry_run_preview;
+use workload::dry_run_preview::{self, Need};
 
 use crate::{
     OperatorWorkload,
     class::{Class, UpdateEnd},
     names::code,
     schedule::{Length, Mix, Pace},
+    watch::Source,
 };
 
 impl OperatorWorkload {
@@ -38,6 +39,14 @@ impl OperatorWorkload {
                 &namespace,
                 &name,
             )]));
+            for (_, child) in class
+                .sources
+                .iter()
+                .filter_map(Source::child)
+                .filter(|_| context.dry_run)
+            {
+                Need::Required.declare_watch(&child.kind(), &namespace);
+            }
         }
     }
 

@@ -92,6 +92,24 @@ fn healthy_flow_passes_and_deletes_objects_while_others_arrive() {
         first_delete < writes.iter().rposition(|(verb, _)| verb == "create"),
         "{writes:?}"
     );
+    // The unit of the backlog's growth is that of a throughput.
+    let mut report = report;
+    for metric in report["metrics"].as_array_mut().unwrap() {
+        if metric["name"] == "backlog_growth" {
+            metric["value"] = json!(1.0);
+        }
+    }
+    testbed.kperf.write("before.json", &report.to_string());
+    report["run_id"] = json!("other");
+    testbed.kperf.write("after.json", &report.to_string());
+    let compared = testbed
+        .kperf
+        .run(&["compare", "-v", "before.json", "after.json"])
+        .text();
+    assert!(
+        compared.contains("create_to_ready") && !compared.contains("backlog"),
+        "{compared}"
+    );
 }
 
 #[test]

@@ -88,6 +88,7 @@ impl Collector {
                 Some(_) => {
                     self.add_described(&default_row_name(result, descriptor), result, descriptor)
                 }
+                None if descriptor.ungated => None,
                 None => self.add_undescribed(result),
             };
             if let Some(observation) = observation {
