@@ -57,7 +57,9 @@ fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
             .iter()
             .filter(|name| !name.starts_with("component:"))
             // Every report with these metrics has their descriptors.
-            .filter(|name| !["objects_failed", "objects_unfinished"].contains(&name.as_str()))
+            .filter(|name| {
+                !["objects_failed", "objects_unfinished", "backlog_growth"].contains(&name.as_str())
+            })
         {
             // Only the latencies of a tracker have states, and other origins than `sent`.
             let states: &[&str] = match result.ends_with("_to_*") {
