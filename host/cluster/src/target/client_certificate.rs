@@ -1,12 +1,12 @@
-//! Loads the client certificate of a target from the kubeconfig or from an exec credential plugin.
+//! Loads the client certificate of a target.
 //!
 //! API servers are less strict about certificates than the TLS library: some clusters still issue X.509 version 1
 //! certificates. The library is therefore only used for signing.
 
 use std::{sync::Arc, time::SystemTime};
 
-use kube::{client::ConfigExt as _, config::AuthInfo};
-use rustls::{InconsistentKeys, SignatureScheme, sign::CertifiedKey};
+use kube::config::AuthInfo;
+use rustls::{InconsistentKeys, sign::CertifiedKey};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use secrecy::ExposeSecret as _;
 
@@ -40,7 +40,7 @@ fn read_pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, S
     }
 }
 
-fn from_pem(certificates: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String> {
+pub(crate) fn from_pem(certificates: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String> {
     let chain: Vec<CertificateDer<'static>> = CertificateDer::pem_slice_iter(certificates)
         .collect::<Result<_, _>>()
         .map_err(|_| "the client certificate is not valid PEM")?;
@@ -56,24 +56,6 @@ fn from_pem(certificates: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String
         return Err("the client key does not match the client certificate".to_owned());
     }
     Ok(Arc::new(identity))
-}
-
-/// Runs the user's exec credential plugin. Returns `None` if the plugin fails or returns no certificate.
-pub(crate) fn from_exec_plugin(user: &AuthInfo) -> Result<Option<Arc<CertifiedKey>>, String> {
-    const SCHEMES: [SignatureScheme; 4] = [
-        SignatureScheme::ECDSA_NISTP256_SHA256,
-        SignatureScheme::ECDSA_NISTP384_SHA384,
-        SignatureScheme::RSA_PSS_SHA256,
-        SignatureScheme::ED25519,
-    ];
-    let mut config = kube::Config::new(http::Uri::default());
-    config.auth_info = user.clone();
-    // Keeps kube from loading the system's root certificates.
-    config.root_cert = Some(Vec::new());
-    let tls = config
-        .rustls_client_config()
-        .map_err(|error| format!("{error}; check the client certificate and its key"))?;
-    Ok(tls.client_auth_cert_resolver.resolve(&[], &SCHEMES))
 }
 
 pub(crate) fn expiry(identity: &CertifiedKey) -> Option<SystemTime> {

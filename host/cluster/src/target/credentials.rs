@@ -7,12 +7,14 @@
 //! credentials stay in use; the server decides whether they are still valid.
 
 mod certificate_source;
+mod exec_plugin;
 mod refresh;
 pub(crate) mod snapshot;
 
 use std::{path::PathBuf, sync::Arc};
 
 use certificate_source::CertificateSource;
+use exec_plugin::ExecPlugin;
 use http::{HeaderMap, HeaderValue, Request, Response, header::AUTHORIZATION};
 use kperf_engine::config::HeaderProvider;
 use kube::{
@@ -55,13 +57,24 @@ pub(crate) async fn build(
             }
             (result, _) => result?,
         };
-        let provider =
-            RefreshingCredentials::start(static_headers, Credential::Token(initial), file);
-        return Ok((provider, None));
+        return Ok(with_renewal(
+            static_headers,
+            Credential::from_token(initial),
+            file,
+        ));
+    }
+
+    if let (Some(exec), None) = (info.exec.clone(), &info.auth_provider) {
+        let plugin_origin = origin.clone();
+        let started = tokio::task::spawn_blocking(move || ExecPlugin::start(exec, plugin_origin));
+        let (plugin, initial) = started
+            .await
+            .map_err(|error| credentials_error(info, origin, error.to_string()))??;
+        return Ok(with_renewal(static_headers, initial, plugin));
     }
 
     let config = loaded.config.clone();
-    // kube blocks while a plugin runs.
+    // kube blocks while the command of an auth provider runs.
     let built = tokio::task::spawn_blocking(move || build_auth_service(&config))
         .await
         // kube's auth layer panics if a token without an expiry is not a valid header value.
@@ -71,11 +84,11 @@ pub(crate) async fn build(
         other => credentials_error(info, origin, other.to_string()),
     })?;
     let Some(mut service) = built else {
-        return without_token(info, origin, static_headers).await;
+        return Ok(without_token(info, static_headers));
     };
     let initial = fetch_authorization(&mut service).await;
     let initial = initial.map_err(|error| from_layer_error(info, origin, error))?;
-    if info.exec.is_none() && info.auth_provider.is_none() {
+    if info.auth_provider.is_none() {
         let mut headers = static_headers;
         headers.insert(AUTHORIZATION, initial);
         return Ok((Arc::new(headers), None));
@@ -83,42 +96,44 @@ pub(crate) async fn build(
     let source = KubeTokenSource {
         service,
         runtime: None,
-        config: loaded.config.clone(),
+        user: info.clone(),
         origin: origin.clone(),
     };
-    let provider = RefreshingCredentials::start(static_headers, Credential::Token(initial), source);
-    Ok((provider, None))
+    Ok(with_renewal(
+        static_headers,
+        Credential::from_token(initial),
+        source,
+    ))
 }
 
-/// Builds the credentials of a user who has at most a client certificate.
-async fn without_token(
-    info: &AuthInfo,
-    origin: &str,
+fn with_renewal(
     static_headers: HeaderMap,
-) -> Result<(Arc<dyn HeaderProvider>, RenewedCertificate), TargetError> {
-    if info.exec.is_none() && info.client_certificate.is_none() {
-        return Ok((Arc::new(static_headers), None));
-    }
+    initial: Credential,
+    source: impl CredentialSource + 'static,
+) -> (Arc<dyn HeaderProvider>, RenewedCertificate) {
+    let has_certificate = initial.certificate.is_some();
+    let provider = RefreshingCredentials::start(static_headers, initial, source);
+    let resolver: Arc<dyn ResolvesClientCert> = Arc::<RefreshingCredentials>::clone(&provider);
+    (provider, has_certificate.then_some(resolver))
+}
+
+/// Builds the credentials of a user who has at most a client certificate. The TLS configuration reports invalid files.
+fn without_token(
+    info: &AuthInfo,
+    static_headers: HeaderMap,
+) -> (Arc<dyn HeaderProvider>, RenewedCertificate) {
     let mut source = CertificateSource::new(info.clone());
-    let (initial, source) = tokio::task::spawn_blocking(move || (source.fetch(false), source))
-        .await
-        .map_err(|error| credentials_error(info, origin, error.to_string()))?;
-    match initial {
-        Ok(initial) => {
-            let provider = RefreshingCredentials::start(static_headers, initial, source);
-            Ok((
-                Arc::<RefreshingCredentials>::clone(&provider),
-                Some(provider),
-            ))
-        }
-        Err(reason) if info.exec.is_some() => Err(credentials_error(info, origin, reason)),
-        // The TLS configuration reports invalid files.
-        Err(_) => Ok((Arc::new(static_headers), None)),
+    match info
+        .client_certificate
+        .is_some()
+        .then(|| source.fetch(false))
+    {
+        Some(Ok(initial)) => with_renewal(static_headers, initial, source),
+        _ => (Arc::new(static_headers), None),
     }
 }
 
-/// Builds the service that adds the `authorization` header, or returns `None` if the user has no such credentials. Runs
-/// the exec credential plugin, if there is one.
+/// Builds the service that adds the `authorization` header, or returns `None` if the user has no such credentials.
 fn build_auth_service(config: &kube::Config) -> Result<Option<AuthService>, kube::Error> {
     let layer = config.auth_layer()?;
     Ok(layer.map(|layer| BoxCloneService::new(layer.layer(echo()))))
@@ -126,7 +141,7 @@ fn build_auth_service(config: &kube::Config) -> Result<Option<AuthService>, kube
 
 const INVALID_TOKEN: &str =
     "the returned token contains characters that are not valid in an HTTP header";
-const NO_TOKEN: &str = "the credential plugin returned no token";
+const NO_TOKEN: &str = "the auth provider returned no token";
 
 type AuthService = BoxCloneService<Request<Body>, Response<()>, BoxError>;
 
@@ -170,17 +185,17 @@ async fn impersonation_headers(loaded: &LoadedConfig) -> Result<HeaderMap, Targe
         .map_err(|error| setting_error(error.to_string()))
 }
 
-/// Credentials that kube obtains from exec credential plugins and auth providers.
+/// Credentials that kube obtains from an auth provider.
 struct KubeTokenSource {
     service: AuthService,
     /// Created on the first refresh, which most runs never need.
     runtime: Option<tokio::runtime::Runtime>,
-    config: kube::Config,
+    user: AuthInfo,
     origin: String,
 }
 
 impl CredentialSource for KubeTokenSource {
-    fn fetch(&mut self, was_rejected: bool) -> Result<Credential, String> {
+    fn fetch(&mut self, _: bool) -> Result<Credential, String> {
         let runtime = match &mut self.runtime {
             Some(runtime) => runtime,
             none => {
@@ -190,24 +205,10 @@ impl CredentialSource for KubeTokenSource {
                 none.insert(runtime.map_err(|error| error.to_string())?)
             }
         };
-        let info = &self.config.auth_info;
-        let refreshed = runtime.block_on(async {
-            // kube reruns a plugin only when its token is about to expire, so rebuild the service. Do not rebuild it
-            // for an auth provider, whose state is newer than the configuration.
-            if was_rejected && info.exec.is_some() {
-                let config = self.config.clone();
-                let built = tokio::task::spawn_blocking(move || build_auth_service(&config)).await;
-                let built = built.map_err(|_| INVALID_TOKEN)?;
-                self.service = match built {
-                    Err(kube::Error::Auth(error)) => return Err(error.into()),
-                    built => built?.ok_or(NO_TOKEN)?,
-                };
-            }
-            fetch_authorization(&mut self.service).await
-        });
-        refreshed
-            .map(Credential::Token)
-            .map_err(|error| from_layer_error(info, &self.origin, error).to_string())
+        runtime
+            .block_on(fetch_authorization(&mut self.service))
+            .map(Credential::from_token)
+            .map_err(|error| from_layer_error(&self.user, &self.origin, error).to_string())
     }
 }
 
@@ -219,23 +220,14 @@ fn from_layer_error(info: &AuthInfo, origin: &str, error: BoxError) -> TargetErr
 }
 
 fn credentials_error(info: &AuthInfo, origin: &str, reason: String) -> TargetError {
-    match (&info.exec, &info.auth_provider) {
-        (Some(exec), _) => TargetError::Exec {
-            origin: origin.into(),
-            command: exec
-                .command
-                .clone()
-                .unwrap_or_else(|| "(no command)".into()),
-            reason,
-        },
-        (None, Some(provider)) => {
-            TargetError::setting(origin, &format!("auth-provider {}", provider.name), reason)
-        }
-        (None, None) => TargetError::setting(origin, "credentials", reason),
-    }
+    let key = match &info.auth_provider {
+        Some(provider) => format!("auth-provider {}", provider.name),
+        None => "credentials".to_owned(),
+    };
+    TargetError::setting(origin, &key, reason)
 }
 
-/// Converts a kube error to our own message, because kube's messages may quote a plugin's arguments, environment and
+/// Converts a kube error to our own message, because kube's messages may quote a command's arguments, environment and
 /// output.
 fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
     let setting = |key: &str, reason: &str| TargetError::setting(origin, key, reason);
@@ -246,47 +238,11 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
                 "the user name and password cannot be sent in an HTTP header",
             );
         }
-        AuthError::InvalidBearerToken(_) if info.exec.is_none() => {
+        AuthError::InvalidBearerToken(_) => {
             return setting("token", super::validation::INVALID_HEADER_VALUE);
         }
-        AuthError::InvalidBearerToken(_) => INVALID_TOKEN.to_owned(),
-        AuthError::AuthExecStart(source) => {
-            let hint = info
-                .exec
-                .as_ref()
-                .and_then(|exec| exec.install_hint.as_deref())
-                .map(|hint| format!(". {}", hint.trim()))
-                .unwrap_or_default();
-            format!("cannot be started: {source}; is it installed and on the PATH?{hint}")
-        }
-        AuthError::AuthExecRun { out, .. } => {
-            let stderr = String::from_utf8_lossy(&out.stderr);
-            let stderr = stderr.trim();
-            if stderr.is_empty() {
-                format!(
-                    "failed ({}); run the command manually to see the cause",
-                    out.status
-                )
-            } else {
-                format!("failed ({}): {}", out.status, tail(stderr))
-            }
-        }
-        AuthError::AuthExecParse(_) => {
-            "did not print a valid ExecCredential; run the command manually to see its output"
-                .into()
-        }
-        AuthError::ExecPluginFailed => {
-            "printed an ExecCredential without status; log in again with the credential plugin's login command"
-                .into()
-        }
-        AuthError::MalformedTokenExpirationDate(_) => {
-            "returned an expirationTimestamp that is not in RFC 3339 format".into()
-        }
-        AuthError::MissingCommand => "has no command; set exec.command".into(),
-        AuthError::UnrefreshableTokenResponse => {
-            "returned no new token when it was run again to refresh the expiring token".into()
-        }
-        AuthError::AuthExec(message) if info.exec.is_none() => {
+        AuthError::AuthExecRun { out, .. } => exec_plugin::describe_failure(out),
+        AuthError::AuthExec(message) => {
             // Use kube's messages about a provider, except those that quote its output.
             if message.starts_with("Failed to query") || message.starts_with("Target") {
                 "the auth provider's command did not print the expected token".into()
@@ -300,17 +256,10 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
                 .chars()
                 .take_while(char::is_ascii_alphanumeric)
                 .collect();
-            format!("could not get credentials (kube client error {kind}); check that kubectl can authenticate with this context")
+            format!(
+                "could not get credentials (kube client error {kind}); check that kubectl can authenticate with this context"
+            )
         }
     };
     credentials_error(info, origin, reason)
-}
-
-/// Returns the last lines of a plugin's output, which usually contain the cause of the failure.
-fn tail(text: &str) -> String {
-    const MAX_LINES: usize = 3;
-    const MAX_CHARS: usize = 400;
-    let lines: Vec<_> = text.lines().rev().take(MAX_LINES).collect();
-    let text: Vec<_> = lines.into_iter().rev().map(str::trim).collect();
-    text.join(" ").chars().take(MAX_CHARS).collect()
 }

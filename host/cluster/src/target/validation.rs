@@ -113,8 +113,7 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
     Ok(())
 }
 
-/// Disables interactive mode if there is no terminal. kube lets every plugin prompt the user unless the mode is
-/// `Never`.
+/// Disables interactive mode if there is no terminal. A plugin may prompt the user unless the mode is `Never`.
 pub(crate) fn apply_interactive_mode(exec: &mut ExecConfig, has_terminal: bool) {
     // This also overrides `Always`: most plugins cache the login, and need no input until it expires.
     if !has_terminal {

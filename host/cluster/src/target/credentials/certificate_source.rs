@@ -1,4 +1,4 @@
-//! Renews a client certificate before it expires: runs the exec credential plugin again, or rereads the files.
+//! Reads the files of a client certificate again before it expires.
 
 use std::{
     sync::Arc,
@@ -17,37 +17,38 @@ const MAX_RENEWAL_DELAY: Duration = Duration::from_secs(300);
 
 pub(super) struct CertificateSource {
     user: AuthInfo,
-    expiry: Option<SystemTime>,
+    current: Option<Arc<CertifiedKey>>,
 }
 
 impl CertificateSource {
     pub(super) fn new(user: AuthInfo) -> Self {
-        Self { user, expiry: None }
-    }
-
-    /// A certificate in the kubeconfig takes precedence over the plugin.
-    fn load(&self) -> Result<Arc<CertifiedKey>, String> {
-        if let Some(certificate) = client_certificate::from_kubeconfig(&self.user)? {
-            return Ok(certificate);
+        Self {
+            user,
+            current: None,
         }
-        client_certificate::from_exec_plugin(&self.user)?.ok_or_else(|| {
-            "the plugin returned neither a token nor a certificate; run the command manually to see the cause"
-                .to_owned()
-        })
     }
 }
 
 impl CredentialSource for CertificateSource {
     fn fetch(&mut self, _: bool) -> Result<Credential, String> {
-        let certificate = self.load()?;
-        self.expiry = client_certificate::expiry(&certificate);
-        Ok(Credential::Certificate(certificate))
+        self.current = client_certificate::from_kubeconfig(&self.user)?;
+        Ok(Credential {
+            token: None,
+            certificate: self.current.clone(),
+        })
     }
 
     fn refresh_delay(&self) -> Duration {
-        self.expiry.map_or(MAX_RENEWAL_DELAY, |expiry| {
-            let remaining = expiry.duration_since(SystemTime::now()).unwrap_or_default();
-            (remaining / 2).clamp(MIN_RENEWAL_DELAY, MAX_RENEWAL_DELAY)
-        })
+        self.current
+            .as_deref()
+            .map_or(MAX_RENEWAL_DELAY, renewal_delay)
     }
+}
+
+/// A certificate is renewed after half of its remaining lifetime.
+pub(super) fn renewal_delay(certificate: &CertifiedKey) -> Duration {
+    client_certificate::expiry(certificate).map_or(MAX_RENEWAL_DELAY, |expiry| {
+        let remaining = expiry.duration_since(SystemTime::now()).unwrap_or_default();
+        (remaining / 2).clamp(MIN_RENEWAL_DELAY, MAX_RENEWAL_DELAY)
+    })
 }

@@ -1,4 +1,4 @@
-//! Refreshes the `authorization` header or the client certificate in the background.
+//! Refreshes the `authorization` header and the client certificate in the background.
 
 use std::{
     fmt,
@@ -24,15 +24,25 @@ use crate::target::{error::TargetError, known_credentials};
 
 /// How often tokens are refreshed. kube caches a token until a minute before it expires, and the kubelet rewrites a
 /// token file well before its token expires.
-const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+pub(super) const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after a refresh that a 401 has forced. A server that rejects all credentials must not make the plugin run
 /// continuously, so the pause doubles up to [`CredentialSource::max_pause`] while the rejections continue.
 const FORCED_REFRESH_PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) enum Credential {
+#[derive(Clone, Default)]
+pub(super) struct Credential {
     /// The value of the `authorization` header.
-    Token(HeaderValue),
-    Certificate(Arc<CertifiedKey>),
+    pub(super) token: Option<HeaderValue>,
+    pub(super) certificate: Option<Arc<CertifiedKey>>,
+}
+
+impl Credential {
+    pub(super) fn from_token(token: HeaderValue) -> Self {
+        Self {
+            token: Some(token),
+            certificate: None,
+        }
+    }
 }
 
 pub(super) trait CredentialSource: Send {
@@ -77,19 +87,17 @@ enum ForcedRefresh {
 
 impl State {
     fn update(&mut self, credential: Credential) {
-        match credential {
-            Credential::Token(value) => {
-                self.headers.insert(AUTHORIZATION, value);
-            }
-            Credential::Certificate(new) => {
-                // Long before the expiry, a source may still return the same certificate.
-                let is_same = self
-                    .certificate
-                    .as_ref()
-                    .is_some_and(|old| old.cert == new.cert);
-                self.certificate_version += u64::from(!is_same);
-                self.certificate = Some(new);
-            }
+        if let Some(token) = credential.token {
+            self.headers.insert(AUTHORIZATION, token);
+        }
+        if let Some(new) = credential.certificate {
+            // Long before the expiry, a source may still return the same certificate.
+            let is_same = self
+                .certificate
+                .as_ref()
+                .is_some_and(|old| old.cert == new.cert);
+            self.certificate_version += u64::from(!is_same);
+            self.certificate = Some(new);
         }
     }
 }
@@ -250,7 +258,7 @@ pub(super) fn bearer(token: &str) -> Result<HeaderValue, InvalidHeaderValue> {
 impl CredentialSource for TokenFile {
     fn fetch(&mut self, _: bool) -> Result<Credential, String> {
         let token = self.read().map_err(|error| error.to_string())?;
-        Ok(Credential::Token(token))
+        Ok(Credential::from_token(token))
     }
 
     /// Reading the file is cheap.

@@ -12,6 +12,7 @@ use rcgen::{CertifiedKey, generate_simple_self_signed};
 use tempfile::TempDir;
 
 use super::*;
+use crate::target::credentials::snapshot::CredentialSnapshot;
 
 const SECRET: &str = "s3cret-value";
 
@@ -325,7 +326,6 @@ async fn exec_plugin_runs_again_after_401() {
 
 #[tokio::test]
 async fn certificate_version_changes_only_with_the_certificate() {
-    use crate::target::credentials::snapshot::CredentialSnapshot;
     for is_rotated in [false, true] {
         let home = TestHome::new();
         let write_certificate = || {
@@ -403,6 +403,38 @@ async fn uses_client_certificate_from_exec_plugin() {
             .client_auth_cert_resolver
             .has_certs()
     );
+}
+
+#[tokio::test]
+async fn uses_both_token_and_certificate_from_exec_plugin() {
+    let home = TestHome::new();
+    let write_credential = |token: &str| {
+        let (certificate, key) = certificate();
+        let status = format!(
+            r#""token":"{token}","clientCertificateData":{},"clientKeyData":{}"#,
+            json_string(&certificate),
+            json_string(&key)
+        );
+        home.write_file("credential.json", &exec_credential(&status));
+    };
+    write_credential("first");
+    let script = format!("cat {}/credential.json", home.directory.path().display());
+    let user = exec(&home.write_script("plugin", &script), "");
+    let resolved = home
+        .resolve_kubeconfig(&config(INSECURE, &user), None)
+        .await;
+    let resolved = resolved.unwrap();
+    let tls = &resolved.target.tls.as_ref().unwrap().config;
+    let presented = || tls.client_auth_cert_resolver.resolve(&[], &[]).unwrap();
+    let first = presented();
+    assert_eq!(authorization(&resolved).unwrap(), "Bearer first");
+
+    write_credential("second");
+    let headers = &*resolved.target.headers;
+    let rejected = CredentialSnapshot::take(headers).await;
+    assert!(rejected.renew(headers).await.is_some());
+    assert_eq!(authorization(&resolved).unwrap(), "Bearer second");
+    assert_ne!(presented().cert, first.cert);
 }
 
 fn json_string(text: &str) -> String {

@@ -1,7 +1,7 @@
-//! Support for self-signed server certificates, as created by `kubeadm`-like tools and simple proxies.
+//! Accepts a server certificate that the kubeconfig names as its authority.
 //!
-//! webpki rejects a CA certificate (`CA:TRUE`) as a server certificate. OpenSSL and Go accept it, and so does kubectl,
-//! because the user trusts exactly this certificate.
+//! Go trusts every certificate of its pool, so kubectl does too. webpki needs the issuer, and rejects a CA certificate
+//! (`CA:TRUE`) as a server certificate.
 
 use std::sync::Arc;
 
@@ -55,24 +55,27 @@ impl ServerCertVerifier for SelfSignedVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self.webpki.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        );
-        match verified {
-            // webpki checks the validity period before this.
-            Err(Error::InvalidCertificate(CertificateError::Other(error)))
-                if error.to_string() == CA_USED_AS_END_ENTITY
-                    && self.trusted.contains(end_entity) =>
-            {
-                verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            verified => verified,
+        let verify = |intermediates| {
+            self.webpki.verify_server_cert(
+                end_entity,
+                intermediates,
+                server_name,
+                ocsp_response,
+                now,
+            )
+        };
+        if !self.trusted.contains(end_entity) {
+            return verify(intermediates);
         }
+        // webpki checks the validity period before it reports one of these errors, and the name afterwards.
+        match verify(&[]) {
+            Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
+            Err(Error::InvalidCertificate(CertificateError::Other(error)))
+                if error.to_string() == CA_USED_AS_END_ENTITY => {}
+            verified => return verified,
+        }
+        verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(

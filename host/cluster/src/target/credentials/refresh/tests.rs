@@ -7,7 +7,7 @@ struct ScriptedSource {
 }
 
 fn token(value: &str) -> Credential {
-    Credential::Token(value.parse().unwrap())
+    Credential::from_token(value.parse().unwrap())
 }
 
 impl CredentialSource for ScriptedSource {
