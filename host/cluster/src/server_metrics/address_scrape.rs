@@ -1,5 +1,6 @@
 //! Scrapes the instances behind one address. A load balancer chooses the instance for each connection or request, so the request
-//! is repeated on new connections until every expected instance has responded.
+//! is repeated on new connections until every expected instance has responded. All connections stay open until then, so that
+//! a balancer that counts connections selects each instance eventually.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,6 +8,7 @@ use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     error::ScrapeError,
+    http_get::HeldConnection,
     instance_discovery::Endpoint,
     instance_registry::Instance,
     is_same_start_time,
@@ -75,6 +77,7 @@ impl AddressScrape {
     async fn make_attempts(&mut self, client: &Arc<MetricsClient>, retry_deadline: Instant) {
         let find_unknown = self.is_searching;
         let mut pending = JoinSet::new();
+        let mut connections = Vec::new();
         let mut concurrency = self.expected.len().max(1);
         loop {
             while pending.len() < concurrency.min(MAX_PENDING) && self.attempts < MAX_ATTEMPTS {
@@ -87,7 +90,7 @@ impl AddressScrape {
             let ended = tokio::time::timeout(HEDGE_DELAY, pending.join_next()).await;
             let is_stalled = ended.is_err();
             match ended {
-                Ok(Some(Ok(result))) => self.record(result, client.can_probe()),
+                Ok(Some(Ok(result))) => connections.extend(self.record(result, client.can_probe())),
                 // No attempts are left, or a panic has been reported.
                 Ok(None | Some(Err(_))) => return,
                 Err(_) => {}
@@ -129,9 +132,13 @@ impl AddressScrape {
         }
     }
 
-    fn record(&mut self, result: Result<Attempt, ScrapeError>, can_probe: bool) {
+    fn record(
+        &mut self,
+        result: Result<Attempt, ScrapeError>,
+        can_probe: bool,
+    ) -> Option<HeldConnection> {
         self.fruitless_attempts += 1;
-        match result {
+        let connection = match result {
             Ok(attempt) => {
                 let probed = attempt.probed;
                 let new = probed.filter(|start_time| !self.probed.contains(start_time));
@@ -139,15 +146,20 @@ impl AddressScrape {
                 if let Some(sample) = attempt.sample {
                     self.add_sample(sample);
                 }
+                Some(attempt.connection)
             }
-            Err(error) => self.error = Some(error),
-        }
+            Err(error) => {
+                self.error = Some(error);
+                None
+            }
+        };
         let limit = if can_probe && !self.samples.is_empty() {
             SEARCH_PROBES
         } else {
             SEARCH_SCRAPES
         };
         self.is_searching &= self.fruitless_attempts < limit;
+        connection
     }
 
     fn add_sample(&mut self, mut sample: InstanceSample) {

@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use super::{
-    http_get::Connection,
+    http_get::{Connection, HeldConnection},
     instance_discovery::{Endpoint, SystemResolver, resolve_endpoints},
     instance_registry::name_with_start_time,
     metrics_request::MetricsClient,
@@ -45,18 +45,23 @@ pub async fn connection_times(target: &Target) -> BTreeMap<String, Vec<Duration>
         sleep(INTERVAL).await;
     }
     let mut times = BTreeMap::<_, Vec<_>>::new();
-    for (instance, time) in probes.join_all().await.into_iter().flatten().flatten() {
+    // The connections stay open until here, so that a balancer that counts connections spreads the probes.
+    for (instance, time, _) in probes.join_all().await.into_iter().flatten().flatten() {
         times.entry(instance).or_default().push(time);
     }
     times
 }
 
-async fn probe(client: Arc<MetricsClient>, endpoint: Endpoint) -> Option<(String, Duration)> {
+async fn probe(
+    client: Arc<MetricsClient>,
+    endpoint: Endpoint,
+) -> Option<(String, Duration, HeldConnection)> {
     let start = Instant::now();
     let mut connection = Connection::open(&client.target, &endpoint).await.ok()?;
     let start_time = client.probe_start_time(&mut connection).await.ok()??;
     Some((
         name_with_start_time(&endpoint.name, start_time),
         start.elapsed(),
+        connection.hold(),
     ))
 }

@@ -37,6 +37,11 @@ pub(super) struct Connection<'a> {
     credentials: CredentialSnapshot,
 }
 
+/// Keeps a connection open. A load balancer that prefers the server with the fewest connections then selects other servers.
+pub(super) struct HeldConnection {
+    _sender: http1::SendRequest<Empty<Bytes>>,
+}
+
 impl<'a> Connection<'a> {
     pub(super) async fn open(target: &'a Target, endpoint: &Endpoint) -> Result<Self, ScrapeError> {
         let credentials = CredentialSnapshot::take(&*target.headers).await;
@@ -99,6 +104,12 @@ impl<'a> Connection<'a> {
             ));
         }
         Ok(response)
+    }
+
+    pub(super) fn hold(self) -> HeldConnection {
+        HeldConnection {
+            _sender: self.sender,
+        }
     }
 
     /// Waits until the previous exchange has ended, and returns whether the connection is still open.

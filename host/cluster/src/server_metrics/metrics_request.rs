@@ -11,7 +11,7 @@ use prometheus_text::Sample;
 
 use super::{
     error::ScrapeError,
-    http_get::{Connection, read_body, read_json},
+    http_get::{Connection, HeldConnection, read_body, read_json},
     instance_discovery::{Endpoint, Origin},
     is_same_start_time, kernel_cpu_stats,
     metrics_response::{metrics_request, read_metrics, server_time},
@@ -33,11 +33,11 @@ pub(super) struct MetricsClient {
 }
 
 /// The result of a probe, of a scrape, or of both.
-#[derive(Default)]
 pub(super) struct Attempt {
     /// The start time of the process that responded to the probe.
     pub(super) probed: Option<f64>,
     pub(super) sample: Option<InstanceSample>,
+    pub(super) connection: HeldConnection,
 }
 
 impl MetricsClient {
@@ -82,25 +82,32 @@ impl MetricsClient {
 
     async fn scrape_once(&self, endpoint: &Endpoint, skip: &[f64]) -> Result<Attempt, ScrapeError> {
         let mut connection = Connection::open(&self.target, endpoint).await?;
-        let mut attempt = Attempt::default();
+        let mut probed = None;
         if !skip.is_empty() && self.can_probe() {
-            attempt.probed = self.probe_start_time(&mut connection).await?;
-            if attempt.probed.is_some_and(|probed| skip.contains(&probed)) {
-                return Ok(attempt);
+            probed = self.probe_start_time(&mut connection).await?;
+            if probed.is_some_and(|probed| skip.contains(&probed)) {
+                return Ok(Attempt {
+                    probed,
+                    sample: None,
+                    connection: connection.hold(),
+                });
             }
             if !connection.is_reusable().await {
                 connection = Connection::open(&self.target, endpoint).await?;
             }
         }
         let mut sample = read_sample(&mut connection, endpoint).await?;
-        if let Some((probed, scraped)) = attempt.probed.zip(sample.start_time)
+        if let Some((probed, scraped)) = probed.zip(sample.start_time)
             && !is_same_start_time(probed, scraped)
         {
             self.is_sticky.store(false, Ordering::Relaxed);
         }
         self.add_kernel_cpu_stats(&mut sample, endpoint).await;
-        attempt.sample = Some(sample);
-        Ok(attempt)
+        Ok(Attempt {
+            probed,
+            sample: Some(sample),
+            connection: connection.hold(),
+        })
     }
 
     pub(super) async fn probe_start_time(

@@ -241,18 +241,19 @@ impl Diagnosis<'_> {
         }
     }
 
+    /// A load balancer may avoid a healthy server, so a server that no scrape has reached counts only if requests hung.
     fn unresponsive_instances(&self) -> BTreeSet<&str> {
         let window = self.measured.window;
+        let disappeared = &window.servers.disappeared;
+        let have_requests_hung = self.have_requests_hung();
         let failed = (window.failures.iter())
-            .filter(|failure| match failure.error {
-                ScrapeError::Timeout(_) => true,
-                // A load balancer may also avoid a healthy server that has many connections.
-                ScrapeError::NotReached => self.have_requests_hung(),
-                _ => false,
+            .filter(|failure| match (&failure.error, failure.origin) {
+                (ScrapeError::NotReached, _) => have_requests_hung,
+                (ScrapeError::Timeout(_), Origin::Url) => true,
+                _ => disappeared.contains(&failure.instance),
             })
-            .filter(|failure| failure.origin == Origin::Url)
             .map(|failure| &failure.instance);
-        let names = failed.chain(&window.servers.disappeared);
+        let names = failed.chain(disappeared.iter().filter(|_| have_requests_hung));
         names.map(String::as_str).collect()
     }
 

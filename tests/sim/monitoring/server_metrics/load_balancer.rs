@@ -31,6 +31,8 @@ use Backend::{Down, Hanging, Up};
 struct State {
     /// The backends of the next connections; repeats.
     rotation: Vec<Backend>,
+    /// The open connections of each backend, if the backend with the fewest gets the next connection.
+    connections: Vec<usize>,
     denies_probes: bool,
     /// Whether each further request of a connection goes to the next backend.
     balances_requests: bool,
@@ -64,8 +66,7 @@ impl Balancer {
         let state = Arc::clone(&balancer.state);
         tokio::spawn(async move {
             while let Ok((tcp, _)) = listener.accept().await {
-                let backend = state.lock().unwrap().next_backend();
-                tokio::spawn(serve(tcp, backend, Arc::clone(&state)));
+                tokio::spawn(assign(tcp, Arc::clone(&state)));
             }
         });
         balancer
@@ -84,6 +85,26 @@ impl Balancer {
 
     fn name(&self, second: &str) -> String {
         format!("{} (started 1970-01-01T00:00:{second}Z)", self.address)
+    }
+}
+
+fn assign(tcp: TcpStream, state: Arc<Mutex<State>>) -> impl Future<Output = ()> {
+    let (backend, counted) = {
+        let mut state = state.lock().unwrap();
+        let indices = 0..state.connections.len();
+        match indices.min_by_key(|index| state.connections[*index]) {
+            Some(index) => {
+                state.connections[index] += 1;
+                (state.rotation[index], Some(index))
+            }
+            None => (state.next_backend(), None),
+        }
+    };
+    async move {
+        serve(tcp, backend, Arc::clone(&state)).await;
+        if let Some(index) = counted {
+            state.lock().unwrap().connections[index] -= 1;
+        }
     }
 }
 
@@ -238,6 +259,18 @@ async fn finds_the_instances_behind_a_balancer_of_requests() {
             assert!(ScrapeDelta::between(&before, &scraper.scrape().await).is_complete());
         }
     }
+}
+
+#[tokio::test]
+async fn reaches_the_instance_with_the_most_connections() {
+    let balancer = Balancer::start(&[Up(10.5), Up(20.5), Up(30.5)]).await;
+    balancer.state.lock().unwrap().connections = vec![0; 3];
+    let scraper = scraper_for(&[&balancer]).await;
+    let before = scraper.scrape_all_instances().await;
+    assert_eq!(before.samples.len(), 3);
+    // Other clients connect to the first instance.
+    balancer.state.lock().unwrap().connections[0] += 5;
+    assert_eq!(names(&scraper.scrape().await), names(&before));
 }
 
 #[tokio::test]
