@@ -16,7 +16,9 @@ use http::{HeaderMap, header::CONTENT_TYPE};
 use parking_lot::Mutex;
 
 use self::process::Process;
-use crate::{resource_registry::Resource, store::Store, url_parsing::ResourcePath};
+use crate::{
+    resource_registry::Resource, store::Store, url_parsing::ResourcePath, verbs::kubevirt,
+};
 
 /// Upper bounds of the duration histogram in seconds, as in kube-apiserver.
 const BUCKETS: [f64; 23] = [
@@ -127,6 +129,14 @@ impl Metrics {
     }
 
     pub(crate) fn record_request(&self, labels: RequestLabels, code: u16, elapsed: Duration) {
+        // The real server only proxies the requests of an aggregated API, and does not count them.
+        if labels
+            .resource
+            .as_ref()
+            .is_some_and(|resource| resource.group == kubevirt::GROUP)
+        {
+            return;
+        }
         let id = labels
             .resource
             .as_ref()
