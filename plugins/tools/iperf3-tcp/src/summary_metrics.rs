@@ -4,7 +4,7 @@ use std::fmt;
 
 use net_tool::{ErrorClass, Metric, Metrics, ToolError, names::metric};
 use serde::Deserialize;
-use serde::de::{Deserializer, Error, MapAccess, Visitor};
+use serde::de::{Deserializer, Error, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 
 /// The part of `start` that holds the requested test parameters.
@@ -12,6 +12,8 @@ use serde_json::{Map, Value};
 #[serde(default)]
 pub(crate) struct Start {
     test_start: Option<TestStart>,
+    /// Only in the output of a server.
+    accepted_connection: Option<IgnoredAny>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -19,6 +21,8 @@ pub(crate) struct Start {
 struct TestStart {
     /// Duration in seconds; 0 if a number of bytes or blocks was requested.
     duration: Option<f64>,
+    /// 1 if the server sends.
+    reverse: Option<u8>,
 }
 
 /// `end`: the totals of all streams.
@@ -108,6 +112,21 @@ const MIN_DURATION_RATIO: f64 = 0.9;
 
 /// The metrics of a run that reported no error.
 pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError> {
+    let is_reverse = start
+        .test_start
+        .as_ref()
+        .is_some_and(|test| test.reverse == Some(1));
+    if is_reverse
+        && start.accepted_connection.is_some()
+        && end
+            .sum_received
+            .as_ref()
+            .is_some_and(|sum| sum.bytes == 0.0)
+    {
+        return Err(ToolError::malformed(
+            "expected client output, but found the output of a server that only sent, and so lacks the received bytes",
+        ));
+    }
     let mut metrics = Metrics::default();
     let requested_seconds = start.test_start.as_ref().and_then(|test| test.duration);
     let received = match (&end.sum_received, &end.sum) {

@@ -202,3 +202,27 @@ fn finds_text_totals_despite_prefixes_and_server_output() {
     let result = parse("09:00:00 iperf3: error - unable to connect to server: Connection refused");
     assert_eq!(result.unwrap_err().class, ErrorClass::ConnectionRefused);
 }
+
+#[test]
+fn server_that_only_sent_is_not_a_test_without_data() {
+    let sum = |bytes: u32| {
+        format!(
+            r#"{{"seconds": 2, "bytes": {bytes}, "bits_per_second": {}}}"#,
+            4 * bytes
+        )
+    };
+    let end = format!(
+        r#"{{"sum_sent": {}, "sum_received": {}}}"#,
+        sum(1000),
+        sum(0)
+    );
+    for (connection, class) in [
+        ("accepted_connection", ErrorClass::Malformed),
+        ("connecting_to", ErrorClass::NoData),
+    ] {
+        let start =
+            format!(r#"{{"{connection}": {{}}, "test_start": {{"duration": 2, "reverse": 1}}}}"#);
+        let error = parse(&format!(r#"{{"start": {start}, "end": {end}}}"#)).unwrap_err();
+        assert_eq!(error.class, class, "{error:?}");
+    }
+}
