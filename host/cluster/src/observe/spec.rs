@@ -115,6 +115,12 @@ impl fmt::Display for MetricSelector {
     }
 }
 
+/// A standby scheduler holds all unscheduled pods too, and every etcd member counts each election.
+const REPORTED_BY_EVERY_REPLICA: [&str; 2] = [
+    "scheduler_pending_pods",
+    "etcd_server_leader_changes_seen_total",
+];
+
 impl ComponentSpec {
     pub fn metrics(&self) -> &[MetricSelector] {
         match &self.source {
@@ -123,8 +129,15 @@ impl ComponentSpec {
         }
     }
 
-    pub fn is_quantile(&self, quantity: Quantity) -> bool {
-        matches!(quantity, Quantity::Metric(index) if self.metrics().get(index).is_some_and(MetricSelector::selects_quantile))
+    /// Returns false if the component's value is that of its highest instance, instead of the sum.
+    pub fn is_additive(&self, quantity: Quantity) -> bool {
+        let Quantity::Metric(index) = quantity else {
+            return true;
+        };
+        self.metrics().get(index).is_none_or(|selector| {
+            !selector.selects_quantile()
+                && !REPORTED_BY_EVERY_REPLICA.contains(&selector.name.as_str())
+        })
     }
 
     pub fn is_aggregated_api(&self) -> bool {

@@ -4,8 +4,8 @@ use std::{
 };
 
 use kperf_cluster::observe::{
-    Address, ComponentSpec, EndpointSpec, Instance, InstanceEvent, PodAccess, PodSelector,
-    Quantity, Reading, Source, Value,
+    Address, ComponentSpec, EndpointSpec, Instance, InstanceEvent, MetricSelector, PodAccess,
+    PodSelector, Quantity, Reading, Source, Value,
 };
 use kperf_report::{Metric, Report};
 use run_result::time_series::MAX_POINTS;
@@ -41,6 +41,18 @@ impl Pods {
 
     /// Replicas that are scraped every second, with one round for each item.
     fn scraped(rounds: &[&[(&str, Option<u64>)]], edit: impl Fn(u64, &mut Instance)) -> Observed {
+        Self::scraped_for(&[], rounds, edit)
+    }
+
+    fn scraped_for(
+        metrics: &[&str],
+        rounds: &[&[(&str, Option<u64>)]],
+        edit: impl Fn(u64, &mut Instance),
+    ) -> Observed {
+        let selector = |name: &&str| MetricSelector {
+            name: (*name).to_owned(),
+            labels: Vec::new(),
+        };
         let mut pods = Self::new();
         Arc::make_mut(&mut pods.recorder.spec).source = Source::Endpoint(Box::new(EndpointSpec {
             address: Address::Host("localhost:80".parse().unwrap()),
@@ -48,7 +60,7 @@ impl Pods {
             path: String::new(),
             tls: None,
             service_account: None,
-            metrics: Vec::new(),
+            metrics: metrics.iter().map(selector).collect(),
             pprof: Vec::new(),
         }));
         for (at, round) in (START..).zip(rounds) {
@@ -400,6 +412,32 @@ fn has_finding(observed: &Observed, text: &str) -> bool {
         .findings
         .iter()
         .any(|finding| finding.message.contains(text))
+}
+
+#[test]
+fn value_that_every_replica_reports_counts_once() {
+    let round = [("a", Some(1)), ("b", Some(1)), ("c", Some(1))];
+    for (name, value, statistic, expected) in [
+        ("scheduler_pending_pods", Value::Gauge(10.0), "max", 10.0),
+        ("workqueue_depth", Value::Gauge(10.0), "max", 30.0),
+        (
+            "etcd_server_leader_changes_seen_total",
+            Value::Increase(1.0),
+            "count",
+            1.0,
+        ),
+        ("workqueue_adds_total", Value::Increase(1.0), "count", 3.0),
+    ] {
+        let observed = Pods::scraped_for(&[name], &[&round[..]; 2], |_, instance| {
+            let reading = instance.reading.as_mut().unwrap().as_mut().unwrap();
+            reading.values.push((Quantity::Metric(0), value.clone()));
+        });
+        assert_eq!(
+            metric(&observed, "component_metric", statistic).value,
+            expected,
+            "{name}"
+        );
+    }
 }
 
 #[test]

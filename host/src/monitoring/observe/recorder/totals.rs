@@ -11,7 +11,7 @@ use crate::monitoring::observe::{
     instance_record::{self, InstanceRecord},
 };
 
-/// The sum of a quantity over the instances, or the highest value of a quantile.
+/// The sum of a quantity over the instances, or the highest value if the quantity is not additive.
 #[derive(Clone, Debug, Default)]
 pub(in crate::monitoring::observe) struct Total {
     /// For a histogram, the mean of each round.
@@ -49,9 +49,9 @@ impl Recorder {
             .collect();
         for (quantity, total) in &mut self.totals {
             let latest = current.iter().filter_map(|record| record.latest(quantity));
-            let is_quantile = self.spec.is_quantile(*quantity);
+            let is_additive = self.spec.is_additive(*quantity);
             let sum = latest
-                .reduce(|a, b| if is_quantile { a.max(b) } else { a + b })
+                .reduce(|a, b| if is_additive { a + b } else { a.max(b) })
                 .or(std::mem::take(&mut total.round_histogram).mean());
             let is_complete =
                 has_all_instances && !current.iter().any(|record| record.awaits_value(quantity));
@@ -141,6 +141,10 @@ impl Recorder {
             .instances
             .values()
             .filter_map(|record| record.counters.get(&quantity)?.total(self.end_offset()));
-        Increase::sum(increases.chain(self.totals.get(&quantity)?.evicted))
+        let increases = increases.chain(self.totals.get(&quantity)?.evicted);
+        match self.spec.is_additive(quantity) {
+            true => Increase::sum(increases),
+            false => increases.max_by(|a, b| a.value.total_cmp(&b.value)),
+        }
     }
 }
