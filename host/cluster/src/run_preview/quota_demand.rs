@@ -58,15 +58,10 @@ impl QuotaDemand {
         if text("kind") != "Pod" {
             self.add_count(namespace, "v1", "Pod", pods);
         }
-        for container in array_items(&pod["spec"]["containers"]) {
-            for name in ["cpu", "memory"] {
-                let amount = |section: &str| quantity(&container["resources"][section][name]);
-                // A request defaults to the limit.
-                let request = amount("requests").or(amount("limits"));
-                for (section, amount) in [("requests", request), ("limits", amount("limits"))] {
-                    let total = amount.unwrap_or_default() * pods;
-                    self.add(namespace, Subject::Compute(section, name), total);
-                }
+        for name in ["cpu", "memory"] {
+            for section in ["requests", "limits"] {
+                let total = pod_demand(&pod["spec"], section, name) * pods;
+                self.add(namespace, Subject::Compute(section, name), total);
             }
         }
     }
@@ -79,6 +74,25 @@ impl QuotaDemand {
             }
         }
     }
+}
+
+/// The amount that a quota counts for one pod, as Kubernetes' `PodRequests` and `PodLimits` compute it.
+fn pod_demand(spec: &Value, section: &str, name: &str) -> f64 {
+    // A request defaults to the limit.
+    let amount = |owner: &Value| {
+        let resources = &owner["resources"];
+        quantity(&resources[section][name]).or_else(|| quantity(&resources["limits"][name]))
+    };
+    let container_amount = |container: &Value| amount(container).unwrap_or_default();
+    let (mut sidecars, mut peak) = (0.0, 0.0_f64);
+    for container in array_items(&spec["initContainers"]) {
+        peak = peak.max(sidecars + container_amount(container));
+        if container["restartPolicy"] == "Always" {
+            sidecars += container_amount(container);
+        }
+    }
+    let containers: f64 = array_items(&spec["containers"]).map(container_amount).sum();
+    quantity(&spec["resources"][section][name]).unwrap_or(peak.max(sidecars + containers))
 }
 
 impl Inspector {
@@ -164,4 +178,27 @@ fn describe_excess(quota: &Value, key: &str, need: f64) -> Option<String> {
             format(hard)
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn pod_demand_includes_sidecars_and_init_containers() {
+        let container = |cpu: u32| json!({"resources": {"limits": {"cpu": cpu.to_string()}}});
+        let mut sidecar = container(2);
+        sidecar["restartPolicy"] = json!("Always");
+        for (init_containers, expected) in [
+            (json!([]), 3.0),
+            (json!([container(5)]), 5.0),
+            (json!([sidecar, container(1)]), 5.0),
+            (json!([sidecar, container(5)]), 7.0),
+        ] {
+            let spec = json!({"initContainers": init_containers, "containers": [container(1), container(2)]});
+            assert_eq!(pod_demand(&spec, "requests", "cpu"), expected, "{spec}");
+        }
+    }
 }
