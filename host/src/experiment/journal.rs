@@ -218,7 +218,7 @@ impl Progress {
 }
 
 fn read_decompressed(path: &Path) -> anyhow::Result<Vec<u8>> {
-    Ok(file::bytes(File::open(path)?, Kind::REPORT)?)
+    Ok(file::bytes(file::open(path, Kind::REPORT)?, Kind::REPORT)?)
 }
 
 /// A journal that is open for writing, and locked against other processes.

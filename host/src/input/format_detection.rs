@@ -13,7 +13,7 @@ use std::{path::Path, sync::Arc};
 use anyhow::{anyhow, bail};
 use kperf_runtime::Plugin;
 
-use self::file_head::FileHead;
+use self::file_head::{FileHead, MAX_DOCUMENT_BYTES};
 pub use self::{conflicts::conflicting_builtin_type, suite::SuiteTest};
 use super::{
     file_types::{FileType, file_types},
@@ -85,8 +85,11 @@ pub fn detect_file_kind(path: &Path) -> anyhow::Result<FileKind> {
     bail!(hints::unknown_format(&types, &head, path))
 }
 
+/// Returns false without reading a file that is too large for a document.
 pub fn has_top_level_key(path: &Path, key: &str) -> bool {
-    FileHead::read(path).is_ok_and(|head| head.has_key(key))
+    path.metadata()
+        .is_ok_and(|metadata| metadata.len() <= MAX_DOCUMENT_BYTES)
+        && FileHead::read(path).is_ok_and(|head| head.has_key(key))
 }
 
 /// Detects the format of a file among the types of one plugin, which need not be installed.

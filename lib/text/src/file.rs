@@ -128,8 +128,7 @@ pub fn read(path: &Path, kind: Kind) -> Result<String, FileError> {
     if uses_cache && let Some(text) = cached_pipe(path) {
         return Ok(text);
     }
-    let text = File::open(path)
-        .map_err(FileErrorKind::from)
+    let text = open(path, kind)
         .and_then(|file| read_from(file, kind))
         .map_err(|problem| FileError {
             path: path.to_owned(),
@@ -139,6 +138,15 @@ pub fn read(path: &Path, kind: Kind) -> Result<String, FileError> {
         pipe_cache().insert(path.to_owned(), text.clone());
     }
     Ok(text)
+}
+
+/// Opens a file, unless its size already exceeds the limit. The size of a pipe or of compressed data shows only when it is read.
+pub fn open(path: &Path, kind: Kind) -> Result<File, FileErrorKind> {
+    let file = File::open(path)?;
+    match file.metadata()?.len() > kind.max_bytes() {
+        true => Err(FileErrorKind::TooLarge(kind)),
+        false => Ok(file),
+    }
 }
 
 /// Reads the text of an open file, or of standard input.

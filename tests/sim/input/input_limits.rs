@@ -17,6 +17,23 @@ fn rejects_plugin_schema_that_is_too_expensive_to_validate() {
 }
 
 #[test]
+fn rejects_a_file_beyond_its_limit_without_reading_it() {
+    let kperf = kperf!();
+    // Reading this sparse file would outlast the test.
+    let file = std::fs::File::create(kperf.path("huge")).unwrap();
+    file.set_len(1 << 40).unwrap();
+    for command in [
+        "report huge",
+        "run --plugin=quorum_list --sim --config=huge",
+    ] {
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        output
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["huge", "exceeds the limit"]);
+    }
+}
+
+#[test]
 fn rejects_deeply_nested_yaml_and_alias_bombs() {
     let kperf = kperf!();
     // The `version` key makes `validate` treat these files as profiles.

@@ -2,7 +2,6 @@
 
 use std::{
     borrow::Cow,
-    fs::File,
     path::{Path, PathBuf},
 };
 
@@ -139,9 +138,7 @@ fn read_tool_output(path: &Path) -> Result<String, ExitError> {
     let bytes = if path.as_os_str() == "-" {
         file::bytes(std::io::stdin(), Kind::OUTPUT)
     } else {
-        File::open(path)
-            .map_err(file::FileErrorKind::from)
-            .and_then(|file| file::bytes(file, Kind::OUTPUT))
+        file::open(path, Kind::OUTPUT).and_then(|file| file::bytes(file, Kind::OUTPUT))
     };
     let bytes = bytes
         .with_context(|| format!("cannot read {}", path.display()))
