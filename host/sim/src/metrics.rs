@@ -205,6 +205,9 @@ impl Metrics {
         }
         let mut objects = String::new();
         for resource in store.registry().resources() {
+            if resource.group == kubevirt::GROUP {
+                continue;
+            }
             let _ = writeln!(
                 objects,
                 "apiserver_storage_objects{{resource=\"{}\"}} {}",

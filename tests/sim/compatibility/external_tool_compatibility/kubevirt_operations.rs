@@ -1,6 +1,9 @@
 //! A `kubevirt` job waits only for conditions that its VMs can still reach.
 
-use kperf_tests::{kperf, report_assertions::finding};
+use kperf_tests::{
+    kperf,
+    report_assertions::{finding, metric},
+};
 use serde_json::{Value, json};
 
 /// Creates two VMs and applies the operations in one job. Returns the report.
@@ -41,7 +44,12 @@ fn vm_start_restart_pause_unpause_and_stop_succeed() {
         "start", "restart", "pause", "unpause", "stop", "start", "pause", "stop",
     ];
     for strategy in ["Halted", "Manual"] {
-        operate(strategy, json!({"objectWait": true}), &operations, 0);
+        let report = operate(strategy, json!({"objectWait": true}), &operations, 0);
+        // The API server only proxies these requests, so it need not have counted them.
+        assert_eq!(
+            metric(&report, "server_unscraped_share", &[]).unwrap_or_default(),
+            0.0
+        );
     }
 }
 
