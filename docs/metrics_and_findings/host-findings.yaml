@@ -36,6 +36,10 @@
       severity: [warning]
       meaning: "At the end of a replay, the plugin failed, or needed over 1 s to list the unsent requests. `dropped` is a lower bound, so no threshold on the load can pass."
       fix: "Add clients, or lower the load."
+    - code: self-check/socket-limit
+      severity: [warning, error]
+      meaning: "Requests failed because the load generator ran out of file descriptors or local ports (error: 0.1% of the requests)."
+      fix: "Raise the hard limit on open files, use HTTP/2, or add runners."
     - code: self-check/feed-starved
       severity: [warning, error]
       meaning: "The generator plugin had no request ready for 1% of the sends (error: 25%)."

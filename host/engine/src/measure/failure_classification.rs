@@ -20,6 +20,8 @@ const DNS_TIMEOUT: &str = "DNS lookup timeout";
 const PROXY_REFUSED: &str = "proxy refused the tunnel";
 const CONNECTION_REFUSED: &str = "connection refused";
 const NO_ROUTE: &str = "no route to host";
+pub(super) const OUT_OF_FILES: &str = "too many open files";
+pub(super) const OUT_OF_PORTS: &str = "cannot assign requested address";
 
 /// Returns true if `key`, a key of the error counts of a series, is a failure to dial the server.
 pub(super) fn is_dial_failure(key: &str) -> bool {
@@ -158,7 +160,8 @@ impl Failure {
             ConnectionFailure::Io(K::TimedOut, _) => "i/o timeout",
             ConnectionFailure::Io(K::HostUnreachable, _) => NO_ROUTE,
             ConnectionFailure::Io(K::NetworkUnreachable, _) => "network is unreachable",
-            ConnectionFailure::Io(K::AddrNotAvailable, _) => "cannot assign requested address",
+            ConnectionFailure::Io(K::AddrNotAvailable, _) => OUT_OF_PORTS,
+            ConnectionFailure::OutOfFiles => OUT_OF_FILES,
             ConnectionFailure::Io(K::InvalidData, text) => {
                 return Self::connection(format!("tls: {text}"));
             }

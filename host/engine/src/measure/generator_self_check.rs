@@ -1,6 +1,7 @@
 //! The load generator's self-check: determines whether the metrics of a phase reflect the server or the load generator.
 
 mod connection_waits;
+mod socket_limits;
 mod stream_wait;
 mod uncounted_drops;
 
@@ -152,6 +153,7 @@ pub fn self_check(
         .is_some_and(|finding| finding.severity > Severity::Note);
     findings.extend(stream_wait);
     findings.extend(connection_waits::check_dials(result));
+    findings.extend(socket_limits::check(result));
     findings.extend(check_credentials(result));
     if !lacks_streams {
         check_clients(result, phase, &mut findings);

@@ -204,7 +204,7 @@ impl Dialer {
                             ConnectionFailure::Timeout(ConnectStage::Dial),
                         ),
                         _ if is_out_of_files(&error) => {
-                            (describe_file_limit(&error), ConnectionFailure::from(&error))
+                            (describe_file_limit(&error), ConnectionFailure::OutOfFiles)
                         }
                         _ => (error.to_string(), ConnectionFailure::from(&error)),
                     };

@@ -53,6 +53,9 @@ pub(crate) enum ConnectionFailure {
     /// common protocol.
     #[error("connection setup failed ({0})")]
     Rejected(ConnectStage),
+    /// This process, or the whole system, cannot open another file.
+    #[error("too many open files")]
+    OutOfFiles,
     #[error("{0}")]
     Other(String),
 }
