@@ -31,7 +31,7 @@ pub(crate) mod response_capture;
 mod tcp_keepalive;
 pub(crate) mod timestamping_socket;
 mod tls;
-mod watch_event_counter;
+pub(crate) mod watch_event_counter;
 
 pub use error::{ConnectError, ConnectStage};
 pub use timestamping_socket::SUPPORTS_KERNEL_TIMESTAMPS;

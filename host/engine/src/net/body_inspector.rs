@@ -176,9 +176,13 @@ impl BodyReader {
         }
     }
 
-    /// The body of an error response, if its message is needed.
-    pub(crate) fn error_body(&self) -> Option<&ErrorBody> {
-        self.error.as_ref()
+    /// Returns the server's explanation of an error response or an error event, if it was read. It is empty if a response
+    /// has none.
+    pub(crate) fn error_message(&self) -> Option<String> {
+        match &self.error {
+            Some(body) => Some(body.message().unwrap_or_default()),
+            None => self.watch.as_ref()?.error_message().map(str::to_owned),
+        }
     }
 
     /// The status of the error event that ended a watch.
@@ -207,9 +211,8 @@ impl BodyReader {
         }
     }
 
-    /// The version from which a watch that is held for the whole phase can resume.
-    pub(crate) fn highest_version(&self) -> Option<u64> {
-        self.watch.as_ref()?.highest_version()
+    pub(crate) fn watch(&self) -> Option<&WatchScanner> {
+        self.watch.as_ref()
     }
 
     /// Returns true if a list page was too large to determine whether another page follows.

@@ -59,12 +59,14 @@ impl MessageSampler {
 
     /// Also stores an empty message, so that no further body with this status is read.
     #[cold]
-    pub(crate) fn record(&self, method: &str, path: &str, status: u16, body: &ErrorBody) {
-        let message = body.message().unwrap_or_default();
+    pub(crate) fn record(&self, method: &str, path: &str, status: u16, message: &str) {
+        if !self.needs(status) {
+            return;
+        }
         self.samples.borrow_mut().insert(ServerMessage {
             series: self.series.to_string(),
             status,
-            text: redaction::redact_error(method, path, status, &message),
+            text: redaction::redact_error(method, path, status, message),
         });
     }
 }
@@ -84,7 +86,7 @@ impl ErrorBody {
     }
 
     /// The `message` of a `Status`, or else the body if it is plain text.
-    fn message(&self) -> Option<String> {
+    pub(super) fn message(&self) -> Option<String> {
         let body = self.0.as_slice();
         let text = if body.starts_with(b"k8s\0") {
             protobuf::status_message(body)?
@@ -145,11 +147,11 @@ mod tests {
         assert!(!a.needs(200) && !a.needs(401) && !a.needs(429));
         for sampler in [&a, &b, &c] {
             assert!(sampler.needs(404));
-            sampler.record("GET", "/", 404, &ErrorBody::default());
+            sampler.record("GET", "/", 404, "");
             assert!(!sampler.needs(404));
         }
         assert!(!d.needs(404) && d.needs(400));
-        (500..520).for_each(|status| a.record("GET", "/", status, &ErrorBody::default()));
+        (500..520).for_each(|status| a.record("GET", "/", status, ""));
         assert!(!d.needs(400));
     }
 }

@@ -15,6 +15,7 @@ use super::cbor_lookup;
 use crate::measure::watch_latency::ObjectEvent;
 
 const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
+const ADDED: &[u8] = b"ADDED";
 /// The type of an event is within this many bytes of its start.
 const HEAD_BYTES: usize = 64;
 /// The length of `{"type": "MODIFIED"`.
@@ -36,6 +37,9 @@ pub(crate) struct WatchScanner {
     events: u64,
     is_initial_end: bool,
     error_status: Option<u16>,
+    error_message: Option<String>,
+    /// Only known if the last version is tracked.
+    has_only_additions: bool,
     /// The resource versions of the events; `None` if they are not extracted.
     versions: Option<Vec<ObjectEvent>>,
     tracks_last_version: bool,
@@ -84,6 +88,8 @@ impl WatchScanner {
             events: 0,
             is_initial_end: false,
             error_status: None,
+            error_message: None,
+            has_only_additions: true,
             versions: reads_versions.then(Vec::new),
             tracks_last_version: false,
             last_version: None,
@@ -104,6 +110,16 @@ impl WatchScanner {
 
     pub(crate) fn highest_version(&self) -> Option<u64> {
         self.highest_version
+    }
+
+    /// True if all events so far were `ADDED`, as those for the existing objects are.
+    pub(crate) fn has_only_additions(&self) -> bool {
+        self.has_only_additions
+    }
+
+    /// True if an event has arrived only in part.
+    pub(crate) fn is_within_event(&self) -> bool {
+        !self.head.is_empty()
     }
 
     fn reads_versions(&self) -> bool {
@@ -130,6 +146,10 @@ impl WatchScanner {
     /// The status of the watch's error event, if there was one; 0 if the event has no status.
     pub(crate) fn error_status(&self) -> Option<u16> {
         self.error_status
+    }
+
+    pub(crate) fn error_message(&self) -> Option<&str> {
+        self.error_message.as_deref()
     }
 
     pub(crate) fn consume(&mut self, mut bytes: &[u8]) {
@@ -209,7 +229,9 @@ impl WatchScanner {
                 self.last_version = version().or(self.last_version);
                 self.highest_version = self.highest_version.max(self.last_version);
             }
-            match cbor_lookup::find(event, &["type"]).and_then(cbor_lookup::text) {
+            let event_type = cbor_lookup::find(event, &["type"]).and_then(cbor_lookup::text);
+            self.has_only_additions &= event_type == Some(ADDED);
+            match event_type {
                 Some(b"BOOKMARK") => {
                     let path = ["object", "metadata", "annotations", INITIAL_EVENTS_END];
                     self.is_initial_end |= cbor_lookup::find(event, &path).is_some();
@@ -218,6 +240,8 @@ impl WatchScanner {
                     let code =
                         cbor_lookup::find(event, &["object", "code"]).and_then(cbor_lookup::number);
                     self.error_status = Some(code.unwrap_or(0));
+                    let message = cbor_lookup::find(event, &["object", "message"]);
+                    self.error_message = message.and_then(cbor_lookup::text).map(lossy_text);
                 }
                 event_type => {
                     if let Some(versions) = &mut self.versions {
@@ -292,6 +316,9 @@ impl WatchScanner {
         if self.tracks_last_version {
             self.last_version = version.or(self.last_version);
             self.highest_version = self.highest_version.max(version);
+            let start = self.head.get(..TYPE_BYTES).unwrap_or(&self.head);
+            self.has_only_additions =
+                self.has_only_additions && memmem::find(start, ADDED).is_some();
         }
         match event_type {
             EventType::Other | EventType::Undetermined => {
@@ -305,15 +332,21 @@ impl WatchScanner {
                     memmem::find(&self.head, INITIAL_EVENTS_END.as_bytes()).is_some();
             }
             EventType::Error => {
-                let code = if is_protobuf {
-                    protobuf::status_code(&self.head)
+                let (code, message) = if is_protobuf {
+                    let message =
+                        protobuf::event_object(&self.head).and_then(protobuf::status_message);
+                    (protobuf::status_code(&self.head), message.map(lossy_text))
                 } else {
-                    json_status_code(&self.head)
+                    json_status(&self.head)
                 };
-                self.error_status = Some(code.unwrap_or(0));
+                (self.error_status, self.error_message) = (Some(code.unwrap_or(0)), message);
             }
         }
     }
+}
+
+fn lossy_text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
 }
 
 fn json_event_type(event: &[u8]) -> EventType {
@@ -339,18 +372,25 @@ fn parse_u64(text: &[u8]) -> Option<u64> {
     std::str::from_utf8(text).ok()?.parse().ok()
 }
 
-fn json_status_code(event: &[u8]) -> Option<u16> {
-    let event: serde_json::Value = serde_json::from_slice(event).ok()?;
-    u16::try_from(event.pointer("/object/code")?.as_u64()?).ok()
+/// The code and the message of an error event.
+fn json_status(event: &[u8]) -> (Option<u16>, Option<String>) {
+    let event: serde_json::Value = serde_json::from_slice(event).unwrap_or_default();
+    let field = |pointer| event.pointer(pointer);
+    let code = field("/object/code").and_then(|code| u16::try_from(code.as_u64()?).ok());
+    let message = field("/object/message").and_then(serde_json::Value::as_str);
+    (code, message.map(str::to_owned))
 }
 
 /// Reads the few fields of Kubernetes protobuf messages that the engine needs.
 pub(super) mod protobuf {
-    /// The path to the status code: `WatchEvent.object(2).raw(1)` → magic number → `Unknown.raw(2)` → `Status.code(6)`.
+    /// The object in an event: `WatchEvent.object(2).raw(1)`.
+    pub(super) fn event_object(event: &[u8]) -> Option<&[u8]> {
+        bytes_field(bytes_field(event, 2)?, 1)
+    }
+
+    /// The code of an error event: magic number → `Unknown.raw(2)` → `Status.code(6)`.
     pub(super) fn status_code(event: &[u8]) -> Option<u16> {
-        let object = bytes_field(event, 2)?;
-        let raw = bytes_field(object, 1)?;
-        let unknown = raw.strip_prefix(b"k8s\0")?;
+        let unknown = event_object(event)?.strip_prefix(b"k8s\0")?;
         let status = bytes_field(unknown, 2)?;
         let mut rest = status;
         while let Some((number, value, tail)) = field(rest) {

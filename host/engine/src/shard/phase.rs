@@ -336,6 +336,9 @@ impl Phase {
             // A queued request fails this way after an outage, which does not count as a stream wait.
             request.wait.take_if(|(wait, _)| *wait == Wait::Stream);
         }
+        if let Some(reflector) = &mut request.reflector {
+            reflector.on_exchange_ended(&completion);
+        }
         if matches!(client.state, ClientState::Holding(_)) {
             let is_error_event = matches!(completion.end, ExchangeEnd::ErrorEvent(_));
             let reflector = request.reflector.as_ref();

@@ -222,13 +222,16 @@ impl Phase {
         if failure.is_empty() {
             self.totals
                 .count_success(scheduled_ns, ended_ns, request.trigger());
-        } else if let Some(body) = completion.body.as_ref().and_then(|body| body.error_body()) {
+        } else if let Some(body) = &completion.body
+            && let Some(message) = body.error_message()
+        {
+            let status = body.error_status().unwrap_or(completion.status);
             let template = &request.template;
             let path = request.fetched.overrides.path.as_ref();
             let path = path.unwrap_or(&template.path).as_str();
             template
                 .messages
-                .record(template.method.as_str(), path, completion.status, body);
+                .record(template.method.as_str(), path, status, &message);
         }
         self.report_creation(request, completion.status);
         if !self.feed.wants_outcomes() && request.iteration.is_none() {

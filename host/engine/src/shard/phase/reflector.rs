@@ -1,10 +1,11 @@
 //! Reopens the watches that are held for a whole phase, as client-go's reflector does (`tools/cache/reflector.go`).
 //!
-//! A watch resumes from the last resource version that it received. After an error, such as 410 for an expired version,
-//! it starts again with the existing objects, which stands for the reflector's list. A reopened watch keeps its client,
-//! and is no arrival.
+//! After a closed connection, a watch resumes from the last resource version that it received. After an error, such as a
+//! silent connection or 410 for an expired version, it backs off and starts again with the existing objects. That stands
+//! for the reflector's list, and needs no further permission. A reopened watch keeps its client, and is no arrival.
 
 use std::{
+    io::ErrorKind,
     rc::Rc,
     time::{Duration, Instant},
 };
@@ -19,16 +20,16 @@ use crate::net::{
     gzip::GzipError,
     http2::StreamEnd,
     in_flight_request::{Completion, ExchangeEnd},
+    watch_event_counter::WatchScanner,
 };
 
 /// The reflector's backoff. Jitter makes each delay up to twice as long.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(800);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
-/// A watch that ends sooner counts as a failed attempt.
+/// The backoff starts again after this time without one.
+const BACKOFF_RESET: Duration = Duration::from_secs(120);
+/// A watch that ends sooner and without an event counts as a failed attempt.
 const MIN_HEALTHY_AGE: Duration = Duration::from_secs(1);
-/// One attempt resumes the watch, and another replaces an expired version. An idle watch often has such a version,
-/// because only its initial events provide one.
-const IMMEDIATE_ATTEMPTS: u32 = 2;
 /// client-go's limit for responses with `Retry-After`, such as the 503 of an API server that is shutting down.
 const MAX_RETRIES: u32 = 10;
 
@@ -36,8 +37,13 @@ const MAX_RETRIES: u32 = 10;
 pub(super) struct Reflector {
     /// The path of the first request.
     path: PathAndQuery,
-    /// Attempts since the last healthy watch.
-    attempts: u32,
+    /// True if the latest request asked for the existing objects.
+    is_listing: bool,
+    /// True if the way in which the latest request ended keeps the resource version.
+    can_resume: bool,
+    is_reopened: bool,
+    /// The length and the start of the latest backoff, without jitter.
+    backoff: Option<(Duration, Instant)>,
     has_opened: bool,
     /// Set from the end of an accepted watch, or the start of a failed attempt, until the server accepts the next one.
     closed_at: Option<Instant>,
@@ -46,16 +52,23 @@ pub(super) struct Reflector {
 impl Reflector {
     pub(super) fn new(request: &ActiveRequest) -> Self {
         let path = request.fetched.overrides.path.as_ref();
+        Self::for_path(path.unwrap_or(&request.template.path))
+    }
+
+    fn for_path(path: &PathAndQuery) -> Self {
         Self {
-            path: path.unwrap_or(&request.template.path).clone(),
-            attempts: 0,
+            path: path.clone(),
+            is_listing: requests_existing_objects(path),
+            can_resume: false,
+            is_reopened: false,
+            backoff: None,
             has_opened: false,
             closed_at: None,
         }
     }
 
     pub(super) fn is_reopened(&self) -> bool {
-        self.attempts > 0
+        self.is_reopened
     }
 
     /// The first request has only the retries that the load configures.
@@ -76,33 +89,90 @@ impl Reflector {
         }
     }
 
-    /// Returns the delay before the next attempt. `age` is `None` if the server did not accept the last one.
-    fn next_delay(&mut self, age: Option<Duration>, random: u64) -> Duration {
-        if age >= Some(MIN_HEALTHY_AGE) {
-            self.attempts = 0;
-        }
-        self.attempts = self.attempts.saturating_add(1);
-        if age.is_some() && self.attempts <= IMMEDIATE_ATTEMPTS {
-            return Duration::ZERO;
-        }
-        let doublings = self.attempts.saturating_sub(IMMEDIATE_ATTEMPTS).min(16);
-        let backoff = (INITIAL_BACKOFF * (1 << doublings)).min(MAX_BACKOFF);
-        backoff + backoff.mul_f64(random as f64 / u64::MAX as f64)
+    /// Must see the completion before a tolerated end is turned into a success.
+    pub(super) fn on_exchange_ended(&mut self, completion: &Completion) {
+        self.can_resume = keeps_version(completion.status, &completion.end);
     }
 
-    /// Returns the path of the next attempt, or `None` to repeat the last path.
-    fn next_path(&self, completion: &Completion) -> Option<PathAndQuery> {
-        let body = completion.body.as_deref();
-        let status = body
-            .and_then(|body| body.error_status())
-            .or(Some(completion.status).filter(|status| *status >= 400));
-        match status {
-            Some(status) if status != StatusCode::TOO_MANY_REQUESTS => {
-                with_version(&self.path, None)
+    /// Returns the path of the next attempt, or `None` to repeat the last path, and whether the attempt must back off.
+    /// `age` is `None` if the server did not accept the last attempt.
+    fn next_attempt(
+        &mut self,
+        events: Option<&WatchScanner>,
+        age: Option<Duration>,
+    ) -> (Option<PathAndQuery>, bool) {
+        self.is_reopened = true;
+        let has_lasted = age >= Some(MIN_HEALTHY_AGE);
+        // The existing objects have no order, so a resumed watch would skip those that were cut off.
+        let may_lack_objects = events.is_some_and(|events| {
+            self.is_listing
+                && events.has_only_additions()
+                && (events.is_within_event() || !has_lasted)
+        });
+        if !self.can_resume || may_lack_objects {
+            self.is_listing = true;
+            return (with_version(&self.path, None), true);
+        }
+        match events.and_then(WatchScanner::highest_version) {
+            Some(version) => {
+                self.is_listing = false;
+                (with_version(&self.path, Some(version)), false)
             }
-            _ => with_version(&self.path, Some(body?.highest_version()?)),
+            None => (None, !has_lasted),
         }
     }
+
+    fn next_backoff(&mut self, now: Instant, random: u64) -> Duration {
+        let backoff = match self.backoff {
+            Some((last, since)) if now.saturating_duration_since(since) < BACKOFF_RESET => {
+                (2 * last).min(MAX_BACKOFF)
+            }
+            _ => INITIAL_BACKOFF,
+        };
+        self.backoff = Some((backoff, now));
+        backoff + backoff.mul_f64(random as f64 / u64::MAX as f64)
+    }
+}
+
+/// True for 429, a timeout, and a connection that was closed or refused. client-go turns any other end into an error, after
+/// which the reflector lists again (`IsProbableEOF` and `isWatchErrorRetriable`).
+fn keeps_version(status: u16, end: &ExchangeEnd) -> bool {
+    if status >= 400 {
+        return status == StatusCode::TOO_MANY_REQUESTS;
+    }
+    match end {
+        ExchangeEnd::ErrorEvent(status) => *status == StatusCode::TOO_MANY_REQUESTS,
+        ExchangeEnd::Stream(end) => !matches!(end, StreamEnd::Reset(_) | StreamEnd::Malformed(_)),
+        ExchangeEnd::ConnectionLost(failure) | ExchangeEnd::Unsent(failure) => matches!(
+            failure,
+            ConnectionFailure::GoAway(_)
+                | ConnectionFailure::Closed
+                | ConnectionFailure::Timeout(_)
+                | ConnectionFailure::Io(
+                    ErrorKind::ConnectionRefused
+                        | ErrorKind::ConnectionReset
+                        | ErrorKind::ConnectionAborted
+                        | ErrorKind::BrokenPipe
+                        | ErrorKind::UnexpectedEof
+                        | ErrorKind::TimedOut,
+                    _
+                )
+        ),
+        ExchangeEnd::Complete
+        | ExchangeEnd::DeadlineExceeded
+        | ExchangeEnd::WaitTimeout(_)
+        | ExchangeEnd::Gzip(GzipError::Truncated) => true,
+        _ => false,
+    }
+}
+
+fn requests_existing_objects(path: &PathAndQuery) -> bool {
+    let mut parameters = path.query().unwrap_or_default().split('&');
+    let version = parameters
+        .clone()
+        .find_map(|parameter| parameter.strip_prefix("resourceVersion="));
+    matches!(version, None | Some("" | "0"))
+        || parameters.any(|parameter| parameter == "sendInitialEvents=true")
 }
 
 /// Builds the path of a watch that resumes from `version`, or that starts with the existing objects.
@@ -160,8 +230,13 @@ impl Phase {
             .get_or_insert(failed_since.unwrap_or(now));
         // A watch's completion has the time of its response headers.
         let age = was_held.then(|| now.saturating_duration_since(completion.ended_at));
-        let delay = reflector.next_delay(age, mix64(self.clock.to_ns(now)));
-        if let Some(path) = reflector.next_path(completion) {
+        let events = completion.body.as_deref().and_then(|body| body.watch());
+        let (path, backs_off) = reflector.next_attempt(events, age);
+        let delay = match backs_off {
+            true => reflector.next_backoff(now, mix64(self.clock.to_ns(now))),
+            false => Duration::ZERO,
+        };
+        if let Some(path) = path {
             request.fetched.overrides.path = Some(path);
         }
         self.clients.assign(client_id, request);
@@ -228,6 +303,7 @@ impl Phase {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::net::http2::ErrorCode;
 
     #[test]
     fn replaces_only_the_resource_version() {
@@ -245,21 +321,66 @@ mod tests {
     }
 
     #[test]
-    fn backs_off_until_a_watch_is_healthy() {
-        let mut reflector = Reflector {
-            path: PathAndQuery::from_static("/"),
-            attempts: 0,
-            has_opened: true,
-            closed_at: None,
-        };
-        let (healthy, short) = (Some(MIN_HEALTHY_AGE), Some(Duration::ZERO));
-        let ages = [
-            healthy, short, short, None, None, None, None, None, healthy, None,
-        ];
-        let delays = ages.map(|age| reflector.next_delay(age, 0).as_millis());
+    fn backoff_doubles_until_two_minutes_have_passed_without_one() {
+        let mut reflector = Reflector::for_path(&PathAndQuery::from_static("/"));
+        let start = Instant::now();
+        let delays = [0, 1, 3, 7, 20, 40, 100, 219, 340].map(|second| {
+            let now = start + Duration::from_secs(second);
+            reflector.next_backoff(now, 0).as_millis()
+        });
         assert_eq!(
             delays,
-            [0, 0, 1600, 3200, 6400, 12_800, 25_600, 30_000, 0, 800]
+            [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000, 800]
         );
+    }
+
+    #[test]
+    fn resumes_only_after_a_closed_connection_or_429() {
+        let lost = ExchangeEnd::ConnectionLost;
+        let refused = ConnectionFailure::Io(ErrorKind::ConnectionRefused, String::new());
+        for (status, end, expected) in [
+            (200, ExchangeEnd::Complete, true),
+            (200, lost(ConnectionFailure::Closed), true),
+            (0, ExchangeEnd::Unsent(refused), true),
+            (429, ExchangeEnd::Complete, true),
+            (200, lost(ConnectionFailure::PingTimeout), false),
+            (
+                200,
+                ExchangeEnd::Stream(StreamEnd::Reset(ErrorCode(2))),
+                false,
+            ),
+            (200, ExchangeEnd::ErrorEvent(410), false),
+            (503, ExchangeEnd::Complete, false),
+        ] {
+            assert_eq!(keeps_version(status, &end), expected, "{status}, {end:?}");
+        }
+    }
+
+    #[test]
+    fn does_not_resume_from_incomplete_initial_events() {
+        const ADDED: &str =
+            "{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"resourceVersion\":\"7\"}}}\n";
+        let (cut, modified) = (format!("{ADDED}{{"), ADDED.replace("ADDED", "MODIFIED"));
+        let (short, long) = (Duration::ZERO, MIN_HEALTHY_AGE);
+        for (path, events, age, resumes) in [
+            ("/?watch=true", ADDED, long, true),
+            ("/?watch=true", ADDED, short, false),
+            ("/?watch=true", &cut, long, false),
+            ("/?watch=true", &modified, short, true),
+            ("/?watch=true&resourceVersion=5", &cut, short, true),
+        ] {
+            let mut scanner = WatchScanner::new(b"application/json", false);
+            scanner.track_last_version();
+            scanner.consume(events.as_bytes());
+            let mut reflector = Reflector::for_path(&PathAndQuery::from_static(path));
+            reflector.can_resume = true;
+            let (next, backs_off) = reflector.next_attempt(Some(&scanner), Some(age));
+            let has_version = next.unwrap().as_str().ends_with("resourceVersion=7");
+            assert_eq!(
+                (has_version, backs_off),
+                (resumes, !resumes),
+                "{path}, {events}, {age:?}"
+            );
+        }
     }
 }
