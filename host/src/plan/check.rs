@@ -15,13 +15,14 @@ use crate::{
     input::profile::{self, LoadSpec, Profile},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
+    workload::load::check_operations::{
+        POD_ADMISSION, WATCH, describe_skipped_writes, read_only_path,
+    },
 };
 
 const PROFILE: &str = include_str!("../../templates/check/check.yaml");
 /// The number of objects in the profile's set-up.
 const RESIDENT_OBJECTS: u32 = 30;
-/// Kubernetes publishes its CA certificate in every namespace.
-const ROOT_CA_CONFIG_MAP: &str = "kube-root-ca.crt";
 /// A page of etcd for a revision, and space for the updates of a ResourceQuota that it may cause.
 const REVISION_BYTES: f64 = 5500.0;
 /// With fewer iterations, an operation could lack samples, because the entries are selected at random.
@@ -58,12 +59,10 @@ impl Resolver<'_> {
             }
             queried => queried?,
         };
-        let skipped_writes = permissions.write_denial.map(|reason| {
-            format!(
-                "skipped create, patch, delete and watch delivery: {reason}; the reads use one existing ConfigMap; \
-                 for a complete check, select another namespace with --namespace"
-            )
-        });
+        let skipped_writes = permissions
+            .write_denial
+            .as_deref()
+            .map(describe_skipped_writes);
         if let Some(message) = &skipped_writes {
             terminal::warn(message);
             check.remove_writes();
@@ -114,13 +113,10 @@ impl Check {
     fn remove_writes(&mut self) {
         self.profile.description.push_str(READ_ONLY_SUFFIX);
         self.profile.common.setup.clear();
-        let collection = "/api/v1/namespaces/$namespace/configmaps";
         self.spec.entries.retain_mut(|entry| {
             let name = entry.name.get_or_insert_default();
-            let path = match name.as_str() {
-                "get" => format!("{collection}/{ROOT_CA_CONFIG_MAP}"),
-                "list" => format!("{collection}?limit=1"),
-                name => return name == "pod admission",
+            let Some(path) = read_only_path(name, "$namespace") else {
+                return name == POD_ADMISSION;
             };
             name.push_str(READ_ONLY_SUFFIX);
             entry.config = Some(json!({ "path": path }));
@@ -176,5 +172,5 @@ impl Check {
 
 fn count_paced_entries(spec: &LoadSpec) -> f64 {
     let names = spec.entries.iter().map(|entry| entry.name.as_deref());
-    names.filter(|name| *name != Some("watch")).count() as f64
+    names.filter(|name| *name != Some(WATCH)).count() as f64
 }

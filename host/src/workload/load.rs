@@ -1,8 +1,10 @@
 //! A load that this process sends: turns the specs of a profile into phases and runs them on the engine.
 
+pub mod check_operations;
 mod check_probes;
 pub mod concurrent_loads;
 pub mod declared_grants;
+pub mod default_account;
 pub mod generator_request_source;
 pub mod kind_discovery;
 mod measurement;

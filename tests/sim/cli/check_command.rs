@@ -83,6 +83,35 @@ fn skips_only_denied_operations() {
 }
 
 #[test]
+fn reads_if_a_policy_denies_the_setup_in_a_new_namespace() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--faults=respond=422:create:configmaps"]);
+    let arguments = [
+        "check",
+        "--duration=2s",
+        "--scale=2",
+        "-o",
+        "r.json",
+        "--kubeconfig",
+        server.kubeconfig(),
+    ];
+    let (text, report) = (kperf.run(&arguments).text(), kperf.json("r.json"));
+    // The simulator publishes no CA certificate, so `get` has no object.
+    assert_eq!(
+        operations(&report),
+        ["list (read-only)", "pod admission"],
+        "{text}"
+    );
+    assert_eq!(report["overall"]["failed"], 0, "{text}");
+    assert_eq!(report["description"], "control plane check v1 (read-only)");
+    assert!(
+        text.contains("skipped create, patch, delete and watch delivery"),
+        "{text}"
+    );
+    assert!(text.contains("deleted 1 namespace"), "{text}");
+}
+
+#[test]
 fn writes_if_only_the_ca_certificate_is_protected() {
     const MAPS: &str = "/api/v1/namespaces/default/configmaps";
     const SELECTED: &str = "--namespace=default";

@@ -7,7 +7,7 @@ use kperf_cluster::{
 };
 use serde_json::{Value, json};
 
-use super::{RESIDENT_OBJECTS, ROOT_CA_CONFIG_MAP};
+use super::RESIDENT_OBJECTS;
 use crate::{
     process::{
         blocking_runtime::BlockingRuntime,
@@ -15,6 +15,7 @@ use crate::{
         shutdown,
     },
     run::target::{ClusterConnection, TargetChoice},
+    workload::load::check_operations::ROOT_CA_CONFIG_MAP,
 };
 
 /// Whatever the check creates, the cleanup must be able to find and to delete.

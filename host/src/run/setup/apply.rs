@@ -463,6 +463,7 @@ fn at(location: &str) -> impl Fn(ApiFailure) -> ExitError {
             Code::Forbidden | Code::Unauthorized | Code::Unreachable => Exit::Target,
             _ => Exit::Failure,
         };
-        exit.with_error(anyhow!("{location}: {failure}"))
+        let message = format!("{location}: {failure}");
+        exit.with_error(anyhow::Error::new(failure).context(message))
     }
 }

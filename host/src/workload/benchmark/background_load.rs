@@ -46,7 +46,7 @@ use crate::{
     run::{LiveThresholds, Run},
     workload::{
         load::{
-            object_hints,
+            default_account, object_hints,
             phases::{LoadSettings, PreparedPhase, shards_warning},
             prepare_phases::prepare_phases,
         },
@@ -65,6 +65,7 @@ pub(super) struct BackgroundLoads {
     /// The details of the latest diagnoses, each with its added times. The record that a plugin passes back to
     /// `report-diagnosis` has no field for them.
     pub(super) diagnosed_stages: Mutex<VecDeque<(Vec<f64>, StageTimes)>>,
+    needs_default_account: bool,
     /// The number of loads started so far.
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
@@ -158,6 +159,7 @@ impl BackgroundLoads {
             classes: Arc::clone(&run.classes),
             request_log: Arc::default(),
             diagnosed_stages: Mutex::default(),
+            needs_default_account: default_account::is_needed(run),
             started: AtomicU32::new(0),
             threads: Mutex::default(),
             groups: Mutex::default(),

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use http::Method;
 use kperf_cluster::{
     api::{ApiFailure, Cluster, Code, PreparedRequest},
@@ -15,8 +16,11 @@ use kperf_generator::SharedInstances;
 use kperf_report::{Finding, Metric, Report};
 use kperf_results::names::{code, metric};
 use kperf_runtime::OpenContext;
+use run_result::READ_ONLY_SUFFIX;
+use serde_json::{Value, json};
 
 use super::{
+    check_operations::{LIFECYCLE, POD_ADMISSION, WATCH, describe_skipped_writes, read_only_path},
     generator_request_source::{WeightedGenerator, paced_shares},
     phases::PreparedPhase,
     workflow_sampling::request_path,
@@ -26,7 +30,6 @@ use crate::{
     process::exit_code::ExitError, run::Run,
 };
 
-const WORKFLOW: &str = "lifecycle";
 /// An operation that takes longer was not denied, so the load measures it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: usize = 10;
@@ -41,33 +44,47 @@ pub(super) struct Probes {
     findings: Vec<Finding>,
     round_trip: Option<Duration>,
     is_everything_denied: bool,
+    is_setup_denied: bool,
 }
 
 impl Probes {
-    /// Removes the denied operations from the phase. The others keep their rates.
+    /// Removes the denied operations from the phase. The others keep their rates. `setup_denial` is the reason why the
+    /// set-up could not create its objects.
     pub(super) fn send(
         phase: &mut PreparedPhase,
+        setup_denial: Option<&str>,
         run: &Run,
         live: &LiveView,
     ) -> Result<Self, ExitError> {
         let (runtime, cluster) = (run.runtime()?, run.session()?.cluster());
-        let (mut probes, mut allowed) = (Self::default(), phase.generators.clone());
+        let namespace = run.job.setup.namespace().unwrap_or_default();
+        let (mut probes, mut entries) = (Self::default(), phase.generators.clone());
         let skipped_writes = run.job.skipped_writes.clone();
         probes
             .findings
             .extend(skipped_writes.map(|message| Finding::warning(code::CHECK_SKIPPED, message)));
+        if let Some(reason) = setup_denial {
+            probes.skip(describe_skipped_writes(reason), live);
+            probes.is_setup_denied = true;
+            entries.retain_mut(|entry| make_read_only(entry, namespace));
+        }
+        let is_read_only = probes.is_setup_denied || run.job.skipped_writes.is_some();
+        let mut allowed = entries.clone();
         let send = async {
-            for entry in &phase.generators {
-                if let Some(denial) = denial(cluster, entry, run).await {
-                    let message = format!(
-                        "skipped {}: {denial}",
-                        name(entry).replace(WORKFLOW, "create and delete")
-                    );
-                    live.warn(&message);
-                    probes
-                        .findings
-                        .push(Finding::warning(code::CHECK_SKIPPED, message));
-                    allowed.retain(|other| name(other) != name(entry));
+            for entry in &entries {
+                let is_same = |other: &WeightedGenerator| name(other) == name(entry);
+                match probe(cluster, entry, is_read_only, run).await {
+                    Err(denial) => {
+                        let operation = name(entry).replace(LIFECYCLE, "create and delete");
+                        probes.skip(format!("skipped {operation}: {denial}"), live);
+                        allowed.retain(|other| !is_same(other));
+                    }
+                    Ok(events) if name(entry) == WATCH => {
+                        if let Some(watch) = allowed.iter_mut().find(|other| is_same(other)) {
+                            fall_back_to_list(watch, &events, cluster, namespace, live).await;
+                        }
+                    }
+                    Ok(_) => {}
                 }
             }
             probes.round_trip = round_trip(cluster).await;
@@ -101,7 +118,16 @@ impl Probes {
         Ok(probes)
     }
 
+    fn skip(&mut self, message: String, live: &LiveView) {
+        live.warn(&message);
+        self.findings
+            .push(Finding::warning(code::CHECK_SKIPPED, message));
+    }
+
     pub(super) fn add_to(&self, report: &mut Report, run: &mut Run) {
+        if self.is_setup_denied {
+            report.description.push_str(READ_ONLY_SUFFIX);
+        }
         report.findings.extend_from_slice(&self.findings);
         report.metrics.extend(self.round_trip.map(|time| Metric {
             name: metric::ROUND_TRIP.to_string(),
@@ -122,27 +148,75 @@ fn name(entry: &WeightedGenerator) -> &str {
     name.unwrap_or_default()
 }
 
-async fn denial(cluster: &Cluster, entry: &WeightedGenerator, run: &Run) -> Option<ApiFailure> {
-    let mut requests = vec![harmless_request(entry)?];
-    if name(entry) == WORKFLOW {
+/// Changes a read so that it needs no objects of the run. Returns false if the operation cannot do without them.
+fn make_read_only(entry: &mut WeightedGenerator, namespace: &str) -> bool {
+    let Some(path) = read_only_path(name(entry), namespace) else {
+        return name(entry) == POD_ADMISSION;
+    };
+    entry.name = Some(format!("{}{READ_ONLY_SUFFIX}", name(entry)));
+    entry.config = json!({ "path": path });
+    true
+}
+
+/// Sends harmless copies of an operation's requests. Returns the denial, or else the last response. That is empty after
+/// any other failure, which the load measures.
+async fn probe(
+    cluster: &Cluster,
+    entry: &WeightedGenerator,
+    is_read_only: bool,
+    run: &Run,
+) -> Result<Bytes, ApiFailure> {
+    let mut requests = Vec::from_iter(harmless_request(entry));
+    if let (LIFECYCLE, Some(namespace)) = (name(entry), run.job.setup.namespace()) {
         // An object of the set-up stands in for the one that the second step deletes.
-        let path = format!(
-            "/api/v1/namespaces/{}/configmaps/{}-0",
-            run.job.setup.namespace()?,
-            run.id
-        );
+        let path = format!("/api/v1/namespaces/{namespace}/configmaps/{}-0", run.id);
         requests.push(PreparedRequest::probe(Method::DELETE, &path, Vec::new()));
     }
     // Some control planes, such as kcp, have no pods. An object of the set-up must exist.
-    let may_be_missing = name(entry) == "pod admission" || run.job.skipped_writes.is_some();
+    let may_be_missing = name(entry) == POD_ADMISSION || is_read_only;
+    let mut response = Bytes::new();
     for request in requests {
-        if let Ok(Err(failure)) = tokio::time::timeout(TIMEOUT, cluster.send(&request)).await
-            && (failure.is_denial() || failure.code == Code::NotFound && may_be_missing)
-        {
-            return Some(failure);
-        }
+        response = match tokio::time::timeout(TIMEOUT, cluster.send(&request)).await {
+            Ok(Err(failure))
+                if failure.is_denial() || failure.code == Code::NotFound && may_be_missing =>
+            {
+                return Err(failure);
+            }
+            Ok(Ok(response)) => response,
+            _ => Bytes::new(),
+        };
     }
-    None
+    Ok(response)
+}
+
+/// Starts the watches from the version of a list, as a reflector does, if the probe's first event is an error. A server
+/// whose store lacks watch progress rejects only a watch that asks for the existing objects.
+async fn fall_back_to_list(
+    watch: &mut WeightedGenerator,
+    events: &[u8],
+    cluster: &Cluster,
+    namespace: &str,
+    live: &LiveView,
+) {
+    let first = serde_json::Deserializer::from_slice(events)
+        .into_iter::<Value>()
+        .next();
+    let Some(error) = first
+        .and_then(Result::ok)
+        .filter(|event| event["type"] == "ERROR")
+    else {
+        return;
+    };
+    let path = read_only_path("list", namespace).unwrap_or_default();
+    if let Ok(list) = cluster.get_json(&path).await
+        && let Some(version) = list["metadata"]["resourceVersion"].as_str()
+    {
+        watch.config["resourceVersion"] = version.into();
+        live.print_message(&format!(
+            "check: the watches start from the version of a list, because the server rejects watches with initial events: {}",
+            kperf_text::line(error["object"]["message"].as_str().unwrap_or_default())
+        ));
+    }
 }
 
 /// Returns the entry's first request. A write becomes a dry run, and a watch ends after a second.

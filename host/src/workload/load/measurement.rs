@@ -11,6 +11,7 @@ use kperf_cluster::{
         authorization_gate::{Access, Gate},
         load_objects::LoadObjects,
     },
+    api::ApiFailure,
     run_preview::Intents,
 };
 use kperf_engine::{
@@ -22,6 +23,7 @@ use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
 use super::{
     check_probes::Probes,
     concurrent_loads::ConcurrentLoads,
+    default_account,
     kind_discovery::{self, UnknownKind},
     phases::{LoadSettings, PhaseListener, PreparedPhase},
     preflight,
@@ -162,6 +164,7 @@ impl<'a> Workload for Load<'a> {
             measured: Vec::new(),
             preflight_warnings: Vec::new(),
             probes: Probes::default(),
+            setup_denial: None,
         })
     }
 }
@@ -173,6 +176,8 @@ pub struct LoadMeasurement<'a> {
     measured: Vec<MeasuredPhase>,
     preflight_warnings: Vec<String>,
     probes: Probes,
+    /// Why the cluster has denied the objects of a check's set-up.
+    setup_denial: Option<String>,
 }
 
 impl LoadMeasurement<'_> {
@@ -211,10 +216,24 @@ impl LoadMeasurement<'_> {
 }
 
 impl Measurement for LoadMeasurement<'_> {
+    fn apply_setup(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
+        if let Err(error) = run.apply_setup(live.step_progress(), live) {
+            // The policies of a new namespace cannot be tested in advance.
+            let has_namespace = run.session()?.first_owned_namespace().is_some();
+            let failure = error.error.downcast_ref::<ApiFailure>();
+            match failure.filter(|failure| failure.is_denial() && run.job.is_check && has_namespace)
+            {
+                Some(denial) => self.setup_denial = Some(denial.message.clone()),
+                None => return Err(error),
+            }
+        }
+        default_account::wait_in_run(run, &self.load.phases)
+    }
+
     fn prepare(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
         self.gate.load_objects().containers = run.job.containers.clone();
         if let (true, [phase]) = (run.job.is_check, self.load.phases.as_mut_slice()) {
-            self.probes = Probes::send(phase, run, live)?;
+            self.probes = Probes::send(phase, self.setup_denial.as_deref(), run, live)?;
         } else if self.load.is_standalone() {
             // In a runner group, every runner would repeat the same requests.
             let check = || preflight::check(&self.load.phases, &run.target, &run.job.stop, live);

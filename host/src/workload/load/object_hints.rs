@@ -23,6 +23,7 @@ const MAX_WARNINGS: usize = 10;
 #[derive(Clone, Debug, Default)]
 pub struct ObjectHints {
     pub may_create: bool,
+    pub creates_pods: bool,
     pub has_watch: bool,
     pub expects_statuses: bool,
     /// Whether all templates have their own `User-Agent`.
@@ -64,6 +65,13 @@ impl ObjectHints {
             .take(MAX_WARNINGS);
         Self {
             may_create: creates,
+            creates_pods: generator.templates().iter().any(|template| {
+                let path = ApiPath::parse(template.path.as_str());
+                may_create(template)
+                    && path.is_some_and(|path| {
+                        (path.group, path.resource, path.subresource) == ("", "pods", "")
+                    })
+            }),
             expects_statuses: generator
                 .templates()
                 .iter()

@@ -212,6 +212,7 @@ impl Measurement for GroupMeasurement {
         if run.job.containers.namespaces.len() <= MAX_PLAN_NAMESPACES {
             group.bundle.plan.containers = run.job.containers.clone();
         }
+        load::default_account::wait_in_run(run, group.phases())?;
         let (session, runtime) = (run.session()?, run.runtime()?);
         // Pods have a service account with the permissions that their requests need.
         let is_local = matches!(self.workload.launcher.site, Site::Local(_));

@@ -110,7 +110,11 @@ enum Fault {
     /// Drops the connection of the first watch after this many bytes. Later watches get this status; 410 applies only to
     /// those that resume, and 429 only to the second.
     Cut(u64, u16),
+    /// Ends each watch that asks for the existing objects with an error event, as a server with an old etcd does.
+    NoWatchProgress,
 }
+
+const NO_WATCH_PROGRESS: &str = "RequestWatchProgress";
 
 /// Starts an HTTP/1.1 proxy.
 fn faulty_proxy(kubeconfig: &Path, fault: Fault) -> TcpServer {
@@ -142,6 +146,11 @@ fn faulty_proxy(kubeconfig: &Path, fault: Fault) -> TcpServer {
             Fault::Cut(limit, _) if is_first => limit,
             Fault::Cut(_, 410) if is_watch && path.contains("resourceVersion=") => {
                 let event = json!({"type": "ERROR", "object": {"kind": "Status", "code": 410}});
+                return writeln!(stream, "{}{event}", headers_of(200));
+            }
+            Fault::NoWatchProgress if is_watch && !path.contains("resourceVersion=") => {
+                let status = json!({"kind": "Status", "code": 500, "message": NO_WATCH_PROGRESS});
+                let event = json!({"type": "ERROR", "object": status});
                 return writeln!(stream, "{}{event}", headers_of(200));
             }
             Fault::Cut(_, 429) if watch_index == Some(1) => {
@@ -239,6 +248,23 @@ fn watch_that_cannot_be_reopened_backs_off_and_does_not_pass() {
     let message = finding(&report, "load/watches-not-held").unwrap();
     assert!(message.contains("the watches were closed for"), "{message}");
     assert_eq!(report["thresholds"][0]["passed"], false);
+}
+
+#[test]
+fn shows_the_message_of_an_error_event_and_check_avoids_the_error() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects=pods=5"]);
+    let proxy = faulty_proxy(&sim.kubeconfig, Fault::NoWatchProgress);
+    let server = format!("--server=http://127.0.0.1:{}", proxy.port());
+    let run = |command: &str| kperf.run(&Vec::from_iter(command.split(' ').chain([&*server])));
+    let output = run("run --plugin=watch --set=watchers=1 --rate=50 --duration=1s");
+    assert!(output.stdout.contains(NO_WATCH_PROGRESS), "{output:?}");
+
+    let output = run("check --duration=2s --server-metrics=off -o r.json");
+    let report = kperf.json("r.json");
+    assert_eq!(series(&report, "watch")["failed"], 0, "{output:?}");
+    let delivered = &distribution(&report, "watch_delivery")["times"]["count"];
+    assert!(delivered.as_u64() > Some(0), "{output:?}");
 }
 
 #[test]

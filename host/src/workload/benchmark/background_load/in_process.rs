@@ -32,6 +32,7 @@ use crate::{
             result_recorder::{LoadInfo, Recorder},
         },
         load::{
+            default_account,
             kind_discovery::{self, UnknownKind},
             phases::{LoadSettings, PhaseListener, PhaseRunner, PreparedPhase},
         },
@@ -49,6 +50,9 @@ impl Host {
         let (specs, config) = self.prepare_to_start(request)?;
         self.check_load_grants(&request.name, &request.profile, &specs)?;
         self.warn_about_denials(&specs).await;
+        if loads.needs_default_account && !loads.has_started_any() {
+            default_account::wait(&self.session, &specs).await;
+        }
         let senders = Senders::in_process(&specs, &config);
         let permit = loads
             .limits
