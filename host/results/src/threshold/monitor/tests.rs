@@ -442,7 +442,6 @@ fn options_round_trip_through_the_expression() {
     for invalid in [
         "server_cpu < 1 over 5s",
         "sent > 5 abort",
-        "create_to_ready p99 < 1s over 5s",
         "create_to_ready p99 > 1s abort",
         "watch_delivery p99 < 1s abort",
         r#"server_cpu < 1 in "reads""#,

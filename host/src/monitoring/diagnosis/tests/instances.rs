@@ -1,5 +1,7 @@
 //! Diagnoses with several API servers, or with other clients.
 
+use kperf_cluster::server_metrics::{Origin, ScrapeError, ScrapeFailure};
+
 use super::*;
 
 #[test]
@@ -53,7 +55,7 @@ fn watches_do_not_hide_a_slow_instance() {
 }
 
 #[test]
-fn instance_without_a_last_scrape_is_named_only_if_another_is_healthy() {
+fn instance_without_a_last_scrape_is_named_only_if_it_failed_and_another_is_healthy() {
     let (before, slow) = (phase("GET", |_| 5.0, 0.0), phase("GET", |_| 405.0, 0.0));
     let (before_load, before_window) = (load(&before), window(&[gets(HEALTHY)], &[&before]));
     let baseline = Breakdown::new(&before_load, &before_window, None);
@@ -62,7 +64,17 @@ fn instance_without_a_last_scrape_is_named_only_if_another_is_healthy() {
         ..HEALTHY
     });
     let (load, mut window) = (load(&slow), window(&[server], &[&slow]));
-    for (name, affected) in [("server-0", 0), ("server-1", 1)] {
+    let refused = ScrapeError::Connection("refused".to_owned());
+    for (name, error, affected) in [
+        ("server-0", refused.clone(), 0),
+        ("server-1", refused, 1),
+        ("server-1", ScrapeError::NotReached, 0),
+    ] {
+        window.failures = vec![ScrapeFailure {
+            instance: name.to_owned(),
+            origin: Origin::Url,
+            error,
+        }];
         window.servers.disappeared = vec![name.to_owned()];
         let measured = Breakdown::new(&load, &window, Some(&baseline));
         assert_eq!(
