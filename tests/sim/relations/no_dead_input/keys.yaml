@@ -148,6 +148,11 @@
     common.thresholds: {at: common, value: [sent < 1], effect: {more: report/thresholds sent passed=false}}
     common.thresholds.expression: {value: sent < 1, effect: {more: report/thresholds sent passed=false}}
     common.thresholds.preset: {value: kubernetes-api-slos, change: {common/thresholds/0: {}}, effect: {more: report/thresholds p99}}
+- kinds: [OperatorFlow]
+  at: common/thresholds/0
+  given: {common/thresholds: [{expression: sent < 60}], length: 60}
+  inputs:
+    common.thresholds.window: {value: 1s, effect: {fewer: report/thresholds sent passed=false}}
 - at: common/thresholds/0
   given: {common/thresholds: [{expression: sent < 30}], length: 60, --step: 3s}
   inputs:
@@ -577,12 +582,15 @@
     operator/update: {spec: {minReadySeconds: 1}}
   inputs:
     operator.observedGeneration: {value: /spec/replicas, effect: *neverUpdated}
+- exempt: a step has a fixed number of objects, so only the gaps between them change
+  kinds: [OperatorSearch]
+  inputs: {operator.arrivals: {at: operator}}
 - at: operator
   given: {operator/timeout: 2s}
   inputs:
     operator.duration: {value: 400ms, change: {operator/count: null}, effect: {more: request verb=create load-}}
-    operator.arrivals: {value: poisson, effect: {more: report/phases/settings scheduled}}
-    operator.client: {value: 77, effect: {more: report/phases/settings 77}}
+    operator.arrivals: {value: poisson, given: {operator/count: null, operator/duration: 1s, operator/rate: 200}, effect: {differs: report/overall sent=}}
+    operator.client: {value: 1, given: {/faults: latency=1s, operator/client: 50, operator/timeout: 10s}, effect: {delay: [request verb=create load-0, request verb=create load-3]}}
     operator.warmUp: {value: 200ms, effect: {more: request verb=create load-}}
     operator.lifetime: {value: 4s, effect: {delay: [request load-0, request verb=delete]}}
     operator.milestones: {value: [{name: marker, field: /data}], effect: {more: report/distributions name=create_to_marker}}
