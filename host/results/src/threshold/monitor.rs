@@ -25,7 +25,7 @@ use super::{SeriesKind, ThresholdSpec};
 use crate::{estimate::Decision, names::code};
 
 mod concurrent_loads;
-mod first_iterations;
+mod failing_iterations;
 mod in_flight;
 mod object_windows;
 mod objects;

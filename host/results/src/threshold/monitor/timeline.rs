@@ -8,7 +8,7 @@ use std::{
 use kperf_engine::phase_result::{Counters, Interval, counter};
 
 use super::{
-    first_iterations::FirstIterations,
+    failing_iterations::FailingIterations,
     in_flight::{InFlight, Waiting},
     target::finished,
 };
@@ -73,7 +73,7 @@ struct PhaseState {
     carried_pause: Duration,
     series_names: BTreeSet<String>,
     /// The workflows whose ramp-up has not ended.
-    starting_workflows: BTreeMap<String, FirstIterations>,
+    starting_workflows: BTreeMap<String, FailingIterations>,
     /// The busy clients at the end of the first interval.
     initial_clients: u64,
     requests: InFlight,
@@ -90,7 +90,7 @@ impl PhaseState {
         for workflow in &interval.workflows {
             if !self.series_names.contains(&workflow.name) {
                 self.starting_workflows
-                    .insert(workflow.name.clone(), FirstIterations::default());
+                    .insert(workflow.name.clone(), FailingIterations::default());
             }
         }
         for (workflow, iterations) in &mut self.starting_workflows {
@@ -103,7 +103,7 @@ impl PhaseState {
         let total: f64 = self
             .starting_workflows
             .values()
-            .map(FirstIterations::started)
+            .map(FailingIterations::started)
             .sum();
         let unfinished_share = (interval.in_flight as f64 / total).min(1.0);
         // A few clients of a closed loop may be between two iterations.

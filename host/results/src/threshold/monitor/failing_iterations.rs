@@ -13,7 +13,7 @@ const MIN_FAILED_RAMP_UP: Duration = Duration::from_secs(10);
 const MIN_FAILURE_RATIO: f64 = 0.9;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct FirstIterations {
+pub(super) struct FailingIterations {
     /// The totals at the end of each interval, from the workflow's first request.
     history: Vec<Totals>,
     has_succeeded: bool,
@@ -26,7 +26,7 @@ struct Totals {
     failed: f64,
 }
 
-impl FirstIterations {
+impl FailingIterations {
     pub(super) fn observe(&mut self, name: &str, interval: &Interval) {
         let mut totals = self.totals();
         totals.elapsed = totals.elapsed.saturating_add(interval.length);
