@@ -55,12 +55,15 @@ pub(crate) fn has_stopped_sending(interval: &Interval) -> bool {
 }
 
 /// Prepares the interval of a bulk for the windows of thresholds, live or stored. A busy bulk must not look idle, because idle
-/// windows are skipped, although an operation can stall before it is sent.
+/// windows are skipped, although an operation can stall before it is sent. For the same reason, a bulk has no drain period.
 pub fn set_bulk_arrivals(interval: &mut phase_result::Interval, is_busy: bool) {
     let sent = interval.counters.get(counter::SENT).copied().unwrap_or(0);
     interval
         .counters
         .insert(counter::SCHEDULED, sent.max(is_busy.into()));
+    if let Some(state) = &mut interval.state {
+        state.is_sending = true;
+    }
 }
 
 /// Adds the counters of another runner for the same period.

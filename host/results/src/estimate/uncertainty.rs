@@ -47,8 +47,8 @@ pub enum Uncertainty {
     LastResponse,
     /// A window lacks the later steps of a workflow, because they were not yet due.
     WorkflowRampUp,
-    /// Such a ramp-up had a stall, failures or a dip of the arrivals, or lasted until the end of its spec.
-    UncertainRampUp,
+    /// Such a ramp-up lasted until the end of its spec, so the full rate is unknown.
+    UnfinishedRampUp,
     /// Every client was thinking during a window, in which arrivals may have been due.
     NoFreeClient,
     /// A measured load of an incident has no recovery time.
@@ -147,11 +147,8 @@ impl Uncertainty {
             Self::LastResponse => {
                 "run the load for much longer than its latency and its think times"
             }
-            Self::WorkflowRampUp => {
+            Self::WorkflowRampUp | Self::UnfinishedRampUp => {
                 "make the spec outlast its first iteration by more than one window"
-            }
-            Self::UncertainRampUp => {
-                "check that period for stalls, errors or fewer arrivals; if it has none, make the spec outlast its first iteration by more than one window"
             }
             Self::NoFreeClient => "use --client auto, or lower the rate",
             Self::RecoveryNotObserved => "set a longer `periods.after`",
@@ -221,7 +218,7 @@ impl fmt::Display for Uncertainty {
                 f.write_str("the scrapes include idle time before and after the work")
             }
             Self::WorkflowRampUp => f.write_str("a workflow was still ramping up"),
-            Self::UncertainRampUp => f.write_str("the effect of a workflow's ramp-up is uncertain"),
+            Self::UnfinishedRampUp => f.write_str("the spec ended with the ramp-up of a workflow"),
             Self::NoFreeClient => f.write_str("no client was free to send a request"),
             Self::LastResponse => f.write_str("the rate includes the wait for the last response"),
             Self::RecoveryNotObserved => {

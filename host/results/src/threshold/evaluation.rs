@@ -291,7 +291,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         | Uncertainty::IdleTime
         | Uncertainty::LastResponse
         | Uncertainty::WorkflowRampUp
-        | Uncertainty::UncertainRampUp
+        | Uncertainty::UnfinishedRampUp
         | Uncertainty::NoFreeClient
         | Uncertainty::RecoveryNotObserved
         | Uncertainty::PausedLoad

@@ -25,6 +25,7 @@ use super::{SeriesKind, ThresholdSpec};
 use crate::{estimate::Decision, names::code};
 
 mod concurrent_loads;
+mod estimated_state;
 mod failing_iterations;
 mod in_flight;
 mod object_windows;

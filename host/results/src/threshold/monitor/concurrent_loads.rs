@@ -133,7 +133,7 @@ impl ConcurrentLoads {
             step.span = step.span.max(other.span);
             step.pause = step.pause.max(other.pause);
             step.ramping_up.extend(other.ramping_up);
-            step.reveals_backlog |= other.reveals_backlog;
+            step.follows_backlog |= other.follows_backlog;
             step.ends_in_pause |= other.ends_in_pause;
             step.waiting_requests.extend(other.waiting_requests);
             step.waiting_iterations.extend(other.waiting_iterations);

@@ -1,4 +1,5 @@
-//! Detects the end of a workflow's ramp-up: an iteration has succeeded, or almost all iterations keep failing.
+//! Ends the ramp-up of a workflow whose iterations keep failing. Such a workflow may never succeed, and would postpone
+//! every window and abort until the end of its phase.
 
 use std::time::Duration;
 
@@ -16,7 +17,6 @@ const MIN_FAILURE_RATIO: f64 = 0.9;
 pub(super) struct FailingIterations {
     /// The totals at the end of each interval, from the workflow's first request.
     history: Vec<Totals>,
-    has_succeeded: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,24 +39,14 @@ impl FailingIterations {
         let mut workflows = interval.workflows.iter();
         if let Some(workflow) = workflows.find(|workflow| workflow.name == name) {
             totals.failed += workflow.failed as f64;
-            self.has_succeeded |= workflow.succeeded > 0;
         }
         if totals.started > 0.0 {
             self.history.push(totals);
         }
     }
 
-    pub(super) fn started(&self) -> f64 {
-        self.totals().started
-    }
-
-    pub(super) fn has_ended(&self) -> bool {
-        self.has_succeeded || self.keeps_failing()
-    }
-
     /// True if most iterations have failed, and the second half of the ramp-up had about as many failures as starts.
-    /// Such a workflow may never succeed, and would postpone every window and abort until the end of its phase.
-    fn keeps_failing(&self) -> bool {
+    pub(super) fn keep_failing(&self) -> bool {
         let Some(halfway) = self.history.get(self.history.len().saturating_sub(1) / 2) else {
             return false;
         };

@@ -1,191 +1,156 @@
-//! Estimates how much a request rate lacks at the start of a phase, because the later steps of a workflow are not yet due.
+//! Allows for the ramp-up of a workflow with think time, which sends only its first steps until its first iteration ends.
 //!
-//! During its ramp-up, a workflow is credited with the rate that it reaches afterwards, in a reference period. Failures and
-//! delays beyond those of that period reduce the credit, and other requests get none. A stall therefore still lowers the rate.
-//! The credit does not depend on the limit, so a looser limit never has a worse result.
+//! During the ramp-up, a workflow counts with the rate that it has in the first window afterwards, the reference, less the
+//! share of its requests that failed, stalled or never started. Other requests count as measured. For example, a workflow
+//! that reaches 60 req/s counts with 45 req/s in an interval in which a quarter of its first steps fail.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::{Interval, Series};
 
-use self::work::{Work, measure};
-use super::{in_flight::Waiting, target::finished, timeline::Step, window::Slice};
-use crate::{
-    estimate::MIN_LAG, iteration_counters::is_step_of, names::metric, threshold::ThresholdSpec,
-};
+use super::{in_flight::Waiting, target::started_iterations, timeline::Step, window::Slice};
+use crate::{iteration_counters::is_step_of, names::metric, threshold::ThresholdSpec};
 
-mod work;
-
-/// The reference period is one window, up to this length.
+/// The reference is one window, up to this length.
 const MAX_REFERENCE_LENGTH: Duration = Duration::from_secs(60);
 const REFERENCE_LENGTH_WITHOUT_WINDOW: Duration = Duration::from_secs(10);
-/// A backlog of more than this share of an interval's requests also distorts the reference period, so the credit cannot
-/// make a threshold pass.
-const MAX_DELAYED_SHARE: f64 = 0.5;
 
-#[derive(Clone, Debug)]
-struct RampUpInterval {
-    buffer_index: usize,
-    work: Work,
-    busy_clients: f64,
+/// Selects the requests or bytes that a rate counts.
+type Amount = fn(&Series) -> u64;
+
+/// The requests of one workflow in one or more intervals.
+#[derive(Clone, Copy, Debug, Default)]
+struct Work {
+    seconds: f64,
+    amount: f64,
+    started_iterations: f64,
+    sent: f64,
+    succeeded: f64,
+    failed: f64,
+    /// The sum of the service times of the successful requests.
+    service_seconds: f64,
+    /// The highest mean service time of a step in an interval.
+    max_latency: f64,
+    /// The requests without a response at the end.
+    waiting: f64,
+    /// The busy clients of the whole load at the end.
+    clients: f64,
+}
+
+impl Work {
+    fn measure(workflow: &str, amount: Amount, interval: &Interval, step: &Step) -> Self {
+        let steps = (interval.series.iter()).filter(|series| is_step_of(&series.name, workflow));
+        let sum = |count: Amount| steps.clone().map(|series| count(series) as f64).sum();
+        let latency = |series: &Series| series.service_time.mean() / 1e9;
+        let service_seconds =
+            (steps.clone()).map(|series| series.succeeded as f64 * latency(series));
+        let waiting = (step.waiting_requests.iter())
+            .filter(|waiting| is_step_of(&waiting.name, workflow))
+            .map(|waiting| waiting.count as f64);
+        Self {
+            seconds: interval.length.as_secs_f64(),
+            amount: sum(amount),
+            started_iterations: sum(started_iterations),
+            sent: sum(|series| series.sent),
+            succeeded: sum(|series| series.succeeded),
+            failed: sum(|series| series.failed),
+            service_seconds: service_seconds.sum(),
+            max_latency: steps.clone().map(latency).fold(0.0, f64::max),
+            waiting: waiting.sum(),
+            clients: interval.in_flight as f64,
+        }
+    }
+
+    fn append(&mut self, next: &Self) {
+        *self = Self {
+            seconds: self.seconds + next.seconds,
+            amount: self.amount + next.amount,
+            started_iterations: self.started_iterations + next.started_iterations,
+            sent: self.sent + next.sent,
+            succeeded: self.succeeded + next.succeeded,
+            failed: self.failed + next.failed,
+            service_seconds: self.service_seconds + next.service_seconds,
+            max_latency: self.max_latency.max(next.max_latency),
+            ..*next
+        };
+    }
+
+    /// The share of the requests that failed, beyond that of the reference.
+    fn failed_share(&self, reference: &Self) -> f64 {
+        let error_ratio = |work: &Self| work.failed / (work.failed + work.succeeded).max(1.0);
+        (error_ratio(self) - error_ratio(reference)).max(0.0)
+    }
+
+    /// The share of an open loop's iterations that did not start. Random arrivals may lack two standard deviations.
+    fn unstarted_share(&self, reference: &Self) -> f64 {
+        let expected = reference.started_iterations * self.seconds / reference.seconds;
+        let started = self.started_iterations;
+        match started + 2.0 * started.max(1.0).sqrt() < expected {
+            true => 1.0 - started / expected,
+            false => 0.0,
+        }
+    }
+
+    /// The share of an open loop's requests that stalled, so that more were in flight than before and than in the reference.
+    fn stalled_share(&self, previous: &Self, reference: &Self) -> f64 {
+        let stalled = self.waiting - previous.waiting.max(reference.waiting);
+        stalled.max(0.0) / self.sent.max(1.0)
+    }
+
+    /// The share of their time that the clients of a closed loop waited, beyond the latency of the reference.
+    fn waiting_share(&self, reference: &Self) -> f64 {
+        let lost_seconds = self.service_seconds - self.succeeded * reference.max_latency;
+        lost_seconds.max(0.0) / (self.clients.max(1.0) * self.seconds)
+    }
 }
 
 #[derive(Clone, Debug, Default)]
 struct Workflow {
-    ramp_up: Vec<RampUpInterval>,
-    /// The intervals of the reference period so far.
-    reference: Vec<Work>,
     is_open_loop: bool,
+    /// Each interval with its index in the buffer.
+    ramp_up: Vec<(usize, Work)>,
+    reference: Work,
+    /// True once an iteration has succeeded.
+    has_succeeded: bool,
 }
 
 impl Workflow {
-    fn ramp_up_work(&self) -> impl DoubleEndedIterator<Item = &Work> {
-        self.ramp_up.iter().map(|interval| &interval.work)
-    }
-
-    /// A burst may be in flight at the end of an interval by coincidence. Only the `next` interval shows its latency.
-    fn discard_false_stall(&mut self, next: &Work) {
-        let earlier = Work::sum(self.ramp_up_work());
-        if let Some(RampUpInterval { work: previous, .. }) = self.ramp_up.last_mut()
-            && next.succeeded >= previous.in_flight
-            // If only one API server stalls, the responses are fast, but the backlog grows.
-            && !(self.is_open_loop && next.in_flight > previous.in_flight)
-            && next.lost_seconds(&earlier) < MIN_LAG.as_secs_f64() * previous.in_flight
-        {
-            previous.in_flight = 0.0;
-        }
-    }
-
-    /// Replaces the reference period if the phase ends first. The steps of the latest interval may cover only a part of
-    /// it, so an open loop counts each of them once per arrival.
-    fn latest_work(&self) -> Option<Work> {
-        let mut intervals = self.ramp_up_work().rev();
-        let mut latest = intervals.next()?.clone();
-        if let Some(previous) = intervals
-            .next()
-            .filter(|_| self.is_open_loop && latest.sent > 0.0)
-        {
-            let rate = previous.started_iterations * latest.steps / previous.seconds;
-            latest.seconds = latest.seconds.min(latest.sent / rate);
-        }
-        // The latencies at the end of an outage must not count as usual.
-        if self
-            .since_first_success()
-            .any(|work| work.succeeded == 0.0 && work.in_flight > 0.0)
-        {
-            latest.service.clear();
-        }
-        Some(latest)
-    }
-
-    /// The intervals of the ramp-up, from the first with a successful request. A high latency may delay that request.
-    fn since_first_success(&self) -> impl Iterator<Item = &Work> {
-        self.ramp_up_work().skip_while(|work| work.succeeded == 0.0)
-    }
-
-    /// True if the latest interval has reached the `estimate`, and is neither a burst of a closed loop nor a backlog.
-    fn ends_at_full_rate(&self, estimate: &Work) -> bool {
-        let mut intervals = self.since_first_success();
-        let (Some(first), Some(latest)) = (intervals.next(), intervals.last()) else {
-            return false;
+    fn add_credit(&self, slices: &mut [Slice]) {
+        let has_reference = self.reference.seconds > 0.0;
+        // If the phase ends first, its last interval has to do, unless that may be a burst of a closed loop.
+        let reference = match self.ramp_up.last() {
+            _ if has_reference => Some(&self.reference),
+            Some((_, last)) if self.is_open_loop && last.seconds > 0.0 => Some(last),
+            _ => None,
         };
-        self.is_open_loop
-            && estimate.seconds >= 0.9 * latest.seconds
-            && latest.lost_seconds(first) < MIN_LAG.as_secs_f64() * latest.succeeded
-    }
-
-    /// The end of a stall may fall into the reference period, and raise its mean. The intervals of an open loop are alike,
-    /// so their median excludes that.
-    fn usual_concurrency(&self, reference: &Work) -> f64 {
-        if !self.is_open_loop || self.reference.is_empty() {
-            return reference.concurrency();
-        }
-        let mut values = Vec::from_iter(self.reference.iter().map(Work::concurrency));
-        values.sort_by(f64::total_cmp);
-        values[(values.len() - 1) / 2]
-    }
-
-    fn add_credit(&self, slices: &mut [Slice], counts_sent_requests: bool, window: Duration) {
-        let measured = (!self.reference.is_empty()).then(|| Work::sum(&self.reference));
-        let Some(reference) = &measured.or_else(|| self.latest_work()) else {
-            return;
-        };
-        let total = Work::sum(self.ramp_up_work());
-        if total.succeeded == 0.0 {
-            return;
-        }
-        let concurrency = self.usual_concurrency(reference);
-        let has_stalled = self
-            .ramp_up_work()
-            .any(|work| work.backlog(concurrency) > MAX_DELAYED_SHARE * work.sent.max(1.0));
-        let has_reliable_reference =
-            (!self.reference.is_empty() || self.ends_at_full_rate(reference)) && !has_stalled;
-        // The reference period lacks the later steps of the iterations that failed or stalled before it.
-        let missing_share = match self.is_open_loop && (has_stalled || total.failed > 0.0) {
-            true => reference.missing_steps_share(counts_sent_requests),
-            false => 0.0,
-        };
-        // A lasting slowdown delays the later steps, which lowers the rate once and looks like a longer ramp-up.
-        let first = self.since_first_success().next();
-        let slowdown = first.map_or(0.0, |first| first.latency_increase(reference));
-        let postponed_share = (2.0 * slowdown / window.as_secs_f64()).min(1.0);
-        let mut so_far = Work::default();
-        let (mut backlog, mut delayed) = (0.0, 0.0);
-        for RampUpInterval {
-            buffer_index,
-            work,
-            busy_clients,
-        } in &self.ramp_up
-        {
-            // A closed loop starts all its iterations in the first interval.
-            so_far.append(work);
-            let mut expected = so_far.expected_rate(reference) * work.seconds;
-            let mut uncertain = 0.0;
-            if self.is_open_loop
-                && let Some((lowest, highest)) = work.amount_in_dip(reference)
-            {
-                expected = expected.min(highest);
-                uncertain = (expected - lowest).max(0.0);
+        let mut previous = &Work::default();
+        for (index, work) in &self.ramp_up {
+            let slice = &mut slices[*index];
+            slice.lacks_reference |= self.has_succeeded && !has_reference;
+            if let Some(reference) = reference.filter(|_| work.seconds > 0.0) {
+                let full_amount = reference.amount * work.seconds / reference.seconds;
+                let share = self.share_without_faults(work, previous, reference);
+                slice.not_yet_due += full_amount * share - work.amount;
             }
-            uncertain += expected * (missing_share + postponed_share);
-            expected += expected * missing_share;
-            let lost = expected
-                * (work.waiting_share(reference, *busy_clients) + work.failed_share(reference));
-            let pending = (backlog + work.sent).max(1.0);
-            backlog = work.backlog(concurrency);
-            delayed = (delayed + expected) * (backlog / pending).min(1.0);
-            // An open loop keeps sending during a fault. On the other hand, a stalled request may delay its next step too.
-            let (min_lost, min_delayed) = match self.is_open_loop && counts_sent_requests {
-                true => (0.0, 0.0),
-                false => (lost, delayed),
-            };
-            let delay_margin = 2.0 * delayed - min_delayed;
-            let credits = [
-                (
-                    expected - min_lost - min_delayed - work.amount,
-                    uncertain + lost - min_lost + delay_margin,
-                ),
-                (min_delayed, -delay_margin),
-            ];
-            for (slice, (credit, margin)) in slices.iter_mut().skip(*buffer_index).zip(credits) {
-                slice.not_yet_due += credit;
-                slice.uncertain_credit += if has_reliable_reference {
-                    margin
-                } else {
-                    credit
-                };
-            }
+            previous = work;
         }
+    }
+
+    fn share_without_faults(&self, work: &Work, previous: &Work, reference: &Work) -> f64 {
+        let in_time = if self.is_open_loop {
+            (1.0 - work.unstarted_share(reference))
+                * (1.0 - work.stalled_share(previous, reference))
+        } else {
+            1.0 - work.waiting_share(reference)
+        };
+        in_time * (1.0 - work.failed_share(reference))
     }
 }
 
-/// Buffers the intervals of a ramp-up until their credit is known.
+/// Buffers the intervals of a ramp-up until their reference is complete.
 #[derive(Clone, Debug)]
 pub(super) struct RampUp {
-    /// Selects the count that the rate is computed from.
-    amount: fn(&Series) -> u64,
-    counts_sent_requests: bool,
-    is_throughput: bool,
+    amount: Amount,
     window: Duration,
     /// For how long requests have stalled or failed without adding to the rate.
     outage: Duration,
@@ -196,7 +161,7 @@ pub(super) struct RampUp {
 impl RampUp {
     /// Returns `None` unless the threshold is a lower limit on a rate of requests or bytes.
     pub(super) fn for_threshold(spec: &ThresholdSpec) -> Option<Self> {
-        let amount: fn(&Series) -> u64 = if spec.is_on(metric::ACHIEVED_RATE) {
+        let amount: Amount = if spec.is_on(metric::ACHIEVED_RATE) {
             |series| series.sent
         } else if spec.is_on(metric::REQUEST_THROUGHPUT) {
             |series| series.succeeded
@@ -205,15 +170,10 @@ impl RampUp {
         } else {
             return None;
         };
-        let window = spec
-            .options
-            .window
-            .unwrap_or(REFERENCE_LENGTH_WITHOUT_WINDOW);
+        let window = spec.options.window;
         (!spec.is_upper_bound()).then(|| Self {
             amount,
-            counts_sent_requests: spec.is_on(metric::ACHIEVED_RATE),
-            is_throughput: spec.is_min_throughput(),
-            window,
+            window: window.unwrap_or(REFERENCE_LENGTH_WITHOUT_WINDOW),
             outage: Duration::ZERO,
             workflows: BTreeMap::new(),
             buffered: Vec::new(),
@@ -223,7 +183,7 @@ impl RampUp {
     /// Adds the next interval, and returns those that can now be evaluated.
     pub(super) fn push(
         &mut self,
-        mut slice: Slice,
+        slice: Slice,
         interval: &Interval,
         step: &Step,
         waiting: &[Waiting],
@@ -233,59 +193,49 @@ impl RampUp {
         } else {
             Vec::new()
         };
-        for starting in &step.ramping_up {
-            self.workflows.entry(starting.name.clone()).or_default();
-        }
-        for (name, workflow) in &mut self.workflows {
-            let work = measure(name, self.amount, interval, step);
-            if workflow.reference.is_empty() {
-                workflow.discard_false_stall(&work);
-            }
-            match step
-                .ramping_up
-                .iter()
-                .find(|starting| starting.name == *name)
-            {
-                Some(starting) => {
-                    workflow.is_open_loop |= starting.is_open_loop;
-                    workflow.ramp_up.push(RampUpInterval {
-                        buffer_index: self.buffered.len(),
-                        work,
-                        busy_clients: starting.clients,
-                    });
-                    workflow.reference.clear();
-                }
-                // The first steps are missing in the drain period.
-                None if step.span.saturating_add(step.tolerance) < interval.length => {}
-                None => workflow.reference.push(work),
-            }
-        }
-        if self.is_throughput && step.starts_phase && !step.ramping_up.is_empty() {
-            slice.not_yet_due += first_responses_not_yet_due(interval, step);
-        }
+        self.measure_workflows(interval, step);
         self.track_outage(&slice, waiting);
         self.buffered.push(slice);
-        // An outage of this length gets no credit, so that an abort need not wait for the reference period.
+        // An outage of a whole window fails with any reference, so an abort need not wait.
         if self.outage > self.window.saturating_sub(step.tolerance) {
             self.workflows.clear();
         }
-        let min_seconds = self
-            .window
-            .min(MAX_REFERENCE_LENGTH)
-            .saturating_sub(step.tolerance)
-            .as_secs_f64();
-        self.workflows.retain(|_, workflow| {
-            let seconds: f64 = workflow.reference.iter().map(|work| work.seconds).sum();
-            let has_reference = seconds > min_seconds;
-            if has_reference {
-                workflow.add_credit(&mut self.buffered, self.counts_sent_requests, self.window);
-            }
-            !has_reference
-        });
+        let reference_length = self.window.min(MAX_REFERENCE_LENGTH);
+        let min_seconds = (reference_length.saturating_sub(step.tolerance)).as_secs_f64();
+        let is_complete =
+            |_: &String, workflow: &mut Workflow| workflow.reference.seconds > min_seconds;
+        for (_, workflow) in self.workflows.extract_if(.., is_complete) {
+            workflow.add_credit(&mut self.buffered);
+        }
         if self.workflows.is_empty() {
-            ready.extend(self.flush());
+            ready.append(&mut self.buffered);
         }
         ready
+    }
+
+    /// Adds the interval to the ramp-up or to the reference of each workflow.
+    fn measure_workflows(&mut self, interval: &Interval, step: &Step) {
+        for starting in &step.ramping_up {
+            let workflow = self.workflows.entry(starting.name.clone()).or_default();
+            workflow.is_open_loop |= starting.is_open_loop;
+        }
+        // The first steps are missing in the drain period.
+        let is_draining = step.span.saturating_add(step.tolerance) < interval.length;
+        for (name, workflow) in &mut self.workflows {
+            let work = Work::measure(name, self.amount, interval, step);
+            workflow.has_succeeded |= (interval.workflows.iter())
+                .any(|iterations| iterations.name == *name && iterations.succeeded > 0);
+            if step
+                .ramping_up
+                .iter()
+                .any(|starting| starting.name == *name)
+            {
+                workflow.ramp_up.push((self.buffered.len(), work));
+                workflow.reference = Work::default();
+            } else if !is_draining {
+                workflow.reference.append(&work);
+            }
+        }
     }
 
     fn track_outage(&mut self, slice: &Slice, waiting: &[Waiting]) {
@@ -299,37 +249,18 @@ impl RampUp {
         };
     }
 
-    /// Returns the buffered intervals, with the credit that is known so far.
+    /// Returns the buffered intervals at the end of their phase.
     pub(super) fn flush(&mut self) -> Vec<Slice> {
         for workflow in std::mem::take(&mut self.workflows).into_values() {
-            workflow.add_credit(&mut self.buffered, self.counts_sent_requests, self.window);
+            workflow.add_credit(&mut self.buffered);
         }
         std::mem::take(&mut self.buffered)
     }
 }
 
-/// At the start of a phase, the other requests get no response before their shortest latency has passed.
-fn first_responses_not_yet_due(interval: &Interval, step: &Step) -> f64 {
-    let is_ramping_up = |series: &Series| {
-        step.ramping_up
-            .iter()
-            .any(|workflow| is_step_of(&series.name, &workflow.name))
-    };
-    let others = interval
-        .series
-        .iter()
-        .filter(|series| !is_ramping_up(series));
-    others
-        .map(|series| {
-            let share = series.service_time.min() as f64 / interval.length.as_nanos() as f64;
-            (series.sent as f64 * share).min(series.sent.saturating_sub(finished(series)) as f64)
-        })
-        .sum()
-}
-
 /// Returns the window as if all steps had been due. A threshold reads only the count that its credit refers to.
-pub(super) fn with_credit(mut window: Slice, credit: f64) -> Slice {
-    let credit = credit.round() as u64;
+pub(super) fn with_credit(mut window: Slice) -> Slice {
+    let credit = window.not_yet_due.round() as u64;
     let series = &mut window.series;
     for count in [
         &mut series.sent,

@@ -1,6 +1,6 @@
 use std::{iter, time::UNIX_EPOCH};
 
-use kperf_engine::phase_result::{Counters, Series, counter};
+use kperf_engine::phase_result::{Counters, LoadState, Series, counter};
 use kperf_report::EndState;
 use run_result::{GENERATOR_SATURATED, ThresholdStatus};
 
@@ -52,6 +52,38 @@ fn interval(series: Vec<Series>) -> Interval {
         sending: None,
         state: None,
     }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Loop {
+    Open,
+    Closed,
+}
+
+/// Adds the state that the engine reports. Without it, intervals are those of an earlier release.
+fn with_state(mut load: Vec<Interval>, kind: Loop) -> Vec<Interval> {
+    let mut first_iterations = BTreeMap::new();
+    for interval in &mut load {
+        for workflow in &interval.workflows {
+            first_iterations
+                .entry(workflow.name.clone())
+                .or_insert(true);
+        }
+        interval.state = Some(LoadState {
+            is_open_loop: kind == Loop::Open,
+            is_sending: !interval.counters.contains_key(counter::IN_FLIGHT_AT_END),
+            backlog: 0,
+            first_iterations: first_iterations.clone(),
+        });
+        for workflow in interval
+            .workflows
+            .iter()
+            .filter(|workflow| workflow.succeeded > 0)
+        {
+            first_iterations.insert(workflow.name.clone(), false);
+        }
+    }
+    load
 }
 
 fn seconds(count: usize, succeeded: u64, failed: u64, latency_ms: u64) -> Vec<Interval> {
@@ -401,8 +433,8 @@ fn memory_does_not_grow_with_the_window() {
                 phase_starts: 0,
                 ends_in_pause: false,
                 not_yet_due: 0.0,
-                uncertain_credit: 0.0,
-                reveals_backlog: false,
+                lacks_reference: false,
+                follows_backlog: false,
                 ends_with_requests: false,
                 start: SECOND * second,
                 end: SECOND * (second + 1),

@@ -5,9 +5,10 @@ use std::{
     time::Duration,
 };
 
-use kperf_engine::phase_result::{Counters, Interval, counter};
+use kperf_engine::phase_result::{Counters, Interval, LoadState, counter};
 
 use super::{
+    estimated_state::EstimatedState,
     failing_iterations::FailingIterations,
     in_flight::{InFlight, Waiting},
     target::finished,
@@ -31,9 +32,8 @@ pub(super) struct Step {
     pub(super) pause: Duration,
     /// True if the interval ended during a pause. Only the send lag of the next interval shows the length of that pause.
     pub(super) ends_in_pause: bool,
-    /// True if arrivals may have waited during the previous interval, which had no free client. The engine counts such
-    /// arrivals only once a client is free.
-    pub(super) reveals_backlog: bool,
+    /// True if arrivals waited for a client at the end of the previous interval.
+    pub(super) follows_backlog: bool,
     /// Lengths that differ by less count as equal, because the timers of intervals are not exact.
     pub(super) tolerance: Duration,
     pub(super) waiting_requests: Vec<Waiting>,
@@ -46,9 +46,6 @@ pub(super) struct Step {
 #[derive(Clone, Debug)]
 pub(super) struct StartingWorkflow {
     pub(super) name: String,
-    /// The workflow's share of the busy clients.
-    pub(super) clients: f64,
-    /// True if the number of busy clients has changed, which a closed loop keeps constant.
     pub(super) is_open_loop: bool,
 }
 
@@ -64,18 +61,14 @@ struct PhaseState {
     name: Option<String>,
     /// Arrivals per second in the last interval before the phase stopped sending.
     rate: Option<f64>,
-    is_draining: bool,
-    /// Arrivals that wait for a client.
-    backlog: u64,
-    /// The busy clients at the end of the previous interval.
-    busy_clients: u64,
+    /// Used for the intervals that have no state of their own.
+    estimated_state: EstimatedState,
+    has_backlog: bool,
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
     series_names: BTreeSet<String>,
-    /// The workflows whose ramp-up has not ended.
+    /// The workflows that have had no successful iteration, and are still ramping up unless they keep failing.
     starting_workflows: BTreeMap<String, FailingIterations>,
-    /// The busy clients at the end of the first interval.
-    initial_clients: u64,
     requests: InFlight,
     iterations: InFlight,
 }
@@ -85,42 +78,28 @@ impl PhaseState {
     fn advance_ramp_up(
         &mut self,
         interval: &Interval,
+        state: &LoadState,
         requests: &[Waiting],
     ) -> Vec<StartingWorkflow> {
-        for workflow in &interval.workflows {
-            if !self.series_names.contains(&workflow.name) {
-                self.starting_workflows
-                    .insert(workflow.name.clone(), FailingIterations::default());
-            }
-        }
-        for (workflow, iterations) in &mut self.starting_workflows {
-            iterations.observe(workflow, interval);
-        }
         let counts = requests.iter().map(|waiting| waiting.count);
         let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
         // No iteration can think before its first response.
-        let may_think = is_thinking || interval.series.iter().all(|series| finished(series) == 0);
-        let total: f64 = self
-            .starting_workflows
-            .values()
-            .map(FailingIterations::started)
-            .sum();
-        let unfinished_share = (interval.in_flight as f64 / total).min(1.0);
-        // A few clients of a closed loop may be between two iterations.
-        let is_open_loop = !self.is_draining
-            && interval.in_flight.abs_diff(self.initial_clients) > 1 + self.initial_clients / 20;
-        let ramping_up = self
-            .starting_workflows
-            .iter()
-            .filter(|(_, iterations)| may_think && iterations.started() * unfinished_share > 0.0)
-            .map(|(workflow, iterations)| StartingWorkflow {
-                name: workflow.clone(),
-                clients: iterations.started() * unfinished_share,
-                is_open_loop,
-            })
-            .collect();
-        self.starting_workflows
-            .retain(|_, iterations| !iterations.has_ended());
+        let awaits_first_response =
+            interval.in_flight > 0 && interval.series.iter().all(|series| finished(series) == 0);
+        let mut ramping_up = Vec::new();
+        for (name, _) in (state.first_iterations.iter()).filter(|(_, is_first)| **is_first) {
+            let failures = self.starting_workflows.entry(name.clone()).or_default();
+            if failures.keep_failing() {
+                continue;
+            }
+            failures.observe(name, interval);
+            if is_thinking || awaits_first_response {
+                ramping_up.push(StartingWorkflow {
+                    name: name.clone(),
+                    is_open_loop: state.is_open_loop,
+                });
+            }
+        }
         ramping_up
     }
 }
@@ -139,48 +118,40 @@ impl Timeline {
         if starts_phase {
             self.phase = PhaseState {
                 name: Some(interval.phase.clone()),
-                initial_clients: interval.in_flight,
                 ..PhaseState::default()
             };
         }
         let phase = &mut self.phase;
         let count = |name: &str| interval.counters.get(name).copied().unwrap_or(0);
-        let scheduled = count(counter::SCHEDULED);
         let started = count(counter::SENT).saturating_sub(count(counter::FOLLOW_UP_STEPS));
-        let arrivals = scheduled.max(started) as f64;
+        let arrivals = count(counter::SCHEDULED).max(started) as f64;
 
         let tolerance = self.interval / 10;
-        // The engine counts the requests in flight when a phase stops sending, but not the last request itself.
-        phase.is_draining |= count(counter::IN_FLIGHT_AT_END) > 0
-            || interval
-                .sending
-                .is_some_and(|time| time.saturating_add(tolerance) < interval.length);
-        let (sending, span) = if phase.is_draining {
-            let full_length = interval.length.max(self.interval) - tolerance;
-            sending_before_drain(interval, arrivals, phase.rate, full_length)
-        } else {
+        let (state, follows_backlog) = match &interval.state {
+            Some(state) => (state.clone(), phase.has_backlog),
+            None => phase.estimated_state.advance(interval, tolerance),
+        };
+        phase.has_backlog = state.backlog > 0;
+        let (sending, span) = if state.is_sending {
             phase.rate = Some(arrivals / interval.length.as_secs_f64());
             (interval.length, interval.length)
+        } else {
+            let full_length = interval.length.max(self.interval) - tolerance;
+            sending_before_drain(interval, arrivals, phase.rate, full_length)
         };
 
         // An interval that ends late shows a pause even if no request was due.
         let overrun = interval.length.saturating_sub(self.interval);
         let own_pause = interval.max_send_lag.max(overrun);
         let pause = own_pause.max(phase.carried_pause);
-        let left = started.saturating_add(count(counter::DROPPED));
-        phase.backlog = phase.backlog.saturating_add(scheduled).saturating_sub(left);
-        let had_free_client = phase.busy_clients < interval.in_flight.max(1);
-        let reveals_backlog = !had_free_client && scheduled.saturating_sub(started) > 1;
-        phase.busy_clients = interval.in_flight;
         // After a long pause, the engine catches up with empty intervals.
-        let persists = phase.backlog > 1 || interval.length < self.interval / 2;
+        let persists = state.backlog > 1 || interval.length < self.interval / 2;
         phase.carried_pause = if persists { pause } else { own_pause };
 
         let start = self.elapsed;
         self.elapsed = start.saturating_add(interval.length);
         let waiting_requests = phase.requests.update(&interval.series, self.elapsed);
-        let ramping_up = phase.advance_ramp_up(interval, &waiting_requests);
-        // This marks the interval's workflows as known, so it must follow `advance_ramp_up`.
+        let ramping_up = phase.advance_ramp_up(interval, &state, &waiting_requests);
         let series = interval.series.iter().chain(&interval.workflows);
         let names = series.map(|series| series.name.clone());
         phase.series_names.extend(names);
@@ -193,7 +164,7 @@ impl Timeline {
             span,
             pause,
             ends_in_pause: overrun >= MIN_LAG,
-            reveals_backlog,
+            follows_backlog,
             tolerance,
             waiting_requests,
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),

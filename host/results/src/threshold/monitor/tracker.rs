@@ -223,8 +223,8 @@ impl Tracker {
             pause: step.pause,
             ends_in_pause: step.ends_in_pause && !includes_drain,
             not_yet_due: 0.0,
-            uncertain_credit: 0.0,
-            reveals_backlog: step.reveals_backlog,
+            lacks_reference: false,
+            follows_backlog: step.follows_backlog,
             ends_with_requests: !self.waiting.is_empty(),
             series,
             counters,
@@ -273,7 +273,7 @@ impl Tracker {
             self.window.clear_pauses();
         }
         // A window without requests may not have been idle if arrivals waited for a client.
-        if slice.reveals_backlog && self.target == Target::AllRequests && !spec.is_upper_bound() {
+        if slice.follows_backlog && self.target == Target::AllRequests && !spec.is_upper_bound() {
             self.record_possible_backlog();
         }
         self.window.push(slice, self.tolerance);
@@ -406,8 +406,8 @@ impl Tracker {
             true => self.spec.evaluate_with(&report, Failures::CountAsSlow),
             false => self.spec.evaluate(&report),
         };
-        if sum.not_yet_due > 0.0 && !evaluation.is_within_limit() {
-            evaluation = self.evaluate_with_credit(&evaluation).unwrap_or(evaluation);
+        if sum.includes_ramp_up() && !evaluation.is_within_limit() {
+            evaluation = (self.evaluate_with_credit(&sum, &evaluation)).unwrap_or(evaluation);
         }
         let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
         if evaluation.value().is_none() && !has_only_failures {
@@ -418,32 +418,28 @@ impl Tracker {
             start: sum.start,
             end: sum.end,
             stalled,
-            includes_ramp_up: sum.not_yet_due > 0.0,
-            load_has_ramp_up: sum.not_yet_due > 0.0,
+            includes_ramp_up: sum.includes_ramp_up(),
+            load_has_ramp_up: sum.includes_ramp_up(),
             is_distinct: false,
         };
         Some((result, sum))
     }
 
     /// Widens a rate by the credit for a ramp-up. Returns `None` if the current window fails even with the credit.
-    fn evaluate_with_credit(&self, measured: &Evaluation) -> Option<Evaluation> {
-        let window = self.window.sum()?;
-        let evaluate = |credit| {
-            let credited = ramp_up::with_credit(window.clone(), credit);
-            self.spec.evaluate(&self.target.report(&credited))
-        };
-        let highest = evaluate(window.not_yet_due);
-        let lowest = evaluate(window.not_yet_due - window.uncertain_credit);
-        let reason = match (highest.decision, lowest.decision) {
-            (Decision::Fail, _) => return None,
-            (Decision::Inconclusive, _) => return Some(highest),
-            (Decision::Pass, Decision::Inconclusive) => return Some(lowest),
-            (Decision::Pass, Decision::Fail) => Uncertainty::UncertainRampUp,
-            (Decision::Pass, Decision::Pass) => Uncertainty::WorkflowRampUp,
+    fn evaluate_with_credit(&self, window: &Slice, measured: &Evaluation) -> Option<Evaluation> {
+        let report = self.target.report(&ramp_up::with_credit(window.clone()));
+        let credited = self.spec.evaluate(&report);
+        let (highest, reason) = match credited.decision {
+            Decision::Pass => (credited.value()?, Uncertainty::WorkflowRampUp),
+            Decision::Inconclusive => return Some(credited),
+            Decision::Fail if window.lacks_reference => {
+                (f64::INFINITY, Uncertainty::UnfinishedRampUp)
+            }
+            Decision::Fail => return None,
         };
         let mut measurement = measured.measurement.clone()?;
         let value = measurement.value();
-        measurement.estimate = Estimate::exact(value).widen(value, highest.value()?, reason);
+        measurement.estimate = Estimate::exact(value).widen(value, highest, reason);
         Some(self.spec.evaluate_values(vec![measurement], None))
     }
 

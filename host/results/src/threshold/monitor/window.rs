@@ -24,10 +24,10 @@ pub(super) struct Slice {
     pub(super) ends_in_pause: bool,
     /// The requests or bytes that are missing only because of the ramp-up of a workflow.
     pub(super) not_yet_due: f64,
-    /// The part of that credit that may have another cause, such as a stall.
-    pub(super) uncertain_credit: f64,
-    /// See [`Step::reveals_backlog`](super::timeline::Step::reveals_backlog).
-    pub(super) reveals_backlog: bool,
+    /// True if more may be missing, because the phase ended before the workflow showed its full rate.
+    pub(super) lacks_reference: bool,
+    /// See [`Step::follows_backlog`](super::timeline::Step::follows_backlog).
+    pub(super) follows_backlog: bool,
     /// True if requests of the target were in flight at the end.
     pub(super) ends_with_requests: bool,
     pub(super) series: Series,
@@ -36,6 +36,10 @@ pub(super) struct Slice {
 }
 
 impl Slice {
+    pub(super) fn includes_ramp_up(&self) -> bool {
+        self.not_yet_due > 0.0 || self.lacks_reference
+    }
+
     pub(super) fn append(&mut self, next: &Self) {
         self.end = next.end;
         self.length = self.length.saturating_add(next.length);
@@ -45,7 +49,7 @@ impl Slice {
         self.ends_in_pause = next.ends_in_pause;
         self.ends_with_requests = next.ends_with_requests;
         self.not_yet_due += next.not_yet_due;
-        self.uncertain_credit += next.uncertain_credit;
+        self.lacks_reference |= next.lacks_reference;
         self.series.merge(&next.series);
         for (name, count) in &next.counters {
             let sum = self.counters.entry(name).or_default();

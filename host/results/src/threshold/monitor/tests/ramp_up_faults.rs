@@ -74,7 +74,7 @@ impl Fault {
         for (second, interval) in (0..).zip(&mut load) {
             interval.start += SECOND * second;
         }
-        load
+        with_state(load, Loop::Open)
     }
 
     fn add_iteration(self, load: &mut [Interval], iteration: usize) {
@@ -119,7 +119,7 @@ fn decision(result: &Threshold) -> Decision {
     }
 }
 
-/// The credit is an estimate, so the limits are a tenth of the full rate away from the rate that the later fault leaves.
+/// A fault in the ramp-up may also lower the reference, and then counts twice. It never counts much less than a later fault.
 #[test]
 fn result_does_not_contradict_that_of_a_later_fault() {
     let mut violations = Vec::new();
@@ -133,8 +133,8 @@ fn result_does_not_contradict_that_of_a_later_fault() {
             let threshold = |limit: f64| format!("{rate} >= {} over {window}", limit.max(0.0));
             let lowest = result(&threshold(0.0), &later_load).measured.unwrap();
             for (limit, wrong) in [
-                (lowest - 6.0, Decision::Fail),
-                (lowest + 6.0, Decision::Pass),
+                (lowest / 2.0 - 6.0, Decision::Fail),
+                (lowest + 7.0, Decision::Pass),
             ] {
                 let result = result(&threshold(limit), &load);
                 if decision(&result) == wrong {
@@ -221,9 +221,13 @@ pub(super) fn stored_report(load: &[Interval]) -> Report {
     }
 }
 
-/// The report of an earlier build, whose intervals do not count iterations.
+/// The report of an earlier build, whose intervals have no state and do not count iterations.
 pub(super) fn report_without_iteration_counters(load: &[Interval]) -> Report {
-    let mut report = stored_report(load);
+    let without_state = load.iter().map(|interval| Interval {
+        state: None,
+        ..interval.clone()
+    });
+    let mut report = stored_report(&Vec::from_iter(without_state));
     for step in report
         .intervals
         .iter_mut()
@@ -240,7 +244,7 @@ pub(super) fn assert_stored_result_is_live_result(load: Vec<Interval>, case: &st
     let mut earlier_report = report_without_iteration_counters(&load);
     let load = [load];
     for (rate, window) in WINDOWS {
-        for limit in [10, 30, 50] {
+        for limit in [5, 30, 50] {
             let threshold = format!("{rate} > {limit} over {window}");
             let spec = ThresholdSpec::parse(&threshold).unwrap();
             let stored = evaluate_stored_intervals(&mut report, &spec);
@@ -277,7 +281,7 @@ fn with_failed_checks(mut load: Vec<Interval>) -> Vec<Interval> {
         workflow.failed += std::mem::take(&mut workflow.succeeded);
         workflow.errors = [("check".to_owned(), workflow.failed)].into();
     }
-    load
+    with_state(load, Loop::Open)
 }
 
 #[test]
