@@ -17,6 +17,7 @@ mod leftovers;
 mod likely_mistakes;
 mod provenance;
 mod readiness;
+mod replaced_settings;
 mod results_directory;
 pub mod schedule;
 pub mod tabulation;

@@ -13,5 +13,6 @@ pub mod profile;
 pub mod query_formats;
 pub mod report_files;
 pub mod request_config;
+pub mod settings;
 pub mod units;
 pub mod variables;

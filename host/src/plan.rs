@@ -21,7 +21,6 @@ mod search;
 mod second_document;
 mod template_env_vars;
 mod unused_flags;
-mod unused_overrides;
 pub mod validation;
 
 use std::sync::Arc;
@@ -40,7 +39,6 @@ pub use self::{
     runner_groups::GroupRequest,
     search::SearchOptions,
     template_env_vars::variable_names as template_variable_names,
-    unused_overrides::unused_variables,
 };
 use self::{
     digest::Digest,
@@ -53,6 +51,7 @@ use crate::{
         common_keys::{CommonKeys, Components},
         format_detection::FileKind,
         profile::Problem,
+        settings::{Replacement, Settings},
     },
     monitoring::server_metrics::prometheus::PrometheusSource,
     output::live_progress::LiveView,
@@ -152,16 +151,17 @@ pub enum Warning {
     AtKey(Problem),
     #[error("{0}")]
     General(String),
-    /// `winner` replaces the value that the setting `name` of `origin` gives to `key`.
-    #[error(
-        "{winner} overrides `{key}`, so `{name}` of {origin} does not apply to that key; remove one of them"
-    )]
-    Hidden {
-        name: String,
-        origin: String,
-        key: String,
-        winner: String,
-    },
+    #[error("{0}")]
+    Replaced(Replacement),
+}
+
+/// Returns a warning for each setting of a resolved run that has no effect.
+fn settings_without_effect(settings: &Settings, reports_unread: bool) -> Vec<Warning> {
+    let unread = reports_unread.then(|| settings.unread_variables().into_values());
+    let replaced = settings.replacements().into_iter().map(Warning::Replaced);
+    replaced
+        .chain(unread.into_iter().flatten().map(Warning::General))
+        .collect()
 }
 
 /// The error of the plugin's schema would name only the key `variables`, and not the flag.
@@ -174,7 +174,7 @@ fn check_variables(plugin: &Plugin, input: &PluginInput) -> Result<(), ExitError
     match overrides.find(|item| item.key() == "variables") {
         Some(item) if !has_variables => bail_usage!(
             "{}: plugin {} has no variables; set its keys with --config or --set KEY=VALUE",
-            item.source(),
+            item.origin,
             manifest.name
         ),
         _ => Ok(()),
@@ -216,13 +216,13 @@ impl<'a> Resolver<'a> {
         };
         let request = self.request;
         let mut plan = Resolver::new(request, self.plugins, record).workload(kind)?;
+        // An experiment checks the variables of all its variants and commands together.
+        for warning in settings_without_effect(&plan.job.settings, !request.is_in_experiment) {
+            record(warning);
+        }
         let used = UsedFeatures::from_plan(&plan, request);
         let mut warnings = request.warnings.clone();
         warnings.extend(used.check_flags(&request.given_flags)?);
-        // An experiment checks all its variants and commands together. A plugin may have its own key `variables`.
-        if !request.is_in_experiment && !plan.job.variable_facts.is_empty() {
-            warnings.extend(unused_variables(request, request.input.file()).into_values());
-        }
         if let Workload::Benchmark(benchmark) = &mut plan.workload {
             benchmark.warnings_without_load = used
                 .without(Feature::Load)
@@ -249,12 +249,9 @@ impl<'a> Resolver<'a> {
             world.is_generator() || world == World::Benchmark
         })?;
         check_variables(&plugin, &input)?;
-        let (request, config_file) = (self.request, input.config_file.as_deref());
         if plugin.world() == World::Benchmark {
-            self.warn_about_key_flags(config_file, &request.load.benchmark_keys.0);
             self.benchmark(plugin, &input)
         } else {
-            self.warn_about_key_flags(config_file, &[]);
             self.generator(&plugin, &input)
         }
     }
@@ -375,6 +372,7 @@ impl<'a> Resolver<'a> {
             is_check: matches!(request.input, Input::Check(_)),
             labels: request.labels.clone(),
             variable_facts: common.variable_facts(files),
+            settings: common.settings.clone(),
             setup,
             cleanup: request.cleanup,
             deletes_load_objects: request.deletes_load_objects,

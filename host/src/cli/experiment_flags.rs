@@ -15,6 +15,7 @@ use crate::{
     input::{
         common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
         overrides::Override,
+        settings::Origin,
     },
     output::live_progress::LiveView,
     plan::{self, Mode, RunRequest},
@@ -87,12 +88,13 @@ impl ExperimentArgs {
 
 fn parse_factor(text: &str) -> Result<FactorSpec, String> {
     let (name, values) = text.split_once('=').unwrap_or_default();
-    let typed = |text: &str| Level::from(Override::typed(name, text.trim().to_owned(), ""));
+    let typed =
+        |text: &str| Level::from(Override::typed(name, text.trim().to_owned(), Origin::Vary));
     let levels: Vec<Level> = match serde_json::from_str::<Vec<&RawValue>>(values) {
         Ok(values) => values
             .into_iter()
             .map(|raw| match serde_json::from_str(raw.get()) {
-                Ok(Value::String(text)) => Override::new(name, text, "").into(),
+                Ok(Value::String(text)) => Override::new(name, text, Origin::Vary).into(),
                 Ok(value @ (Value::Array(_) | Value::Object(_))) => typed(&value.to_string()),
                 _ => typed(raw.get()),
             })

@@ -16,6 +16,7 @@ use crate::{
         duration::{parse_duration, parse_seconds_or_duration},
         overrides::{Override, Overrides},
         profile::{ContentType, CountOrAuto, LoadSpec},
+        settings::Origin,
         units::parse_rate,
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -114,7 +115,7 @@ impl LoadArgs {
 
     /// Converts the flags to overrides for a benchmark whose configuration has the same keys as a spec.
     pub fn to_overrides(&self) -> Overrides {
-        let to_override = |(flag, key, text)| Override::typed(key, text, flag);
+        let to_override = |(flag, key, text)| Override::typed(key, text, Origin::flag(flag));
         Overrides(self.set_flags().map(to_override).collect())
     }
 

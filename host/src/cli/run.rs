@@ -13,7 +13,7 @@ use super::{
     user_selection_flags::{UserSelectionArgs, parse_user_factor},
 };
 use crate::{
-    input::{overrides::Override, units::parse_factor},
+    input::{overrides::Override, settings::Origin, units::parse_factor},
     output::live_progress::LiveView,
     plan::{Input, RunRequest},
     process::exit_code::{Exit, ExitError},
@@ -39,17 +39,17 @@ fn to_request(args: &RunArgs) -> Result<RunRequest, ExitError> {
     args.allow.add_to(&mut request);
     let speed = args
         .speed
-        .map(|speed| Override::typed("speed", speed.to_string(), "--speed"));
+        .map(|speed| Override::typed("speed", speed.to_string(), Origin::flag("--speed")));
     request.parameters.sets.0.extend(speed);
     request.load.expect = args.expect;
     request.load.users = args.users.to_overrides();
     if !args.scale_users.is_empty() {
         let factors = Value::from_iter(args.scale_users);
-        request
-            .load
-            .users
-            .0
-            .push(Override::addition("scale_users", factors, "--scale-user"));
+        request.load.users.0.push(Override::addition(
+            "scale_users",
+            factors,
+            Origin::flag("--scale-user"),
+        ));
     }
     Ok(request)
 }

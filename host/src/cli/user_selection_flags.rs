@@ -4,6 +4,7 @@ use clap::Args;
 
 use crate::input::{
     overrides::{Override, Overrides},
+    settings::Origin,
     units::parse_factor,
 };
 
@@ -31,7 +32,9 @@ impl UserSelectionArgs {
         let flags = flags.into_iter().filter(|(_, users, _)| !users.is_empty());
         Overrides(
             flags
-                .map(|(key, users, flag)| Override::addition(key, users.clone(), flag))
+                .map(|(key, users, flag)| {
+                    Override::addition(key, users.clone(), Origin::flag(flag))
+                })
                 .collect(),
         )
     }

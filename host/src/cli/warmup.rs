@@ -22,7 +22,7 @@ use crate::{
         runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
     },
-    input::overrides::Override,
+    input::{overrides::Override, settings::Origin},
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plan::{self, Input},
@@ -192,7 +192,8 @@ impl WarmupArgs {
             ("pods", json!(self.pods)),
             ("parallelism", json!(self.parallelism)),
         ];
-        let overrides = settings.map(|(key, value)| Override::new(key, value, format!("--{key}")));
+        let overrides = settings
+            .map(|(key, value)| Override::new(key, value, Origin::flag(format!("--{key}"))));
         request.parameters.sets.0.extend(overrides);
         request.target.choice = Ok(target.choice().clone());
         request.placement = runners;

@@ -19,9 +19,8 @@ use super::{
     variants::{Variant, closest_flag, is_load_flag, origin},
 };
 use crate::{
-    input::{common_keys::experiment::CommandSpec, overrides::Override},
-    plan::{self, template_variable_names},
-    process::exit_code::ExitError,
+    input::{common_keys::experiment::CommandSpec, overrides::Override, settings::Settings},
+    plan::template_variable_names,
     run::target::TargetChoice,
     terminal::did_you_mean::closest_match,
 };
@@ -116,40 +115,30 @@ impl Experiment<'_> {
         }
     }
 
-    /// Checks the variables of `--set` and `--variables`. Call this after the files of all variants were opened.
-    pub(super) fn unused_override_warnings(&self) -> Result<Vec<String>, ExitError> {
-        let Some(first) = self
-            .variants
-            .first()
-            .filter(|_| self.outline.has_common_keys)
-        else {
-            return Ok(Vec::new());
-        };
+    /// Reports the variables that no variant and no command reads. Call this after the files of all variants were opened.
+    pub(super) fn unread_variable_warnings(&self, variants: &[Settings]) -> Vec<String> {
+        let unread = variants.iter().map(Settings::unread_variables);
+        let unread_by_all = unread.reduce(|mut all, own| {
+            all.retain(|name, _| own.contains_key(name));
+            all
+        });
+        let mut unused = unread_by_all.unwrap_or_default();
         let sets = |variant: &Variant, name: &str| {
             variant.overrides.iter().any(|item| item.name() == name)
         };
-        let mut request = self.request(first)?;
-        request.parameters.sets.0.retain(|item| {
-            !item.is_varied
-                || self
-                    .variants
-                    .iter()
-                    .all(|variant| sets(variant, &item.name()))
-        });
-        let mut unused = plan::unused_variables(&request, request.input.file());
         let used = self.variables_of_experiment();
         unused.retain(|name, _| {
             !used.contains(name) && !self.variants.iter().any(|variant| sets(variant, name))
         });
         if unused.is_empty() {
-            return Ok(Vec::new());
+            return Vec::new();
         }
         let environment = EnvironmentUses::new(&self.variants);
-        Ok(unused
+        unused
             .into_iter()
             .filter(|(name, _)| !environment.contains(name))
             .map(|(name, message)| message + &self.environment_exception(&name))
-            .collect())
+            .collect()
     }
 
     /// Two levels are equal if their variants are equal for all levels of the other factors.
@@ -202,7 +191,7 @@ impl Experiment<'_> {
         }
         let used = self.referenced_variables(inputs);
         let warning = |item: &Override| {
-            let (name, origin) = (item.name(), &item.origin);
+            let (name, origin) = (item.name(), &item.location);
             if used.contains(&name) || environment.contains(&name) {
                 return None;
             }

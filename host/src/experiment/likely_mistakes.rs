@@ -3,17 +3,13 @@
 use std::{collections::BTreeSet, iter::zip};
 
 use kperf_results::compare::Tolerance;
-use kperf_variables::used_in;
 
 use super::{
     Experiment,
     journal::Factor,
     variants::{ENVIRONMENT_PREFIX, Variant, is_load_flag, origin},
 };
-use crate::input::{
-    common_keys::experiment::{CommandSpec, FactorSpec},
-    overrides::{Override, unqualified},
-};
+use crate::input::common_keys::experiment::{CommandSpec, FactorSpec};
 
 impl Experiment<'_> {
     pub(super) fn likely_mistakes(&self) -> Vec<String> {
@@ -38,9 +34,7 @@ impl Experiment<'_> {
             }
         }
         warnings.extend(self.further_assignments());
-        warnings.extend(self.replaced_flags());
-        warnings.extend(self.replaced_variables());
-        warnings.extend(self.replaced_labels());
+        warnings.extend(self.replaced_settings());
         warnings.extend(self.inexact_baseline());
         let commands = self.variants.iter().flat_map(Variant::commands);
         warnings.extend(BTreeSet::from_iter(commands.filter_map(missing_shell)));
@@ -87,13 +81,6 @@ impl Experiment<'_> {
             .collect()
     }
 
-    fn replaced_labels(&self) -> impl Iterator<Item = String> {
-        let names = self.base.labels.iter().map(|(name, _)| name);
-        names
-            .filter(|name| self.factors.iter().any(|factor| factor.name == **name))
-            .map(|name| format!("--label {name} has no effect on the runs, because each run gets its varied value as that label; choose another name"))
-    }
-
     /// The baseline `1.3` also selects the level `1.30`, which may be another version.
     fn inexact_baseline(&self) -> Option<String> {
         let (name, value) = self.table.baseline.as_ref()?.split_once('=')?;
@@ -101,72 +88,6 @@ impl Experiment<'_> {
         (!factor.levels.iter().any(|level| level == value)).then(|| {
             format!("the baseline selects a value of `{name}` that is written differently; write one of {}", factor.levels.join(", "))
         })
-    }
-
-    /// Unlike `--set`, `--variables` does not pin a factor of the file.
-    fn replaced_variables(&self) -> BTreeSet<String> {
-        let parameters = &self.base.parameters;
-        // The levels may be derived from a variable, as in `[$size, 10]`.
-        let used_by_levels = used_in(&self.written_levels, &self.variables);
-        let is_replaced = |name: &String| {
-            let has_name = |item: &Override| item.name() == *name;
-            let mut flags = self.options.spec.factors.iter();
-            (self.variants.iter()).all(|variant| variant.overrides.iter().any(has_name))
-                && !parameters.sets.0.iter().any(has_name)
-                && !flags.any(|factor| unqualified(&factor.name) == name)
-                && !used_by_levels.contains(name.as_str())
-        };
-        parameters.reread()
-            .iter()
-            .map(Override::name)
-            .filter(is_replaced)
-            .map(|name| format!(
-                "`{name}` of --variables has no effect: `experiment.vary` replaces its value; to run one value, use --set {name}=VALUE"
-            ))
-            .collect()
-    }
-
-    /// A flag pins a factor of the file to one value, but `--vary` replaces the value of the flag.
-    fn replaced_flags(&self) -> BTreeSet<String> {
-        let given = self.invocation.given_flags();
-        let mut warnings = BTreeSet::new();
-        for (flag, value) in self.variants.iter().flat_map(|variant| &variant.flags) {
-            let text = given.get(*flag).and_then(|values| values.last());
-            if text.is_some_and(|text| !text.is_empty() && text != value) {
-                warnings.insert(format!(
-                    "--{flag} has no effect: the experiment varies its value"
-                ));
-            }
-        }
-        let load_flags = self
-            .base
-            .load
-            .benchmark_keys
-            .0
-            .iter()
-            .filter(|_| !self.outline.is_load);
-        for item in &self.base.parameters.sets.0 {
-            let name = item.name();
-            let flag = match name.strip_prefix("experiment.") {
-                Some("columns") => "column",
-                Some("commandTimeout") => "command-timeout",
-                Some(key) if key != "vary" => key,
-                _ => continue,
-            };
-            if given.contains_key(flag) {
-                warnings.insert(format!("--set {name} has no effect: --{flag} overrides it"));
-            }
-        }
-        for item in self.base.parameters.sets.0.iter().chain(load_flags) {
-            let (name, mut factors) = (item.name(), self.options.spec.factors.iter());
-            if factors.any(|factor| unqualified(&factor.name) == name) {
-                let flag = item.source();
-                warnings.insert(format!(
-                    "{flag} has no effect on `{name}`: --vary replaces its value"
-                ));
-            }
-        }
-        warnings
     }
 }
 

@@ -14,7 +14,10 @@ use super::{
     variants::{Variant, closest_flag, is_load_flag},
 };
 use crate::{
-    input::overrides::{Override, unqualified},
+    input::{
+        overrides::{Override, unqualified},
+        settings::{Origin, Replacement},
+    },
     output::live_progress::LiveView,
     plan::{self, Mode, RunPlan, RunRequest, Warning},
     plugins::opened_files,
@@ -45,7 +48,7 @@ impl Experiment<'_> {
         opened_files::take();
         opened_files::take_plugins();
         let (mut durations, mut plans) = (Vec::new(), Vec::new());
-        let mut variable_facts = Vec::new();
+        let (mut variable_facts, mut settings) = (Vec::new(), Vec::new());
         for variant in &self.variants {
             check_interruption()?;
             self.check_commands(variant, warn)?;
@@ -58,6 +61,7 @@ impl Experiment<'_> {
                 request.seed.get_or_insert(0);
                 let plan = self.resolve(&request, warn)?;
                 variable_facts.push(plan.job.variable_facts.clone());
+                settings.push(plan.job.settings.clone());
                 let checked = plan.check(&self.columns, warn)?;
                 if self.base.mode == Mode::Execute {
                     readiness::check_target(&request, variant)?;
@@ -71,7 +75,7 @@ impl Experiment<'_> {
             finished.store(plans.len(), Ordering::Relaxed);
         }
         let mut warnings = self.file_warnings.clone();
-        warnings.extend(self.unused_override_warnings()?);
+        warnings.extend(self.unread_variable_warnings(&settings));
         let inputs = Inputs::new(self);
         warnings.extend(self.base.outputs.replaced_settings());
         warnings.extend(self.likely_mistakes());
@@ -99,17 +103,18 @@ impl Experiment<'_> {
             let mut factors = self.factors.iter();
             factors.any(|factor| unqualified(&factor.name) == name && factor.levels.len() > 1)
         };
-        let is_conflict = |name: &str, key: &str, winner: &str| {
+        let is_conflict = |Replacement {
+                               name, key, winner, ..
+                           }: &Replacement| {
             let parent = key.rsplit_once('.').map(|(parent, _)| parent);
-            matches!(parent, Some("spec" | "specs.0" | "loads.0"))
+            is_factor(name)
+                && matches!(parent, Some("spec" | "specs.0" | "loads.0"))
                 && (name == key || self.variables.contains_key(name))
-                && winner.strip_prefix("--").is_some_and(is_load_flag)
+                && matches!(winner, Origin::Flag(flag) if is_load_flag(flag.trim_start_matches('-')))
         };
         let mut conflict = None;
         let plan = plan::resolve(request, &mut |warning: Warning| match &warning {
-            Warning::Hidden {
-                name, key, winner, ..
-            } if self.outline.is_load && is_factor(name) && is_conflict(name, key, winner) => {
+            Warning::Replaced(replacement) if self.outline.is_load && is_conflict(replacement) => {
                 conflict = Some(warning)
             }
             _ => warn(warning),

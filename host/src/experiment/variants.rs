@@ -22,6 +22,7 @@ use crate::{
             load_flags::{self, LOAD_FLAGS},
             unqualified,
         },
+        settings::Origin,
         variables::nested,
     },
     output::selection::OutputSelection,
@@ -112,7 +113,7 @@ pub(super) fn apply_flags(
         let levels = match added.iter().position(|flag| flag.name == factor.name) {
             Some(index) => Some(added.remove(index).levels),
             None => given_value(&factor.name)
-                .map(|text| vec![Override::typed(&factor.name, text, "").into()]),
+                .map(|text| vec![Override::typed(&factor.name, text, Origin::Experiment).into()]),
         };
         if let Some(levels) = levels {
             select_levels(factor, levels)?;
@@ -125,7 +126,7 @@ pub(super) fn apply_flags(
             for setting in &mut level.settings {
                 let path = setting.path.join(".");
                 if let Some(text) = given_value(&path).filter(|_| path != factor.name) {
-                    *setting = Override::typed(&path, text, "");
+                    *setting = Override::typed(&path, text, Origin::Experiment);
                 }
             }
         }
@@ -395,9 +396,11 @@ impl Scope<'_> {
                 return Ok(());
             }
         }
-        setting.origin = origin;
-        setting.is_varied = true;
-        variant.overrides.push(setting);
+        setting.origin = match factor.location {
+            Some(_) => Origin::Experiment,
+            None => Origin::Vary,
+        };
+        variant.overrides.push(setting.at(origin));
         Ok(())
     }
 }

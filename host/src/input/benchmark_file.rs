@@ -16,6 +16,7 @@ use super::{
     file_types::file_types,
     keys::{key_names, schema},
     overrides::Overrides,
+    settings::differ,
     units,
     variables::{Format, ResolvedVariables, check_growth, variants::Source},
 };
@@ -78,15 +79,25 @@ pub fn resolve(
         }
         None => split_host_keys(document.as_ref(), plugin, overrides),
     };
-    let BenchmarkFile { mut config, common } = parts.or_exit(Exit::Usage)?;
+    let BenchmarkFile {
+        mut config,
+        mut common,
+    } = parts.or_exit(Exit::Usage)?;
     if !plugin.manifest().declarations.accepts_written_scalars {
         remove_written_texts(&mut config);
     }
-    let config = flags
-        .apply(config, &plugin.manifest().config_schema)
+    let changed = flags
+        .apply(config.clone(), &plugin.manifest().config_schema)
         .or_exit(Exit::Usage)?;
+    for flag in &flags.0 {
+        if differ(&config[flag.key()], changed.get(flag.key())) {
+            common
+                .settings
+                .record_change(flag.origin.clone(), flag.key());
+        }
+    }
     let is_as_written = overrides.is_empty() && flags.is_empty();
-    let config = units::resolve_config(plugin, Some(config))
+    let config = units::resolve_config(plugin, Some(changed))
         .map_err(|error| add_common_keys(error, plugin.manifest(), &common))
         .map_err(|error| add_error_locations(error, file, &common, is_as_written))
         .or_exit(Exit::Usage)?;
@@ -159,7 +170,8 @@ fn split_host_keys(
             common: CommonKeys::default(),
         },
     };
-    file.config = overrides.apply(file.config, &plugin.manifest().config_schema)?;
+    let schema = &plugin.manifest().config_schema;
+    file.config = overrides.apply_and_record(file.config, schema, &mut file.common.settings)?;
     Ok(file)
 }
 

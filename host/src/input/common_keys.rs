@@ -23,6 +23,7 @@ pub use self::{
 use super::{
     document::{Document, FieldReader, Problem, get_non_null},
     keys::{Key, keys},
+    settings::Settings,
     variables::{ResolvedVariables, manifest_secrets, report_facts},
 };
 use crate::plugins::file_access::FileAccess;
@@ -49,6 +50,7 @@ pub struct CommonKeys {
     pub variables: Map<String, Value>,
     /// The file before substitution, which shows where the variables are used.
     pub unsubstituted: Arc<Value>,
+    pub settings: Settings,
     /// The objects to create before the measurement. Their manifests still refer to the variables.
     pub setup: Vec<SetupEntry>,
     /// As written. [`Components`] reads the entries from `document`, once the access to files is known.
@@ -77,6 +79,7 @@ impl CommonKeys {
         Self {
             variables: variables.values,
             unsubstituted: Arc::new(variables.file),
+            settings: variables.settings,
             setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
             observe: written_name("observe").and_then(|key| get_non_null(top, key).cloned()),
             thresholds: reader.thresholds("", top),

@@ -16,6 +16,7 @@ use super::{
     duration::parse_duration,
     field_types,
     profile::CountOrAuto,
+    settings::{Origin, Settings},
     units::{parse_percent, parse_rate},
     variables::check_growth,
 };
@@ -74,10 +75,9 @@ pub struct Override {
     /// Never empty.
     pub path: Vec<String>,
     value: OverrideValue,
-    /// The flag that the override comes from, for error messages.
-    pub origin: String,
-    /// Whether the override is a value of an experiment.
-    pub is_varied: bool,
+    pub origin: Origin,
+    /// The prefix of error messages, such as the flag with its value.
+    pub location: String,
     /// Whether the override sets a variable of another file of the run.
     pub(super) is_declared_elsewhere: bool,
 }
@@ -107,11 +107,11 @@ impl Override {
             !path.split('.').any(str::is_empty),
             "the setting has an empty key"
         );
-        Ok(Self::typed(path, text.to_owned(), &flag("--set", setting)))
+        Ok(Self::typed(path, text.to_owned(), Origin::Set).at(flag("--set", setting)))
     }
 
     /// The declaration of the key determines the type of `text`.
-    pub fn typed(path: &str, text: String, origin: &str) -> Self {
+    pub fn typed(path: &str, text: String, origin: Origin) -> Self {
         Self {
             value: OverrideValue::Text(text),
             ..Self::new(path, Value::Null, origin)
@@ -119,18 +119,30 @@ impl Override {
     }
 
     /// Dots separate the keys of `path`.
-    pub fn new(path: &str, value: impl Into<Value>, origin: impl Into<String>) -> Self {
+    pub fn new(path: &str, value: impl Into<Value>, origin: Origin) -> Self {
         Self {
             path: path.split('.').map(str::to_owned).collect(),
             value: OverrideValue::Json(value.into()),
-            origin: origin.into(),
-            is_varied: false,
+            location: origin.to_string(),
+            origin,
             is_declared_elsewhere: false,
         }
     }
 
+    #[must_use]
+    pub fn at(mut self, location: impl Into<String>) -> Self {
+        self.location = location.into();
+        self
+    }
+
+    /// Returns an override of the same origin with another path and value.
+    #[must_use]
+    pub fn with_value(&self, path: &str, value: impl Into<Value>) -> Self {
+        Self::new(path, value, self.origin.clone()).at(&self.location)
+    }
+
     /// Extends a list or mapping instead of replacing it.
-    pub fn addition(path: &str, value: impl Into<Value>, origin: &str) -> Self {
+    pub fn addition(path: &str, value: impl Into<Value>, origin: Origin) -> Self {
         Self {
             value: OverrideValue::Addition(value.into()),
             ..Self::new(path, Value::Null, origin)
@@ -140,21 +152,8 @@ impl Override {
     pub fn template(path: &str, value: Value) -> Self {
         Self {
             value: OverrideValue::Template(value),
-            ..Self::new(path, Value::Null, "")
+            ..Self::new(path, Value::Null, Origin::Experiment)
         }
-    }
-
-    /// Whether this addition to a mapping has a key that `earlier` has set.
-    pub fn replaces_entry_of(&self, earlier: &Self) -> bool {
-        let OverrideValue::Addition(Value::Object(added)) = &self.value else {
-            return false;
-        };
-        let mut config = Value::Null;
-        earlier
-            .assign(&mut config, earlier.value(&Value::Null, &Value::Null))
-            .ok();
-        let entries = field_types::value_at(&config, &self.path).unwrap_or(&Value::Null);
-        added.keys().any(|key| entries.get(key).is_some())
     }
 
     pub fn is_template(&self) -> bool {
@@ -177,13 +176,6 @@ impl Override {
             };
         }
         Ok(())
-    }
-
-    /// Names the origin without the value, which may be secret.
-    pub fn source(&self) -> &str {
-        let flag = self.origin.split([' ', '=']).next();
-        flag.filter(|flag| flag.starts_with("--"))
-            .unwrap_or("the experiment")
     }
 
     /// The top-level key.
@@ -219,7 +211,7 @@ impl Override {
     /// Adds the typed text to `parsed`, the result of [`Self::value`].
     pub fn keep_text(&self, parsed: Value) -> Value {
         match self.unquoted_text() {
-            Some("null") if self.is_varied => kperf_variables::null_with_text(),
+            Some("null") if self.origin.is_varied() => kperf_variables::null_with_text(),
             Some(text) => with_text(parsed, text),
             None => parsed,
         }
@@ -310,7 +302,12 @@ impl Override {
         item
     }
 
-    fn assign(&self, config: &mut Value, value: Value) -> anyhow::Result<()> {
+    fn assign(
+        &self,
+        config: &mut Value,
+        value: Value,
+        settings: &mut Settings,
+    ) -> anyhow::Result<()> {
         let mut current = config;
         let mut parent = "the configuration".to_owned();
         for key in &self.path {
@@ -335,10 +332,25 @@ impl Override {
             parent = format!("`{key}`");
         }
         let is_addition = matches!(self.value, OverrideValue::Addition(_)) && !current.is_null();
+        let mut record = |path, value: &Value, replaced| {
+            settings.record(self.origin.clone(), path, value.clone(), replaced);
+        };
         match (current, value) {
-            (current, value) if !is_addition => *current = value,
+            (current, value) if !is_addition => {
+                record(self.path.clone(), &value, current.take());
+                *current = value;
+            }
             (Value::Array(items), Value::Array(added)) => items.extend(added),
-            (Value::Object(entries), Value::Object(added)) => entries.extend(added),
+            (Value::Object(entries), Value::Object(added)) => {
+                for (key, value) in added {
+                    let replaced = entries.insert(key.clone(), value.clone());
+                    record(
+                        [&self.path[..], &[key]].concat(),
+                        &value,
+                        replaced.unwrap_or_default(),
+                    );
+                }
+            }
             // Validation reports the configured value, which has the wrong type.
             _ => {}
         }
@@ -362,7 +374,7 @@ impl Overrides {
     pub fn read(files: &[PathBuf], rules: Rules) -> anyhow::Result<Self> {
         let mut overrides = Vec::new();
         for path in files {
-            let origin = flag("--variables", path.display());
+            let location = flag("--variables", path.display());
             let document = Document::read_with_rules(path, rules)?;
             let mut content = document.to_json().map_err(ProfileError::from)?;
             if rules == Rules::Kubernetes {
@@ -371,11 +383,11 @@ impl Overrides {
             let variables = match content {
                 Value::Null => continue,
                 Value::Object(variables) => variables,
-                _ => bail!("{origin}: expected a mapping of `NAME: value` entries"),
+                _ => bail!("{location}: expected a mapping of `NAME: value` entries"),
             };
             for (name, value) in variables {
                 let value = document.keep_text(&key_path("", &name), value);
-                overrides.push(Override::new(&name, value, &origin));
+                overrides.push(Override::new(&name, value, Origin::VariableFile).at(&location));
             }
         }
         Ok(Self(overrides))
@@ -386,7 +398,17 @@ impl Overrides {
     }
 
     /// Applies the overrides to a mapping. `schema` is null if there is none.
-    pub fn apply(&self, mut config: Value, schema: &Value) -> anyhow::Result<Value> {
+    pub fn apply(&self, config: Value, schema: &Value) -> anyhow::Result<Value> {
+        self.apply_and_record(config, schema, &mut Settings::default())
+    }
+
+    /// Like [`Self::apply`], for the configuration of a run.
+    pub fn apply_and_record(
+        &self,
+        mut config: Value,
+        schema: &Value,
+        settings: &mut Settings,
+    ) -> anyhow::Result<Value> {
         // An empty file is an empty configuration.
         if config.is_null() {
             config = Map::new().into();
@@ -399,8 +421,8 @@ impl Overrides {
             .collect();
         for (item, value) in self.0.iter().zip(values) {
             item.respell(&config, schema)
-                .assign(&mut config, value)
-                .with_context(|| item.origin.clone())?;
+                .assign(&mut config, value, settings)
+                .with_context(|| item.location.clone())?;
         }
         Ok(config)
     }

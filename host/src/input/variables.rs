@@ -19,6 +19,7 @@ use super::{
     document::{Document, Problem, ProfileError, source_map::key_path},
     field_types,
     overrides::{Override, Overrides, load_flags},
+    settings::{Origin, Settings, VariableFile},
 };
 use crate::terminal::did_you_mean::closest_match;
 
@@ -41,6 +42,7 @@ pub(super) struct ResolvedVariables {
     pub(super) written: Map<String, Value>,
     /// The file with its overrides, before substitution.
     pub(super) file: Value,
+    pub(super) settings: Settings,
     /// The names that only an override defines, each with the error for a misspelling.
     undeclared: Vec<(String, Problem)>,
 }
@@ -110,11 +112,11 @@ impl<'a> Format<'a> {
                 // An experiment suggests the flags that can vary itself.
                 let has_load_flags = self.schema.is_null() && file.get("loadProfile").is_none();
                 if let Some(flag) =
-                    load_flags::find(name).filter(|_| has_load_flags && !item.is_varied)
+                    load_flags::find(name).filter(|_| has_load_flags && !item.origin.is_varied())
                 {
                     message = format!("{message}; to set the load, use --{flag}");
                 }
-                if item.source() == "--speed" {
+                if item.origin.is_flag("--speed") {
                     message =
                         format!("--speed sets the pace of a replay; for this file, it {message}");
                 }
@@ -126,9 +128,15 @@ impl<'a> Format<'a> {
                 undeclared.push((name.clone(), problem));
             }
         }
+        let mut settings = Settings::default();
         let file = overrides
-            .apply(file, self.schema)
+            .apply_and_record(file, self.schema, &mut settings)
             .map_err(|error| flag_problem(format!("{error:#}")))?;
+        settings.set_file(VariableFile {
+            path: document.file.clone(),
+            content: file.clone(),
+            declared,
+        });
         let mut written = read_values(&file, document)?;
         for (name, value) in &mut written {
             *value = keep_text(name, value.take(), &overrides, document);
@@ -148,6 +156,7 @@ impl<'a> Format<'a> {
             file,
             values,
             written,
+            settings,
             undeclared,
         })
     }
@@ -212,7 +221,8 @@ fn file_hint(name: &str, overrides: &Overrides) -> Option<String> {
         .0
         .iter()
         .rfind(|item| item.path == ["variables", name])?;
-    (item.source() == "--variables").then(|| format!(" (`{name}` is set by {})", item.origin))
+    (item.origin == Origin::VariableFile)
+        .then(|| format!(" (`{name}` is set by {})", item.location))
 }
 
 /// Adds the text that the user wrote for a variable: in its last override, or else in the file.

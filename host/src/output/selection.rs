@@ -216,11 +216,10 @@ fn load_exporter(
             .find_map(|name| setting.text.strip_prefix(name)?.strip_prefix('.'));
         let Some(key) = key else { continue };
         let origin = flag("--output-set", redact_urls(setting.text));
-        let mut item = Override::parse(key)
+        let item = Override::parse(key)
             .context(origin.clone())
             .or_exit(Exit::Usage)?;
-        item.origin = origin;
-        overrides.0.push(item);
+        overrides.0.push(item.at(origin));
         setting.is_used = true;
     }
     let config = (!overrides.is_empty())

@@ -49,7 +49,7 @@ impl Resolver<'_> {
     /// `--speed` is short for `--set`, which turns a name that is not a key into a variable of another tool's templates.
     fn warn_about_speed(&mut self, input: &PluginInput) {
         let mut overrides = input.overrides.0.iter();
-        if overrides.any(|item| item.source() == "--speed" && item.path.len() > 1) {
+        if overrides.any(|item| item.origin.is_flag("--speed") && item.path.len() > 1) {
             let message = "--speed does not change the pace of this workload, and only sets the template variable `speed`; set the rate in the file";
             (self.warn)(Warning::General(message.to_owned()));
         }

@@ -39,7 +39,7 @@ impl Resolver<'_> {
         if let Some(item) = self.request.parameters.sets.0.first() {
             bail_usage!(
                 "{}: the check has no such setting; vary `context` or `scale`, or edit the file of `kperf-host new check`",
-                item.source()
+                item.origin
             );
         }
         let mut check = Check::new(options)?;

@@ -13,6 +13,7 @@ use crate::{
         document::{self, ProfileError},
         overrides::{Override, Overrides},
         request_config,
+        settings::Settings,
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
@@ -22,6 +23,7 @@ pub fn read(
     plugin: &Plugin,
     file: Option<&Path>,
     overrides: &Overrides,
+    settings: &mut Settings,
 ) -> Result<Option<Value>, ExitError> {
     let is_request = request_config::is_generator(&plugin.manifest().name);
     let parse = match is_request {
@@ -34,7 +36,7 @@ pub fn read(
     }
     let config = config.unwrap_or_else(|| defaults(plugin, overrides));
     let mut config = overrides
-        .apply(config, &plugin.manifest().config_schema)
+        .apply_and_record(config, &plugin.manifest().config_schema, settings)
         .or_exit(Exit::Usage)?;
     if is_request {
         for (index, item) in overrides.0.iter().enumerate() {

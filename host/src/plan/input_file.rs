@@ -15,6 +15,7 @@ use crate::{
         file_types::{Environment, FileType},
         format_detection::{FileKind, PluginFileType, detect_file_kind, detect_plugin_file_kind},
         overrides::{Override, Overrides},
+        settings::Origin,
     },
     plugins::file_access::{FileAccess, parent_dir},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -121,48 +122,33 @@ impl Resolver<'_> {
         if !plugin.is_trusted() {
             restrict_to_named_file(&mut file_type, &workload.plugin, self.warn);
         }
-        let origin = file.display().to_string();
+        let origin = Origin::Other(file.display().to_string());
         let mut root = self.request.files.clone();
         let (mut working_directory, mut input_file) = (None, None);
         // The user's overrides come later, and so take precedence over the environment.
-        let declared = file_type.environment.as_ref();
+        let declared = file_type.environment.iter();
         let mut overrides =
-            Vec::from_iter(declared.and_then(|declared| environment::read(declared, file)));
+            Vec::from_iter(declared.flat_map(|declared| environment::read(declared, file)));
         if let (Some(key), Ok(directory)) = (&file_type.working_directory, std::env::current_dir())
         {
-            overrides.push(Override::new(key, directory.to_string_lossy(), &origin));
+            overrides.push(Override::new(
+                key,
+                directory.to_string_lossy(),
+                Origin::Default,
+            ));
             // Do not extend an explicit `--files`, and never add `/`, which would expose the whole file system.
             working_directory =
                 (root.is_none() && directory.parent().is_some()).then_some(directory);
         }
         self.splits_assignments = file_type.paths.is_some();
         let user_overrides = self.user_overrides(&file_type, &plugin)?;
-        for warning in set_values::replaced_by_varied(&user_overrides) {
-            (self.warn)(warning);
-        }
         overrides.extend(set_values::explicit_variables(&user_overrides, &file_type));
         for item in user_overrides {
             if let Some(message) = set_values::type_warning(&item, &file_type) {
                 (self.warn)(Warning::General(message));
             }
-            if let Some(warning) =
-                declared.and_then(|declared| environment::conflict_warning(&item, declared))
-            {
-                (self.warn)(warning);
-            }
             let item = set_values::keep_varied_digits(item, &file_type);
             overrides.extend(environment::type_varied(item, &file_type, self.warn));
-        }
-        if let Some(item) = overrides
-            .iter()
-            .find(|item| file_type.file.as_deref() == Some(item.key()))
-        {
-            (self.warn)(Warning::Hidden {
-                name: item.name(),
-                origin: item.source().to_owned(),
-                key: item.name(),
-                winner: origin.clone(),
-            });
         }
         match &file_type.file {
             Some(key) if plugin.is_trusted() || root.is_some() => {
@@ -215,7 +201,7 @@ impl Resolver<'_> {
         let mut sets = parameters.sets.0.clone();
         if file_type.paths.is_some() {
             // A varied value is one assignment.
-            let split = |item: Override| match item.is_varied {
+            let split = |item: Override| match item.origin.is_varied() {
                 true => vec![item],
                 false => item.split_assignments(),
             };

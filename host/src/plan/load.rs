@@ -16,6 +16,7 @@ use crate::{
         overrides::Override,
         profile::{self, CountOrAuto, Profile},
         request_config,
+        settings::{Origin, Settings},
     },
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
@@ -131,22 +132,19 @@ impl Resolver<'_> {
         request.check_user_flags(schema)?;
         let mut overrides = input.overrides.clone();
         if request.namespace.is_some() && schema["properties"]["namespace"].is_object() {
-            overrides
-                .0
-                .insert(0, Override::new("namespace", "$namespace", "--namespace"));
-        }
-        for flag in &request.load.users.0 {
-            if let Some(item) = overrides.0.iter().find(|item| flag.replaces_entry_of(item)) {
-                (self.warn)(Warning::General(format!(
-                    "{} replaces an entry of `{}` from {}; remove one of them",
-                    flag.source(),
-                    item.name(),
-                    item.source()
-                )));
-            }
+            overrides.0.insert(
+                0,
+                Override::new("namespace", "$namespace", Origin::Default).at("--namespace"),
+            );
         }
         overrides.0.extend(request.load.users.0.iter().cloned());
-        let config = generator_config::read(plugin, input.config_file.as_deref(), &overrides)?;
+        let mut settings = Settings::default();
+        let config = generator_config::read(
+            plugin,
+            input.config_file.as_deref(),
+            &overrides,
+            &mut settings,
+        )?;
         let name = &plugin.manifest().name;
         let is_request = shorthands::is_plugin(plugin, shorthands::REQUEST);
         if let Some(config) = config.as_ref().filter(|_| is_request) {
@@ -162,6 +160,7 @@ impl Resolver<'_> {
         for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
             entry.expect.clone_from(&request.load.expect);
         }
+        profile.common.settings = settings;
         profile.files = Some(input.files.clone());
         profile.config_file.clone_from(&input.config_file);
         Ok(profile)
@@ -202,8 +201,7 @@ impl Resolver<'_> {
     ) -> Result<RunPlan, ExitError> {
         let request = self.request;
         self.assign_scope(&mut profile);
-        profile.flags = request.load.spec.clone();
-        self.warn_about_load_flags(&profile);
+        profile.set_flags(request.load.spec.clone());
         if request.is_in_experiment && profile.specs.len() > 1 {
             profile.move_connection_flags_to_specs();
         }

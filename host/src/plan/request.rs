@@ -194,7 +194,10 @@ impl RunRequest {
     pub(super) fn check_user_flags(&self, schema: &serde_json::Value) -> Result<(), ExitError> {
         let mut users = self.load.users.0.iter();
         match users.find(|item| schema["properties"].get(item.key()).is_none()) {
-            Some(item) => bail_usage!("{} applies only to the replay of an audit log", item.origin),
+            Some(item) => bail_usage!(
+                "{} applies only to the replay of an audit log",
+                item.location
+            ),
             None => Ok(()),
         }
     }

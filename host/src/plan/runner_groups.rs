@@ -11,11 +11,11 @@ use kperf_cluster::access::grant::Grant;
 use super::{
     Mode, Resolver, RunRequest, Warning,
     load::check_thresholds,
+    settings_without_effect,
     unused_flags::{Feature, UsedFeatures},
-    unused_overrides,
 };
 use crate::{
-    input::{common_keys::CommonKeys, profile::GroupFile},
+    input::{common_keys::CommonKeys, profile::GroupFile, settings::Origin},
     output::{
         live_progress::LiveView,
         selection::{OutputSelection, protect_inputs},
@@ -112,8 +112,7 @@ impl GroupRequest {
                     pod_keys.join(", ")
                 ));
             }
-            resolver
-                .warn_about_hidden_keys(local_path(uri), &keys_replaced_by_flags(&file, options));
+            record_flags(&mut file, options);
             resolver.warn_all(&file.profile.resolve().or_exit(Exit::Usage)?.warnings);
             let files = file.profile.files();
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
@@ -146,8 +145,8 @@ impl GroupRequest {
             warnings.extend(group.setup.warnings());
             warnings.extend(used_features(&launcher).check_flags(&self.run.given_flags)?);
             // Another group may use the variable.
-            let only_file = local_path(uri).filter(|_| uris.len() == 1);
-            warnings.extend(unused_overrides::unused_variables(&self.run, only_file).into_values());
+            let without_effect = settings_without_effect(&job.settings, uris.len() == 1);
+            warnings.extend(without_effect.iter().map(Warning::to_string));
             live.warn_all(&warnings);
             job.input_warnings.extend(warnings);
             live.warn_all(&group.warnings);
@@ -251,8 +250,9 @@ fn local_path(uri: &SpecUri) -> Option<&Path> {
     }
 }
 
-fn keys_replaced_by_flags(file: &GroupFile, options: &GroupOptions) -> Vec<(String, &'static str)> {
-    [
+/// Records the keys to which the flags give another value.
+fn record_flags(file: &mut GroupFile, options: &GroupOptions) {
+    let flags = [
         (
             "count",
             "--runners",
@@ -269,11 +269,13 @@ fn keys_replaced_by_flags(file: &GroupFile, options: &GroupOptions) -> Vec<(Stri
             "--ready-timeout",
             options.ready_timeout.is_some() && options.ready_timeout != file.ready_timeout,
         ),
-    ]
-    .into_iter()
-    .filter(|(_, _, is_replaced)| *is_replaced)
-    .map(|(key, flag, _)| (key.to_owned(), flag))
-    .collect()
+    ];
+    for (key, flag, is_replaced) in flags {
+        if is_replaced {
+            let settings = &mut file.profile.common.settings;
+            settings.record_change(Origin::flag(flag), key);
+        }
+    }
 }
 
 fn used_features(launcher: &Launcher) -> UsedFeatures {

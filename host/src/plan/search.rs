@@ -312,12 +312,12 @@ impl Resolver<'_> {
                 "{flag} does not apply to an operator file: the search varies the rate at which this process creates the objects"
             );
         }
-        self.warn_about_searched_keys(&Vec::from_iter(
-            OPERATOR_KEYS.iter().map(|&key| key.to_owned()),
-        ));
         let input = self.named_plugin(shorthands::SEARCH_OPERATOR, Some(path))?;
         let plugin = self.plugins.load(&input.name).or_exit(Exit::Plugin)?;
-        let (job, file) = self.read_benchmark_file(&plugin, &input)?;
+        let (mut job, file) = self.read_benchmark_file(&plugin, &input)?;
+        for key in OPERATOR_KEYS {
+            self.record_searched_key(&mut job, key);
+        }
         Ok((job, StepWorkload::Operator(Box::new(file))))
     }
 
@@ -353,7 +353,7 @@ impl Resolver<'_> {
         self.assign_scope(&mut profile);
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
-        let job = self.job(
+        let mut job = self.job(
             &profile.common,
             &profile.files(),
             Setup::from_profile(&profile)?,
@@ -379,13 +379,13 @@ impl Resolver<'_> {
         if request.mode == Mode::Execute {
             kind_discovery::check(&phases, &job.target, job.setup.defined_kinds())?;
         }
-        profile.flags = request.load.spec.clone();
-        self.warn_about_load_flags(&profile);
-        let searched: Vec<String> = spec_keys(options.grow.is_some())
-            .iter()
-            .flat_map(|key| profile.specs.iter().map(move |spec| spec.setting_name(key)))
-            .collect();
-        self.warn_about_searched_keys(&searched);
+        profile.set_flags(request.load.spec.clone());
+        job.settings = profile.common.settings.clone();
+        for key in spec_keys(options.grow.is_some()) {
+            for spec in &profile.specs {
+                self.record_searched_key(&mut job, &spec.setting_name(key));
+            }
+        }
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         profile.common.setup.clear();
         profile.common.observe = None;

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use kperf_results::threshold::ThresholdSpec;
 
 pub use self::file_result::FileResult;
-use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, unused_variables};
+use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, settings_without_effect};
 use crate::{
     input::{
         format_detection::{FileKind, with_article},
@@ -44,8 +44,7 @@ pub fn validate(
         exit => Err(anyhow!("invalid {name}: the dry run failed")).or_exit(exit),
     };
     let dry_run_view = LiveView::new(live.is_plain());
-    let is_load = matches!(kind, FileKind::Profile | FileKind::RunnerGroup);
-    let description = match &kind {
+    match &kind {
         FileKind::Profile => resolver.validate_profile(file, show),
         FileKind::RunnerGroup => resolver.validate_runner_group(file),
         FileKind::Rules => resolver.validate_queries(file),
@@ -69,17 +68,21 @@ pub fn validate(
             }
             Ok(with_article(&name))
         }
-    }?;
-    for warning in unused_variables(request, is_load.then_some(file)).into_values() {
-        result.warn(Warning::General(warning), live);
     }
-    Ok(description)
 }
 
 impl Resolver<'_> {
+    fn validate_load(self, profile: Profile) -> Result<(), ExitError> {
+        let resolver = Resolver::new(self.request, self.plugins, &mut *self.warn);
+        let plan = resolver.load(profile, Schedule::Profile)?;
+        let warnings = settings_without_effect(&plan.job.settings, true);
+        warnings.into_iter().for_each(self.warn);
+        Ok(())
+    }
+
     fn validate_profile(mut self, file: &Path, show: bool) -> Result<String, ExitError> {
         let profile = self.read_profile(file)?;
-        self.load(profile.clone(), Schedule::Profile)?;
+        self.validate_load(profile.clone())?;
         if show {
             let resolved = profile.resolve().or_exit(Exit::Usage)?;
             terminal::write_data(&profile.to_yaml(&resolved).or_exit(Exit::Failure)?)?;
@@ -115,7 +118,7 @@ impl Resolver<'_> {
             runners: Some(group.count),
             ..self.request.clone()
         };
-        Resolver::new(&request, self.plugins, self.warn).load(group.profile, Schedule::Profile)?;
+        Resolver::new(&request, self.plugins, self.warn).validate_load(group.profile)?;
         Ok(format!(
             "a runner group with {}, for `kperf-host rg run --runnergroup`",
             kperf_text::count(group.count, "runner")

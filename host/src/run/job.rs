@@ -17,6 +17,7 @@ use super::{
     target::{RunTarget, TargetChoice},
 };
 use crate::{
+    input::settings::Settings,
     monitoring::server_metrics::{
         ServerMetrics, prometheus::PrometheusSource, request_labels::SeriesClasses,
     },
@@ -46,6 +47,7 @@ pub struct Job {
     pub labels: Vec<(String, String)>,
     /// The file's variables, as entries of the report's `environment`.
     pub variable_facts: Vec<(String, String)>,
+    pub settings: Settings,
     /// Have been printed already.
     pub input_warnings: InputWarnings,
     pub target: TargetChoice,
@@ -124,6 +126,7 @@ impl Job {
             skipped_writes: None,
             labels: Vec::new(),
             variable_facts: Vec::new(),
+            settings: Settings::default(),
             input_warnings: InputWarnings::default(),
             target,
             access,

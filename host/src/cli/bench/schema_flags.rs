@@ -16,7 +16,7 @@ use crate::{
         plugin::inspect::default_suffix,
         rewrite_args::parse_bool,
     },
-    input::overrides::Override,
+    input::{overrides::Override, settings::Origin},
 };
 
 /// Released plugins may have keys with the names of these flags. The flag of `bench` then gets the prefix `host-`.
@@ -145,7 +145,11 @@ pub(super) fn to_overrides(schema: &Value, matches: &ArgMatches) -> Vec<Override
         let is_set = matches.try_contains_id(&id).is_ok()
             && matches.value_source(&id) == Some(ValueSource::CommandLine);
         if let Some(text) = is_set.then(|| matches.get_one::<String>(&id)).flatten() {
-            let mut item = Override::new("", flag.parse_value(text), format!("--{}", flag.long));
+            let mut item = Override::new(
+                "",
+                flag.parse_value(text),
+                Origin::flag(format!("--{}", flag.long)),
+            );
             // The key may contain dots.
             item.path = vec![flag.key];
             overrides.push(item);

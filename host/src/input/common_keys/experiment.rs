@@ -18,6 +18,7 @@ use crate::{
         },
         keys::{Key, Type, keys},
         overrides::{Override, Overrides},
+        settings::Origin,
         variables::Format,
     },
     plugins::file_access::parent_dir,
@@ -244,9 +245,9 @@ impl FieldReader<'_> {
         if is_quoted
             || written_text(&value).is_some() && serde_json::from_str::<Value>(&text).is_err()
         {
-            Override::new(name, value, "")
+            Override::new(name, value, Origin::Experiment)
         } else {
-            Override::typed(name, text, "")
+            Override::typed(name, text, Origin::Experiment)
         }
     }
 

@@ -176,7 +176,7 @@ impl Components {
         let text = document.to_json().unwrap_or_default().to_string();
         let mut selected = Vec::new();
         for item in overrides {
-            let (name, source) = (item.name(), item.source());
+            let (name, source) = (item.name(), &item.origin);
             if document.value["variables"].get(&name).is_none() {
                 continue;
             }

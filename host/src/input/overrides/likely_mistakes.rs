@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Map, Value};
 
 use super::{Override, OverrideValue, split_index};
-use crate::input::document::Document;
+use crate::input::{document::Document, settings::Origin};
 
 impl Override {
     /// `splits_assignments` is true if the file's format accepts several key paths in one flag. `variables` are those of the file.
@@ -19,13 +19,13 @@ impl Override {
         if let Some(key) = self.path.iter().find(|key| split_index(key).is_some()) {
             return Some(format!(
                 "{}: `{key}` is a key with brackets, not an item of a list; to add a list, set it as JSON, such as [\"a\"]",
-                self.source()
+                self.origin
             ));
         }
         let OverrideValue::Text(text) = &self.value else {
             return None;
         };
-        if self.is_varied || self.source() != "--set" {
+        if self.origin != Origin::Set {
             return None;
         }
         if text.starts_with(['[', '{']) && serde_json::from_str::<Value>(text).is_ok() {

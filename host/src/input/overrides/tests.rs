@@ -37,7 +37,7 @@ fn string_in_the_file_keeps_typed_digits_unless_it_stands_for_a_number() {
     ] {
         let config = apply(json!({"key": declared}), &Value::Null, &["key=1.30"]).unwrap();
         assert_eq!(config["key"], expected, "{declared}");
-        let from_file = Override::new("key", with_text(json!(1.3), "1.30"), "--variables");
+        let from_file = Override::new("key", with_text(json!(1.3), "1.30"), Origin::VariableFile);
         let value = from_file.value(&json!({"key": declared}), &Value::Null);
         assert_eq!(value, expected, "{declared}");
     }

@@ -12,7 +12,10 @@ use kperf_engine::config::{
 };
 
 use super::{ContentType, CountOrAuto, LoadSpec, PhaseOrder, Profile, auto_conns::auto_conns};
-use crate::input::document::{Problem, ProfileError, source_map};
+use crate::input::{
+    document::{Problem, ProfileError, source_map},
+    settings::Origin,
+};
 
 /// Number of requests if neither `total` nor `duration` is set.
 const DEFAULT_TOTAL: i64 = 1000;
@@ -111,19 +114,19 @@ impl LoadSpec {
 }
 
 impl Profile {
-    /// Returns the keys to which the flags give another value, each with its flag.
-    pub fn keys_replaced_by_flags(&self) -> Vec<(String, &'static str)> {
-        let mut keys = Vec::new();
+    /// Sets the load flags, and records the keys to which they give another value.
+    pub fn set_flags(&mut self, flags: LoadSpec) {
+        self.flags = flags;
         for spec in &self.specs {
             for ((flag, key, given), (_, _, written)) in
                 zip(self.flags.flag_values(), spec.flag_values())
             {
                 if given.is_some() && written.is_some() && given != written {
-                    keys.push((spec.setting_name(key), flag));
+                    let settings = &mut self.common.settings;
+                    settings.record_change(Origin::flag(flag), &spec.setting_name(key));
                 }
             }
         }
-        keys
     }
 
     /// Applies the flags that do not shape the load to every spec, so that they can vary with several specs.

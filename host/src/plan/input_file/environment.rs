@@ -9,12 +9,13 @@ use crate::{
     input::{
         file_types::{Environment, FileType},
         overrides::Override,
+        settings::Origin,
     },
     plan::{Warning, template_env_vars},
 };
 
-/// Returns an override with the environment variables that the workload's templates may use.
-pub(super) fn read(environment: &Environment, workload: &Path) -> Option<Override> {
+/// Returns an override for each environment variable that the workload's templates may use.
+pub(super) fn read(environment: &Environment, workload: &Path) -> Vec<Override> {
     let variables: Map<String, Value> = if let Some(prefix) = &environment.prefix {
         std::env::vars()
             .filter(|(name, _)| name.starts_with(prefix))
@@ -34,27 +35,17 @@ pub(super) fn read(environment: &Environment, workload: &Path) -> Option<Overrid
             .filter_map(lookup)
             .collect()
     };
-    (!variables.is_empty()).then(|| Override::new(&environment.into, variables, "the environment"))
-}
-
-/// Warns if a flag replaces an environment variable with the tool's own prefix, which was therefore meant for this run.
-pub(super) fn conflict_warning(item: &Override, environment: &Environment) -> Option<Warning> {
-    let [key, name] = item.path.as_slice() else {
-        return None;
+    let origin = match environment.prefix {
+        Some(_) => Origin::Environment,
+        None => Origin::Default,
     };
-    if *key != environment.into || !name.starts_with(environment.prefix.as_ref()?) {
-        return None;
-    }
-    let replaced = infer_type(std::env::var(name).ok()?);
-    let value = item.value(&Value::Null, &Value::Null);
-    // The numbers of a variable file are floats.
-    let is_equal = value == replaced || value.is_number() && value.as_f64() == replaced.as_f64();
-    (!is_equal).then(|| {
-        Warning::General(format!(
-            "the environment variable {name} has no effect, because {} sets it too; remove one of them",
-            item.source()
-        ))
-    })
+    let to_override = |(name, value)| {
+        let mut item = Override::new(&environment.into, value, origin.clone());
+        // The name may contain dots.
+        item.path.push(name);
+        item
+    };
+    variables.into_iter().map(to_override).collect()
 }
 
 /// Gives an unquoted value of an experiment the type that it would have as an environment variable.
@@ -70,14 +61,10 @@ pub(super) fn type_varied(
     ) else {
         return vec![item];
     };
-    if !item.is_varied || file_type.variables.as_ref() != Some(key) {
+    if !item.origin.is_varied() || file_type.variables.as_ref() != Some(key) {
         return vec![item];
     }
-    let varied = |key: &str, value: Value| {
-        let mut typed = Override::new(&format!("{key}.{name}"), value, item.origin.as_str());
-        typed.is_varied = true;
-        typed
-    };
+    let varied = |key: &str, value: Value| item.with_value(&format!("{key}.{name}"), value);
     if environment.prefix.is_none() {
         // This environment has only strings, but `{{if .NAME}}` and `{{gt .NAME 1}}` need the type of a varied value.
         let variable = varied(key, parse_without_loss(text));
@@ -96,7 +83,7 @@ pub(super) fn type_varied(
         warn(Warning::General(format!(
             "{}: a value of {name} becomes a number with other digits, as in an environment variable; \
              to keep its text, quote it in a JSON list: --vary '{name}=[\"1.29\", \"1.30\"]'",
-            item.origin
+            item.location
         )));
     }
     vec![varied(key, value)]

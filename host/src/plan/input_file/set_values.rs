@@ -3,17 +3,14 @@
 use serde_json::Number;
 
 use super::environment::parse_without_loss;
-use crate::{
-    input::{file_types::FileType, overrides::Override},
-    plan::Warning,
-};
+use crate::input::{file_types::FileType, overrides::Override, settings::Origin};
 
 /// Strings that are false in YAML 1.1 or in an environment variable.
 const FALSE_WORDS: [&str; 3] = ["off", "no", "false"];
 
 /// Returns a warning if a template does not get the value of `--set` as the user probably meant it.
 pub(super) fn type_warning(item: &Override, file_type: &FileType) -> Option<String> {
-    if item.is_varied || item.source() != "--set" {
+    if item.origin != Origin::Set {
         return None;
     }
     let name =
@@ -38,12 +35,10 @@ pub(super) fn type_warning(item: &Override, file_type: &FileType) -> Option<Stri
 
 /// Makes the varied value of a key path a string if a number would have other digits.
 pub(super) fn keep_varied_digits(item: Override, file_type: &FileType) -> Override {
-    let is_varied_text = item.is_varied && text_path(&item, file_type).is_some();
+    let is_varied_text = item.origin.is_varied() && text_path(&item, file_type).is_some();
     match item.unquoted_text() {
         Some(text) if is_varied_text && loses_digits(text) => {
-            let mut string = Override::new(&item.path.join("."), text, item.origin.as_str());
-            string.is_varied = true;
-            string
+            item.with_value(&item.path.join("."), text)
         }
         _ => item,
     }
@@ -55,27 +50,12 @@ pub(super) fn explicit_variables(overrides: &[Override], file_type: &FileType) -
     let key = file_type.explicit_variables.as_ref()?;
     let names: Vec<&str> = overrides
         .iter()
-        .filter(|item| !item.is_varied && file_type.variables.as_deref() == Some(item.key()))
+        .filter(|item| {
+            !item.origin.is_varied() && file_type.variables.as_deref() == Some(item.key())
+        })
         .filter_map(|item| item.path.get(1).map(String::as_str))
         .collect();
-    (!names.is_empty()).then(|| Override::new(key, names, "--set"))
-}
-
-/// Returns a warning for each `--set` whose key an experiment varies under another spelling.
-pub(super) fn replaced_by_varied(overrides: &[Override]) -> Vec<Warning> {
-    let is_replaced = |item: &&Override| {
-        let mut others = overrides.iter();
-        !item.is_varied
-            && item.source() == "--set"
-            && others.any(|other| other.is_varied && other.path == item.path)
-    };
-    let warning = |item: &Override| {
-        Warning::General(format!(
-            "--set has no effect on `{}`: the experiment varies its value",
-            item.name()
-        ))
-    };
-    overrides.iter().filter(is_replaced).map(warning).collect()
+    (!names.is_empty()).then(|| Override::new(key, names, Origin::Default))
 }
 
 fn loses_digits(text: &str) -> bool {

@@ -8,7 +8,10 @@ use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::Value;
 
 use crate::{
-    input::profile::{CountOrAuto, Profile},
+    input::{
+        profile::{CountOrAuto, Profile},
+        settings::Origin,
+    },
     plan::{Resolver, Warning},
     run::job::Job,
     terminal,
@@ -46,11 +49,10 @@ impl Resolver<'_> {
     }
 
     /// An experiment has its own warning about variants that do not differ.
-    pub(super) fn warn_about_searched_keys(&mut self, keys: &[String]) {
-        let request = self.request;
-        if !request.is_in_experiment {
-            let keys: Vec<_> = keys.iter().map(|key| (key.clone(), "the search")).collect();
-            self.warn_about_hidden_keys(request.input.file(), &keys);
+    pub(super) fn record_searched_key(&self, job: &mut Job, key: &str) {
+        if !self.request.is_in_experiment {
+            let search = Origin::Other("the search".to_owned());
+            job.settings.record_change(search, key);
         }
     }
 

@@ -37,7 +37,8 @@ pub(super) fn given_config(
             benchmark_file::read(plugin, file, &overrides, &Overrides::default(), &files)?.config,
         ));
     }
-    let config = units::resolve_config(plugin, generator_config::read(plugin, file, &overrides)?);
+    let config = generator_config::read(plugin, file, &overrides, &mut Default::default())?;
+    let config = units::resolve_config(plugin, config);
     config.map(Some).or_exit(Exit::Usage)
 }
 

@@ -1,0 +1,185 @@
+//! Records every value that a run gets from outside its file, and reports those that had no effect.
+//!
+//! A setting has no effect if a later one replaces it, or if it sets a variable that nothing reads. For example, with
+//! `rate: $speed` in the file, `--rate 200` replaces the value that `--set speed=50` gives to that key.
+
+mod origin;
+mod unread_variables;
+
+use std::{collections::BTreeSet, fmt, path::PathBuf, sync::Arc};
+
+use kperf_variables::{into_parsed, used_in};
+use serde_json::{Map, Value};
+
+pub use self::origin::Origin;
+use super::{field_types::value_at, overrides::unqualified};
+
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// Later assignments take precedence.
+    assignments: Vec<Assignment>,
+    file: Arc<VariableFile>,
+}
+
+/// The run's file, if it has the common key `variables`.
+#[derive(Debug, Default)]
+pub(super) struct VariableFile {
+    pub(super) path: PathBuf,
+    /// With its overrides, but before substitution.
+    pub(super) content: Value,
+    /// The variables that the file itself declares.
+    pub(super) declared: Map<String, Value>,
+}
+
+#[derive(Clone, Debug)]
+struct Assignment {
+    origin: Origin,
+    path: Vec<String>,
+    /// `None` is a value that differs from all others.
+    value: Option<Value>,
+    /// The earlier value, before substitution.
+    replaced: Value,
+}
+
+impl Assignment {
+    fn name(&self) -> String {
+        unqualified(&self.path.join(".")).to_owned()
+    }
+
+    fn variable(&self) -> Option<&str> {
+        match self.path.as_slice() {
+            [key, name, ..] if key == "variables" => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Returns the value that this assignment gives to `path`.
+    fn value_at(&self, path: &[String]) -> Option<&Value> {
+        value_at(self.value.as_ref()?, path.strip_prefix(&*self.path)?)
+    }
+}
+
+/// `winner` replaces the value that the setting `name` of `origin` gives to `key`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Replacement {
+    pub origin: Origin,
+    pub name: String,
+    pub key: String,
+    pub winner: Origin,
+}
+
+impl fmt::Display for Replacement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { key, winner, .. } = self;
+        match self.origin.describe(&self.name) {
+            setting if setting == *key => {
+                write!(f, "{setting} has no effect: {winner} overrides it")?
+            }
+            setting => write!(
+                f,
+                "{winner} overrides `{key}`, so {setting} has no effect on it"
+            )?,
+        }
+        f.write_str("; remove one of them")
+    }
+}
+
+impl Settings {
+    /// Records that `origin` has changed the value at `path` from `replaced` to `value`.
+    pub fn record(&mut self, origin: Origin, path: Vec<String>, value: Value, replaced: Value) {
+        self.assignments.push(Assignment {
+            origin,
+            path,
+            value: Some(into_parsed(value)),
+            replaced,
+        });
+    }
+
+    /// Records that `origin` gives a key another value, after the variables were substituted. Dots separate the parts of `key`.
+    pub fn record_change(&mut self, origin: Origin, key: &str) {
+        let path = Vec::from_iter(key.split('.').map(str::to_owned));
+        let replaced = value_at(&self.file.content, &path).cloned();
+        self.assignments.push(Assignment {
+            origin,
+            path,
+            value: None,
+            replaced: replaced.unwrap_or_default(),
+        });
+    }
+
+    pub(super) fn set_file(&mut self, file: VariableFile) {
+        self.file = Arc::new(file);
+    }
+
+    /// Returns the values that a later setting replaces, unless that is its purpose.
+    pub fn replacements(&self) -> Vec<Replacement> {
+        let mut replacements = Vec::new();
+        for (index, earlier) in self.assignments.iter().enumerate() {
+            for later in &self.assignments[index + 1..] {
+                if !later.origin.is_meant_to_replace(&earlier.origin)
+                    && let Some(key) = self.replaced_key(earlier, later)
+                {
+                    replacements.push(Replacement {
+                        origin: earlier.origin.clone(),
+                        name: earlier.name(),
+                        key: key.name(),
+                        winner: later.origin.clone(),
+                    });
+                }
+                if earlier.path.starts_with(&later.path) {
+                    break;
+                }
+            }
+        }
+        replacements
+    }
+
+    /// If `later` replaces the value of `earlier`, returns the one of them whose path is the affected key.
+    fn replaced_key<'a>(
+        &self,
+        earlier: &'a Assignment,
+        later: &'a Assignment,
+    ) -> Option<&'a Assignment> {
+        if earlier
+            .variable()
+            .is_some_and(|name| self.keeps_other_uses(name, &later.replaced))
+        {
+            return differ(earlier.value.as_ref()?, later.value.as_ref()).then_some(later);
+        }
+        let key = if earlier.path.starts_with(&later.path) {
+            earlier
+        } else {
+            later
+        };
+        differ(earlier.value_at(&key.path)?, later.value_at(&key.path)).then_some(key)
+    }
+
+    /// True if the `replaced` value used a variable that the file still uses. Otherwise, the variable is reported as unread.
+    fn keeps_other_uses(&self, variable: &str, replaced: &Value) -> bool {
+        let VariableFile {
+            content, declared, ..
+        } = &*self.file;
+        let mut pending = vec![replaced];
+        let mut used = BTreeSet::new();
+        // A value may use the variable through other variables.
+        while let Some(value) = pending.pop() {
+            for name in used_in(&value.to_string(), declared) {
+                if used.insert(name.to_owned()) {
+                    pending.push(&content["variables"][name]);
+                }
+            }
+        }
+        used.contains(variable) && used_in(&content.to_string(), declared).contains(variable)
+    }
+}
+
+/// The numbers of some variable files are floats, so `3.0` equals `3`.
+pub(super) fn differ(value: &Value, other: Option<&Value>) -> bool {
+    other.is_none_or(|other| match (value.as_f64(), other.as_f64()) {
+        (Some(number), Some(other)) => number != other,
+        _ => value != other,
+    })
+}
+
+#[cfg(test)]
+mod tests;
