@@ -138,7 +138,7 @@ fn settings_that_a_replay_does_not_use_are_reported() {
         ("a.log --set log=b.log", Some("a.log overrides `log`")),
         (
             "a.log --set scale_users.alice=3 --scale-user alice=2",
-            Some("replaces an entry"),
+            Some("--scale-user overrides `scale_users.alice`"),
         ),
         ("paced.yaml", Some("`rate` has no effect")),
         ("unpaced.yaml", None),

@@ -57,7 +57,7 @@ fn variable_is_reported_if_other_values_replace_all_its_uses() {
             "total: 1",
             "[60]",
             "--variables values.yaml",
-            &["`experiment.vary` replaces its value"],
+            &["the experiment overrides `r`, so `r` of --variables"],
         ),
         ("total: 1", "[$r]", "--variables values.yaml", &[]),
     ] {
@@ -413,7 +413,7 @@ fn template_variable_that_is_varied_under_another_spelling_is_reported() {
         ]);
         let stderr = output.assert_exit_code(0).stderr;
         assert_eq!(
-            stderr.contains("--set has no effect"),
+            stderr.contains("--set overrides.CL2_N has no effect"),
             is_reported,
             "{stderr}"
         );

@@ -2,6 +2,8 @@
 //!
 //! Each row sends one Service. It has every value in an annotation, inside the text of another, and as a `targetPort`.
 
+use std::collections::BTreeSet;
+
 use kperf_tests::{ChildProcess, Kperf};
 use serde_json::{Value, json};
 
@@ -281,4 +283,39 @@ fn server_receives_the_same_bytes_on_every_route() {
         (ClusterLoader2, Vary, ""),
     ];
     check_rows(&rows, &sample, check);
+}
+
+/// Returns the number of a check's arrivals, and the namespaces of its patches.
+fn check_workload(flag: &str, violations: &mut Violations) -> (Value, BTreeSet<String>) {
+    let kperf = binary();
+    let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0", "--audit-log", "audit.log"]);
+    let settings =
+        ["scale=2", "duration=2s", "namespace=ns-0"].map(|setting| format!("{flag}{setting}"));
+    let mut command = kperf.command(&[
+        "check",
+        "-o",
+        "report.json",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ]);
+    command.args(settings);
+    violations.record(&ChildProcess::start(command).wait());
+    let mut log = AuditLog::open(&kperf.path("audit.log"));
+    let patches = log.read().iter().filter(|request| request.verb == "patch");
+    let namespaces = patches.filter_map(|request| Some(request.uri.split('/').nth(4)?.to_owned()));
+    let arrivals = kperf.json("report.json")["phases"][0]["counters"]["intended"].take();
+    (arrivals, namespaces.collect())
+}
+
+/// The check has no file and no variables, so its settings are flags or varied values.
+#[test]
+fn check_sends_the_same_load_on_every_route() {
+    let rows = ["--vary="];
+    check_rows(&rows, &rows, |flag, violations| {
+        let (arrivals, namespaces) = check_workload("--", violations);
+        violations.require(arrivals.as_u64() > Some(0), "the check has no arrivals");
+        violations.require_eq("namespaces", &namespaces, &["ns-0".to_owned()].into());
+        let varied = check_workload(flag, violations);
+        violations.require_eq("workload", varied, (arrivals, namespaces));
+    });
 }
