@@ -368,7 +368,7 @@ fn value_that_another_setting_limits_is_reported() {
         ),
         (
             "run load.yaml --set experiment.repeat=3 --repeat 2",
-            Some("--repeat overrides it"),
+            Some("--repeat overrides `experiment.repeat`"),
         ),
         (
             "run load.yaml -o a.csv --output-set csv.table=seconds --output-set csv.table=metrics",

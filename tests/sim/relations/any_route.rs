@@ -2,7 +2,7 @@
 //!
 //! Each row sends one Service. It has every value in an annotation, inside the text of another, and as a `targetPort`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use kperf_tests::{ChildProcess, Kperf};
 use serde_json::{Value, json};
@@ -285,26 +285,22 @@ fn server_receives_the_same_bytes_on_every_route() {
     check_rows(&rows, &sample, check);
 }
 
-/// Returns the number of a check's arrivals, and the namespaces of its patches.
-fn check_workload(flag: &str, violations: &mut Violations) -> (Value, BTreeSet<String>) {
+/// Returns the number of a check's patches in each namespace, as the server has received them.
+fn patches_of_check(flag: &str, violations: &mut Violations) -> BTreeMap<String, usize> {
     let kperf = binary();
     let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0", "--audit-log", "audit.log"]);
-    let settings =
-        ["scale=2", "duration=2s", "namespace=ns-0"].map(|setting| format!("{flag}{setting}"));
-    let mut command = kperf.command(&[
-        "check",
-        "-o",
-        "report.json",
-        "--kubeconfig",
-        sim.kubeconfig(),
-    ]);
-    command.args(settings);
+    let mut command = kperf.command(&["check", "--seed=1", "--kubeconfig", sim.kubeconfig()]);
+    command.args(
+        ["scale=2", "duration=2s", "namespace=ns-0"].map(|setting| format!("{flag}{setting}")),
+    );
     violations.record(&ChildProcess::start(command).wait());
     let mut log = AuditLog::open(&kperf.path("audit.log"));
-    let patches = log.read().iter().filter(|request| request.verb == "patch");
-    let namespaces = patches.filter_map(|request| Some(request.uri.split('/').nth(4)?.to_owned()));
-    let arrivals = kperf.json("report.json")["phases"][0]["counters"]["intended"].take();
-    (arrivals, namespaces.collect())
+    let mut patches = BTreeMap::new();
+    for request in log.read().iter().filter(|request| request.verb == "patch") {
+        let namespace = request.uri.split('/').nth(4).unwrap_or_default();
+        *patches.entry(namespace.to_owned()).or_default() += 1;
+    }
+    patches
 }
 
 /// The check has no file and no variables, so its settings are flags or varied values.
@@ -312,10 +308,19 @@ fn check_workload(flag: &str, violations: &mut Violations) -> (Value, BTreeSet<S
 fn check_sends_the_same_load_on_every_route() {
     let rows = ["--vary="];
     check_rows(&rows, &rows, |flag, violations| {
-        let (arrivals, namespaces) = check_workload("--", violations);
-        violations.require(arrivals.as_u64() > Some(0), "the check has no arrivals");
-        violations.require_eq("namespaces", &namespaces, &["ns-0".to_owned()].into());
-        let varied = check_workload(flag, violations);
-        violations.require_eq("workload", varied, (arrivals, namespaces));
+        let expected = patches_of_check("--", violations);
+        violations.require(expected.keys().eq(["ns-0"]), "the patches are not in ns-0");
+        let varied = patches_of_check(flag, violations);
+        // A busy machine may drop the last arrivals. Each setting would change the number much more.
+        let is_similar = |(namespace, count): (&String, &usize)| {
+            expected
+                .get(namespace)
+                .is_some_and(|expected| expected.abs_diff(*count) < expected / 5)
+        };
+        let is_same_load = !varied.is_empty() && varied.iter().all(is_similar);
+        violations.require(
+            is_same_load,
+            format_args!("patches: {varied:?} instead of {expected:?}"),
+        );
     });
 }
