@@ -43,10 +43,8 @@ pub fn crypto_provider() -> rustls::crypto::CryptoProvider {
         CipherSuite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
     ];
     let mut provider = rustls::crypto::ring::default_provider();
-    let (mut suites, others): (Vec<_>, Vec<_>) = (provider.cipher_suites.iter().copied())
-        .partition(|suite| PREFERRED.contains(&suite.suite()));
-    suites.extend(others);
-    provider.cipher_suites = suites;
+    let suites = &mut provider.cipher_suites;
+    suites.sort_by_key(|suite| !PREFERRED.contains(&suite.suite()));
     provider
 }
 

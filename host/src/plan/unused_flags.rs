@@ -105,8 +105,7 @@ pub(super) struct UsedFeatures(BTreeSet<Feature>);
 
 impl UsedFeatures {
     pub(super) fn from_plan(plan: &RunPlan, request: &RunRequest) -> Self {
-        let mut used = Self(BTreeSet::new());
-        used.0.extend([Feature::Namespace, Feature::Result]);
+        let mut used = Self(BTreeSet::from([Feature::Namespace, Feature::Result]));
         used.record(Feature::Queries, request.queries_file.is_some());
         let names_plugin = matches!(request.input, Input::Plugin { .. });
         used.record(Feature::NamedPlugin, names_plugin);

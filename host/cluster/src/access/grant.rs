@@ -175,11 +175,9 @@ pub(super) fn effective_namespace<'a>(request: &Request<'a>) -> Option<&'a str> 
 impl Grant {
     /// Creates a grant that allows the request for any object name.
     pub(super) fn from_request(request: &Request<'_>, namespace: Option<&str>) -> Self {
-        let mut verbs = BTreeSet::new();
-        verbs.insert(request.verb);
         Self {
             names: BTreeSet::new(),
-            verbs,
+            verbs: BTreeSet::from([request.verb]),
             group: request.group.to_owned(),
             resource: request.resource.to_owned(),
             subresource: request.subresource.to_owned(),

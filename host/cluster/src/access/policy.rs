@@ -83,18 +83,16 @@ impl Policy {
         if let Some(ownership) = &mut predicted.ownership {
             ownership.namespaces.insert(RUN_SCOPE.to_owned());
         }
-        let mut missing = BTreeSet::new();
-        for mut request in declared.iter().flat_map(Grant::requests) {
+        let requests = declared.iter().flat_map(Grant::requests);
+        let missing = requests.filter_map(|mut request| {
             if request.namespace.is_some_and(|namespace| {
                 self.is_named_after_run(namespace) && !targets_namespaces(&request)
             }) {
                 request.namespace = Some(RUN_SCOPE);
             }
-            if !predicted.allows(&request) {
-                missing.insert(self.suggest_grant(&request));
-            }
-        }
-        missing
+            (!predicted.allows(&request)).then(|| self.suggest_grant(&request))
+        });
+        missing.collect()
     }
 
     fn allows(&self, request: &Request<'_>) -> bool {

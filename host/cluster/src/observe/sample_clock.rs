@@ -38,14 +38,11 @@ impl SampleClock {
     /// Returns the times of each quantity that has a series with a timestamp.
     pub(super) fn advance(&mut self, scrape: &Scrape) -> BTreeMap<Quantity, SampleTimes> {
         let previous = std::mem::take(self);
-        let (mut quantities, mut times) = (BTreeSet::new(), BTreeMap::new());
-        quantities.extend(scrape.timestamps_ms.keys().map(|key| key.0));
-        for quantity in quantities {
-            if let Some(sample_times) = self.add(quantity, scrape, &previous) {
-                times.insert(quantity, sample_times);
-            }
-        }
-        times
+        let quantities: BTreeSet<Quantity> = scrape.timestamps_ms.keys().map(|key| key.0).collect();
+        quantities
+            .into_iter()
+            .filter_map(|quantity| Some((quantity, self.add(quantity, scrape, &previous)?)))
+            .collect()
     }
 
     pub(super) fn is_repeated(&self, quantity: Quantity) -> bool {

@@ -1,6 +1,6 @@
 //! Finds the existing objects that a run would modify or delete.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Inspector, Intents,
@@ -223,7 +223,7 @@ impl Inspector {
 
 fn match_in_listing(listing: &Listing, namespace: &str, targets: &TargetObjects) -> Vec<Match> {
     let sampled = targets.names.keys().filter(|_| targets.is_partial);
-    let stems: HashSet<&str> = sampled.filter_map(|name| stem(name)).collect();
+    let stems: BTreeSet<&str> = sampled.filter_map(|name| stem(name)).collect();
     let existing = listing.get(namespace).into_iter().flatten();
     existing
         .filter_map(|name| {

@@ -394,8 +394,7 @@ fn phase_counters(shards: ShardCounters, series: &[Series]) -> Counters {
             .map(|series| series.counters.get(name).copied().unwrap_or_default())
             .sum()
     };
-    let mut counters = BTreeMap::new();
-    counters.extend([
+    let mut counters = BTreeMap::from([
         (counter::SCHEDULED, shards.scheduled),
         (counter::SENT, series.iter().map(|series| series.sent).sum()),
         (counter::LATE, sum(counter::LATE)),

@@ -76,11 +76,14 @@ impl Worker {
         add_labels(&mut value, &labels);
         let batch_size = missing.min(BURST);
         let indices: Vec<Option<u64>> = if job.value["spec"]["completionMode"] == "Indexed" {
-            let group = self.members.group(uid);
-            let members = group.into_iter().flat_map(|group| group.members.values());
-            let active = members.filter(|member| member.phase != Phase::Failed);
-            let mut taken = BTreeSet::new();
-            taken.extend(active.filter_map(|member| member.index));
+            let taken: BTreeSet<u64> = self
+                .members
+                .group(uid)
+                .into_iter()
+                .flat_map(|group| group.members.values())
+                .filter(|member| member.phase != Phase::Failed)
+                .filter_map(|member| member.index)
+                .collect();
             (0..completions)
                 .filter(|index| !taken.contains(index))
                 .take(usize::try_from(batch_size).unwrap_or(usize::MAX))

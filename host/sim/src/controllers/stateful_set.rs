@@ -93,9 +93,8 @@ impl Worker {
             }
         }
         // Delete pods with the highest ordinals first.
-        for pods in [&mut surplus, &mut outdated] {
-            pods.sort_unstable_by(|a, b| b.cmp(a));
-        }
+        surplus.sort_by(|a, b| b.cmp(a));
+        outdated.sort_by(|a, b| b.cmp(a));
         let max_deletions = if parallel { usize::MAX } else { 1 };
         let to_delete = if surplus.is_empty() {
             outdated.into_iter().take(1)

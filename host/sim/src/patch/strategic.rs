@@ -240,9 +240,8 @@ fn order_items(
     let (mut mentioned, mut unmentioned): (Vec<Value>, Vec<Value>) = list
         .into_iter()
         .partition(|item| position(order, item).is_some());
-    for (items, reference) in [(&mut mentioned, order), (&mut unmentioned, original)] {
-        items.sort_by_key(|item| position(reference, item));
-    }
+    mentioned.sort_by_key(|item| position(order, item));
+    unmentioned.sort_by_key(|item| position(original, item));
     let mut out = Vec::with_capacity(mentioned.len() + unmentioned.len());
     let (mut mentioned, mut unmentioned) = (
         mentioned.into_iter().peekable(),

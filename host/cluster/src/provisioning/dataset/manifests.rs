@@ -61,12 +61,10 @@ pub(super) fn manifest(spec: &DataSpec, index: u64, security: PodSecurity) -> Va
         .into_json(),
         DataKind::Secret => {
             let bytes = ByteString(payload(spec, index).into_bytes());
-            let mut data = BTreeMap::new();
-            data.insert("data".to_owned(), bytes);
             Secret {
                 metadata,
                 type_: Some("Opaque".to_owned()),
-                data: Some(data),
+                data: Some(BTreeMap::from([("data".to_owned(), bytes)])),
                 ..Secret::default()
             }
             .into_json()

@@ -18,7 +18,9 @@ use k8s_openapi::{
             PriorityLevelConfigurationReference,
         },
     },
-    apimachinery::pkg::{apis::meta::v1::ObjectMeta, util::intstr::IntOrString},
+    apimachinery::pkg::{
+        api::resource::Quantity, apis::meta::v1::ObjectMeta, util::intstr::IntOrString,
+    },
 };
 use serde_json::Value;
 
@@ -28,7 +30,6 @@ use super::{
         CONTROLLER_LABEL, MANAGED_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, PRIORITY_LEVEL,
         cluster_object_name,
     },
-    node_manifest::quantities,
     permissions,
     spec::PoolSpec,
 };
@@ -192,6 +193,7 @@ fn stateful_set(spec: &PoolSpec, user: PodUser) -> Value {
 }
 
 fn container(spec: &PoolSpec) -> Container {
+    let quantity = |name: &str, amount: &str| (name.to_owned(), Quantity(amount.to_owned()));
     Container {
         name: "kwok-controller".to_owned(),
         image: Some(spec.kwok_image.clone()),
@@ -211,8 +213,8 @@ fn container(spec: &PoolSpec) -> Container {
         readiness_probe: Some(health_probe(5, 5)),
         liveness_probe: Some(health_probe(60, 10)),
         resources: Some(ResourceRequirements {
-            requests: Some(quantities(&[("cpu", "100m"), ("memory", "128Mi")])),
-            limits: Some(quantities(&[("cpu", "4")])),
+            requests: Some([quantity("cpu", "100m"), quantity("memory", "128Mi")].into()),
+            limits: Some([quantity("cpu", "4")].into()),
             ..ResourceRequirements::default()
         }),
         volume_mounts: Some(vec![VolumeMount {

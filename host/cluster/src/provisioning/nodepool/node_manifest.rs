@@ -64,20 +64,15 @@ pub(super) fn manifest(spec: &PoolSpec, index: u32) -> Value {
     .into_json()
 }
 
-pub(super) fn quantities(amounts: &[(&str, &str)]) -> BTreeMap<String, Quantity> {
-    let mut quantities = BTreeMap::new();
-    for &(name, amount) in amounts {
-        quantities.insert(name.to_owned(), Quantity(amount.to_owned()));
-    }
-    quantities
-}
-
 fn status(spec: &PoolSpec) -> NodeStatus {
     let capacity = || {
-        quantities(&[
-            ("cpu", &spec.cpu.to_string()),
-            ("memory", &format!("{}Gi", spec.memory_gib)),
-            ("pods", &spec.max_pods.to_string()),
+        BTreeMap::from([
+            ("cpu".to_owned(), Quantity(spec.cpu.to_string())),
+            (
+                "memory".to_owned(),
+                Quantity(format!("{}Gi", spec.memory_gib)),
+            ),
+            ("pods".to_owned(), Quantity(spec.max_pods.to_string())),
         ])
     };
     NodeStatus {

@@ -81,12 +81,7 @@ pub async fn find_runs_in(
             .merge(tally.evidence);
     }
     // Namespaces come first, because they decide which of the other objects are counted.
-    if let Some(index) = results
-        .iter()
-        .position(|(resource, _)| is_namespaces(resource))
-    {
-        results.swap(0, index);
-    }
+    results.sort_unstable_by_key(|(resource, _)| !is_namespaces(resource));
     let mut found = FoundRuns::default();
     for (resource, tallies) in results {
         match tallies {
