@@ -16,6 +16,8 @@ pub(crate) struct Case {
 pub(super) enum Workload {
     Gets,
     Lists,
+    /// Without gzip, so that no tool decompresses the responses.
+    PlainLists,
     /// Concurrent watches of one object, which the benchmark updates while they are open.
     Watches {
         hold_seconds: u64,
@@ -31,10 +33,11 @@ const WATCHES: Workload = Workload::Watches {
 };
 
 /// The creates run last, because their objects remain.
-pub(crate) const CASES: [Case; 6] = [
+pub(crate) const CASES: [Case; 7] = [
     Case::new("small gets, closed loop", Workload::Gets, 0, 20_000),
     Case::new("small gets, 500/s", Workload::Gets, 500, 5000),
     Case::new("lists of 3.4 MB", Workload::Lists, 0, 200),
+    Case::new("lists without gzip", Workload::PlainLists, 0, 200),
     Case::new("1000 watches", WATCHES, 0, 1000),
     Case::new("workflows of 3 steps", Workload::Workflows, 0, 1500),
     Case::new("creates of 4 KB", Workload::Creates, 0, 4000),
@@ -80,7 +83,7 @@ impl Case {
         let Self { rate, total, .. } = self;
         let (clients, entry) = match self.workload {
             Workload::Gets => (CONNECTIONS, GET.to_owned()),
-            Workload::Lists => (CONNECTIONS, LIST.to_owned()),
+            Workload::Lists | Workload::PlainLists => (CONNECTIONS, LIST.to_owned()),
             Workload::Workflows => (CONNECTIONS, WORKFLOW.to_owned()),
             Workload::Creates => (CONNECTIONS, CREATE.to_owned()),
             Workload::Watches { hold_seconds, .. } => (
@@ -102,7 +105,7 @@ impl Workload {
     pub(super) fn verbs(self) -> &'static [&'static str] {
         match self {
             Self::Gets => &["GET"],
-            Self::Lists => &["LIST"],
+            Self::Lists | Self::PlainLists => &["LIST"],
             Self::Watches { .. } => &["WATCH"],
             Self::Workflows => &["POST", "GET", "DELETE"],
             Self::Creates => &["POST"],
@@ -113,6 +116,7 @@ impl Workload {
         match self {
             Self::Gets => "gets",
             Self::Lists => "lists",
+            Self::PlainLists => "plainLists",
             Self::Watches { .. } => "watches",
             Self::Workflows => "workflows",
             Self::Creates => "creates",

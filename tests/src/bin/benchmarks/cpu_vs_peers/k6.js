@@ -74,6 +74,11 @@ export function lists() {
 }
 
 /** @returns {void} */
+export function plainLists() {
+  http.get(listUrl, { headers: { ...headers, "Accept-Encoding": "identity" } });
+}
+
+/** @returns {void} */
 export function watches() {
   // Connect first, or each request of the batch would start a TLS handshake.
   http.get(`${server}/version`, readParams);

@@ -19,7 +19,11 @@ pub(crate) enum Tool<'a> {
 impl Tool<'_> {
     /// kperf 0.3.5 creates only a fixed pod, has no workflows, and closes a watch after its initial events.
     pub(super) fn supports(self, workload: Workload) -> bool {
-        !matches!(self, Self::Kperf(_)) || matches!(workload, Workload::Gets | Workload::Lists)
+        !matches!(self, Self::Kperf(_))
+            || matches!(
+                workload,
+                Workload::Gets | Workload::Lists | Workload::PlainLists
+            )
     }
 
     pub(super) fn version(self) -> Option<String> {
@@ -56,12 +60,22 @@ impl Tool<'_> {
         let profile = dir.join("profile.yaml");
         fs::write(&profile, case.profile())?;
         let kubeconfig = control_plane.kubeconfig_with_token()?;
+        if matches!(case.workload, Workload::PlainLists) {
+            disable_compression(&kubeconfig)?;
+        }
         let mut command = vec![program.display().to_string()];
         command.extend(to_strings(arguments));
         command.push(profile.display().to_string());
         command.push(format!("--kubeconfig={}", kubeconfig.display()));
         Ok(command)
     }
+}
+
+fn disable_compression(kubeconfig: &Path) -> anyhow::Result<()> {
+    let mut documents = yaml::documents(&fs::read_to_string(kubeconfig)?)?;
+    let config = documents.first_mut().context("the kubeconfig is empty")?;
+    config["clusters"][0]["cluster"]["disable-compression"] = true.into();
+    Ok(fs::write(kubeconfig, config.to_string())?)
 }
 
 fn k6_command(
