@@ -98,9 +98,11 @@ impl Work {
     }
 
     /// The share of their time that the clients of a closed loop waited, beyond the latency of the reference.
-    fn waiting_share(&self, reference: &Self) -> f64 {
+    fn waiting_share(&self, reference: &Self, started_iterations: f64) -> f64 {
+        // Each of the first iterations has its own client. The other clients belong to other workflows.
+        let clients = started_iterations.min(self.clients).max(1.0);
         let lost_seconds = self.service_seconds - self.succeeded * reference.max_latency;
-        lost_seconds.max(0.0) / (self.clients.max(1.0) * self.seconds)
+        lost_seconds.max(0.0) / (clients * self.seconds)
     }
 }
 
@@ -123,25 +125,25 @@ impl Workflow {
             Some((_, last)) if self.is_open_loop && last.seconds > 0.0 => Some(last),
             _ => None,
         };
-        let mut previous = &Work::default();
+        let mut earlier = Work::default();
         for (index, work) in &self.ramp_up {
             let slice = &mut slices[*index];
             slice.lacks_reference |= self.has_succeeded && !has_reference;
             if let Some(reference) = reference.filter(|_| work.seconds > 0.0) {
                 let full_amount = reference.amount * work.seconds / reference.seconds;
-                let share = self.share_without_faults(work, previous, reference);
+                let share = self.share_without_faults(work, &earlier, reference);
                 slice.not_yet_due += full_amount * share - work.amount;
             }
-            previous = work;
+            earlier.append(work);
         }
     }
 
-    fn share_without_faults(&self, work: &Work, previous: &Work, reference: &Work) -> f64 {
+    fn share_without_faults(&self, work: &Work, earlier: &Work, reference: &Work) -> f64 {
         let in_time = if self.is_open_loop {
-            (1.0 - work.unstarted_share(reference))
-                * (1.0 - work.stalled_share(previous, reference))
+            (1.0 - work.unstarted_share(reference)) * (1.0 - work.stalled_share(earlier, reference))
         } else {
-            1.0 - work.waiting_share(reference)
+            let started = earlier.started_iterations + work.started_iterations;
+            1.0 - work.waiting_share(reference, started)
         };
         in_time * (1.0 - work.failed_share(reference))
     }

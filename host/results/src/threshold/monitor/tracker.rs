@@ -35,8 +35,6 @@ pub(super) struct WindowResult {
     /// The number of requests that count although they have no response yet.
     stalled: u64,
     includes_ramp_up: bool,
-    /// True if this or another window includes a ramp-up.
-    load_has_ramp_up: bool,
     /// True if another window has a different value.
     is_distinct: bool,
 }
@@ -87,12 +85,8 @@ impl WindowResult {
         let mut threshold = self.evaluation.to_threshold();
         let [start, end] = [self.start, self.end].map(|time| time.as_secs_f64());
         let period = format!("from {start:.1} s to {end:.1} s of the load");
-        let scope = match self.load_has_ramp_up && !self.includes_ramp_up {
-            true => " after the ramp-up of a workflow",
-            false => "",
-        };
         let worst_window = format!(
-            "the worst window of threshold `{}`{scope} was {period}",
+            "the worst window of threshold `{}` was {period}",
             threshold.expression
         );
         let note = |message| Finding::info(code::THRESHOLD_WINDOW, message);
@@ -318,13 +312,11 @@ impl Tracker {
             .worst
             .as_ref()
             .is_none_or(|worst| result.is_worse(worst));
-        if let Some(worst) = &mut self.worst {
-            worst.load_has_ramp_up |= result.includes_ramp_up;
-            result.load_has_ramp_up = worst.load_has_ramp_up;
-            if worst.is_skipped() == result.is_skipped() {
-                worst.is_distinct |= worst.evaluation.value() != value;
-                result.is_distinct = worst.is_distinct;
-            }
+        if let Some(worst) = &mut self.worst
+            && worst.is_skipped() == result.is_skipped()
+        {
+            worst.is_distinct |= worst.evaluation.value() != value;
+            result.is_distinct = worst.is_distinct;
         }
         if is_worst && spec.options.window.is_some() {
             self.worst = Some(result.clone());
@@ -419,7 +411,6 @@ impl Tracker {
             end: sum.end,
             stalled,
             includes_ramp_up: sum.includes_ramp_up(),
-            load_has_ramp_up: sum.includes_ramp_up(),
             is_distinct: false,
         };
         Some((result, sum))

@@ -97,6 +97,15 @@ fn short_stall_of_a_closed_loop_fails() {
 }
 
 #[test]
+fn clients_of_other_workflows_do_not_dilute_a_stall() {
+    assert_passes(false, &[Loop::Closed], |load| {
+        load.iter_mut()
+            .for_each(|interval| interval.in_flight = 4000);
+        load[1].series[FIRST_STEP] = series("flow/get", 100, 0, 600);
+    });
+}
+
+#[test]
 fn short_stall_of_an_open_loop_fails() {
     assert_passes(false, &[Loop::Open], |load| delay_first_steps(load, 30, 50));
 }
