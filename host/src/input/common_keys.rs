@@ -78,7 +78,7 @@ impl CommonKeys {
         };
         Self {
             variables: variables.values,
-            unsubstituted: Arc::new(variables.file),
+            unsubstituted: variables.file,
             settings: variables.settings,
             setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
             observe: written_name("observe").and_then(|key| get_non_null(top, key).cloned()),

@@ -18,15 +18,15 @@ use super::{field_types::value_at, overrides::unqualified};
 pub struct Settings {
     /// Later assignments take precedence.
     assignments: Vec<Assignment>,
-    file: Arc<VariableFile>,
+    file: Arc<InputFile>,
 }
 
 /// The run's file, if it has the common key `variables`.
 #[derive(Debug, Default)]
-pub(super) struct VariableFile {
+pub(super) struct InputFile {
     pub(super) path: PathBuf,
     /// With its overrides, but before substitution.
-    pub(super) content: Value,
+    pub(super) content: Arc<Value>,
     /// The variables that the file itself declares.
     pub(super) declared: Map<String, Value>,
 }
@@ -107,7 +107,7 @@ impl Settings {
         });
     }
 
-    pub(super) fn set_file(&mut self, file: VariableFile) {
+    pub(super) fn set_file(&mut self, file: InputFile) {
         self.file = Arc::new(file);
     }
 
@@ -156,7 +156,7 @@ impl Settings {
 
     /// True if the `replaced` value used a variable that the file still uses. Otherwise, the variable is reported as unread.
     fn keeps_other_uses(&self, variable: &str, replaced: &Value) -> bool {
-        let VariableFile {
+        let InputFile {
             content, declared, ..
         } = &*self.file;
         let mut pending = vec![replaced];

@@ -10,6 +10,8 @@ mod unintended_text;
 mod untyped_fields;
 pub(super) mod variants;
 
+use std::sync::Arc;
+
 use serde_json::{Map, Value};
 
 pub use self::report_facts::fingerprint;
@@ -19,7 +21,7 @@ use super::{
     document::{Document, Problem, ProfileError, source_map::key_path},
     field_types,
     overrides::{Override, Overrides, load_flags},
-    settings::{Origin, Settings, VariableFile},
+    settings::{InputFile, Origin, Settings},
 };
 use crate::terminal::did_you_mean::closest_match;
 
@@ -41,7 +43,7 @@ pub(super) struct ResolvedVariables {
     /// The values before the variables inside them are substituted.
     pub(super) written: Map<String, Value>,
     /// The file with its overrides, before substitution.
-    pub(super) file: Value,
+    pub(super) file: Arc<Value>,
     pub(super) settings: Settings,
     /// The names that only an override defines, each with the error for a misspelling.
     undeclared: Vec<(String, Problem)>,
@@ -131,10 +133,11 @@ impl<'a> Format<'a> {
         let mut settings = Settings::default();
         let file = overrides
             .apply_and_record(file, self.schema, &mut settings)
+            .map(Arc::new)
             .map_err(|error| flag_problem(format!("{error:#}")))?;
-        settings.set_file(VariableFile {
+        settings.set_file(InputFile {
             path: document.file.clone(),
-            content: file.clone(),
+            content: Arc::clone(&file),
             declared,
         });
         let mut written = read_values(&file, document)?;

@@ -123,11 +123,7 @@ fn without_token(
     static_headers: HeaderMap,
 ) -> (Arc<dyn HeaderProvider>, RenewedCertificate) {
     let mut source = CertificateSource::new(info.clone());
-    match info
-        .client_certificate
-        .is_some()
-        .then(|| source.fetch(false))
-    {
+    match info.client_certificate.is_some().then(|| source.fetch()) {
         Some(Ok(initial)) => with_renewal(static_headers, initial, source),
         _ => (Arc::new(static_headers), None),
     }
@@ -195,7 +191,7 @@ struct KubeTokenSource {
 }
 
 impl CredentialSource for KubeTokenSource {
-    fn fetch(&mut self, _: bool) -> Result<Credential, String> {
+    fn fetch(&mut self) -> Result<Credential, String> {
         let runtime = match &mut self.runtime {
             Some(runtime) => runtime,
             none => {

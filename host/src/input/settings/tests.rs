@@ -15,10 +15,10 @@ fn replaced(settings: &[(&str, Value, Origin)]) -> Vec<String> {
     let content = overrides
         .apply_and_record(file, &Value::Null, &mut settings)
         .unwrap();
-    settings.set_file(VariableFile {
-        content,
+    settings.set_file(InputFile {
+        content: content.into(),
         declared,
-        ..VariableFile::default()
+        ..InputFile::default()
     });
     let describe =
         |replacement: Replacement| format!("{} at {}", replacement.name, replacement.key);

@@ -6,7 +6,7 @@ use kperf_text::file::{self, Kind};
 use kperf_variables::{local_names, used_in};
 use serde_json::{Map, Value};
 
-use super::{Origin, Settings, VariableFile};
+use super::{InputFile, Origin, Settings};
 use crate::{
     input::request_config,
     plugins::{file_access::parent_dir, opened_files},
@@ -63,8 +63,8 @@ struct SubstitutedParts {
 }
 
 impl SubstitutedParts {
-    fn new(file: &VariableFile) -> Self {
-        let mut content = file.content.clone();
+    fn new(file: &InputFile) -> Self {
+        let mut content = Value::clone(&file.content);
         let text = content.to_string();
         let (mut has_literal_manifests, mut literal_files) = (false, Vec::new());
         for pointer in ["/setup", "/loadProfile/setup"] {

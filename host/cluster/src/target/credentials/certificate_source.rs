@@ -30,7 +30,7 @@ impl CertificateSource {
 }
 
 impl CredentialSource for CertificateSource {
-    fn fetch(&mut self, _: bool) -> Result<Credential, String> {
+    fn fetch(&mut self) -> Result<Credential, String> {
         self.current = client_certificate::from_kubeconfig(&self.user)?;
         Ok(Credential {
             token: None,

@@ -118,7 +118,7 @@ impl ExecPlugin {
 }
 
 impl CredentialSource for ExecPlugin {
-    fn fetch(&mut self, _: bool) -> Result<Credential, String> {
+    fn fetch(&mut self) -> Result<Credential, String> {
         self.renew().map_err(|error| error.to_string())?;
         Ok(self.current.clone())
     }

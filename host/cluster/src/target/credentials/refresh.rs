@@ -46,9 +46,8 @@ impl Credential {
 }
 
 pub(super) trait CredentialSource: Send {
-    /// Returns the current credential, and may block. `was_rejected` means that the server rejected the previous
-    /// credential, regardless of its expiry. The error is a complete message without secrets.
-    fn fetch(&mut self, was_rejected: bool) -> Result<Credential, String>;
+    /// Returns the current credential, and may block. The error is a complete message without secrets.
+    fn fetch(&mut self) -> Result<Credential, String>;
 
     /// The time until the next refresh.
     fn refresh_delay(&self) -> Duration {
@@ -128,7 +127,7 @@ impl RefreshingCredentials {
                     Err(RecvTimeoutError::Timeout) => false,
                     Err(RecvTimeoutError::Disconnected) => return,
                 };
-                let result = source.fetch(was_rejected);
+                let result = source.fetch();
                 let mut state = shared.write();
                 if was_rejected {
                     state.forced_refresh = ForcedRefresh::Finished(Instant::now());
@@ -256,7 +255,7 @@ pub(super) fn bearer(token: &str) -> Result<HeaderValue, InvalidHeaderValue> {
 }
 
 impl CredentialSource for TokenFile {
-    fn fetch(&mut self, _: bool) -> Result<Credential, String> {
+    fn fetch(&mut self) -> Result<Credential, String> {
         let token = self.read().map_err(|error| error.to_string())?;
         Ok(Credential::from_token(token))
     }

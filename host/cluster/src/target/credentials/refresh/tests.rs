@@ -11,7 +11,7 @@ fn token(value: &str) -> Credential {
 }
 
 impl CredentialSource for ScriptedSource {
-    fn fetch(&mut self, _: bool) -> Result<Credential, String> {
+    fn fetch(&mut self) -> Result<Credential, String> {
         match self.values.recv() {
             Ok(value) => value.map(token),
             Err(_) => Err("no more values".into()),
@@ -65,8 +65,8 @@ fn token_refresh_thread_survives_errors_and_stops_on_drop() {
 struct CountingSource(u32);
 
 impl CredentialSource for CountingSource {
-    fn fetch(&mut self, was_rejected: bool) -> Result<Credential, String> {
-        self.0 += u32::from(was_rejected);
+    fn fetch(&mut self) -> Result<Credential, String> {
+        self.0 += 1;
         Ok(token(&self.0.to_string()))
     }
 }
