@@ -1,4 +1,12 @@
 //! Classifies the objects of a benchmark that have no sample in a distribution.
+//!
+//! An object is untimed if its watch events arrived together. A latency from its first event is untimed too if that event
+//! waited for a pause or a backlog of more than 0.25 to 0.5 s, or arrived within 0.5 s after such a pause. The upper bound of
+//! an untimed object is the time since its own or its owner's create request, the metric `untimed_upper_bound`, or else the
+//! length of the run.
+//!
+//! A burst of creations delays the first watch event, so a latency from that event has an upper bound that starts at the create
+//! request. The bound is at most 1 s above the difference of the object's own timestamps, which includes the node's clock skew.
 
 use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
 use kperf_report::{Distribution, Document, EndState, Metric, Report, labels};

@@ -1,6 +1,8 @@
 //! Sums the intervals of concurrent loads, whose timers are not aligned, into one sequence of intervals.
 //!
 //! Each sum has one interval of every running load, so that its rates are right.
+//!
+//! Intervals are matched by their start time, to within 1.5 intervals.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -1,4 +1,6 @@
 //! Evaluates one threshold for one target after each interval, and keeps the worst window.
+//!
+//! A lower limit on `request_throughput` excludes the wait for a spec's first response, up to half of the window.
 
 use std::{iter, time::Duration};
 
