@@ -1,4 +1,12 @@
 //! Finds the change points in the series of one metric.
+//!
+//! Student's t-test checks each candidate. A regression that Welch's test does not confirm at 1% is inconclusive, because the
+//! recent runs may merely be noisier. Three further rules cover what a test of steps would miss:
+//!
+//! - A steady drift by more than 10% counts as a change between the earlier runs and the most recent runs, up to five.
+//! - If the last three to ten runs are all over 10% worse, but vary too much for a test, each counts with the best of their
+//!   values. After a recent drift, only the last two or three runs are compared with the runs before the drift.
+//! - Earlier runs with unfinished objects count only in the error ratios, if they are a minority and four other runs remain.
 
 use std::ops::{Range, RangeInclusive};
 
