@@ -1,4 +1,9 @@
 //! Breaks down the mean response time of a load in one period.
+//!
+//! A starved server starts its timer late, so its wait for a CPU looks like network time. Unlike a network delay, that wait
+//! spares the fastest requests. The time above theirs therefore counts as `apiserver` if `server_pressure` has a signal.
+//! Unless the server reached a limit of its own, this wait can grow by at most three times as much as the time within the
+//! server's timer. The rest is unattributed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

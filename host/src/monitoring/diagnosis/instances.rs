@@ -1,4 +1,7 @@
 //! Names the API servers that were slow, starved, paused or unresponsive while another server was healthy.
+//!
+//! A server was paused if requests hung, and if its heartbeat fell behind that of another server by 2 s plus 1% of the period.
+//! The heartbeat is `workqueue_adds_total{name="open_api_v3_aggregation_controller"}`, which grows every second.
 
 use std::collections::{BTreeMap, BTreeSet};
 
