@@ -3,6 +3,9 @@
 //!
 //! The run ID contains the second in which the run started, by the API server's clock. Earlier releases used the
 //! client's clock, as does a run that cannot read the server's, so the run's own objects can correct that time.
+//!
+//! That correction detects a clock that was ahead. It detects a clock that was behind only if the error exceeds a minute and the
+//! run's namespace still exists. Otherwise, and behind a proxy that sends a wrong `Date`, only `managedFields` shows a copied label.
 
 use serde_json::Value;
 

@@ -2,6 +2,12 @@
 //!
 //! A batch has the objects of one kind in one wave, and takes the position of its oldest object. Runs interleave their
 //! kinds, so a wait after each object would take hours.
+//!
+//! - An object with an owner goes with that owner, and its finalizer counts as the owner's.
+//! - A support object with a finalizer stays in the wave of the measurement or of the set-up.
+//! - An object that cannot be listed or deleted, or that is recreated, goes with the run's CRD or namespace. Its finalizer counts
+//!   as that of the CRD or namespace, which moves up to the set-up's wave, or to the support wave if it holds support objects.
+//! - If the run has no finalizer at all, a load's objects in the run's CRDs and namespaces go with these.
 
 use std::{
     cmp::Reverse,

@@ -6,6 +6,9 @@
 //! - After a stall, the newer objects follow.
 //! - After half of the timeout, everything but the support objects follows. A run that may have installed a controller keeps
 //!   its whole set-up instead, so that a later cleanup can still succeed.
+//!
+//! A deletion that is still rejected after a stall has the same effect as half of the timeout. Objects that have only Kubernetes'
+//! own finalizers hold back the next wave until they stall.
 
 use std::{
     collections::{HashMap, HashSet},
