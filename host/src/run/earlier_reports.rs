@@ -2,6 +2,9 @@
 //!
 //! A command tracks its outputs before it contacts the target, and replaces the reports once its input is known to be
 //! valid. The list belongs to the process, because a signal may end the command in between.
+//!
+//! A signal that arrives while the input loads waits for that input, which determines file names and Pushgateway groups. If the
+//! input does not arrive in time, only the outputs that the command line determines are written.
 
 use std::{
     collections::BTreeMap,

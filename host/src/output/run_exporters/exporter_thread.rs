@@ -1,4 +1,7 @@
 //! The exporter thread: opens the exporters, and passes intervals, checkpoints and the final report to them.
+//!
+//! The files, directories and ConfigMaps of built-in exporters are written first, and again after a failure. The rest are written
+//! once: URLs, then pipes and the files of third-party exporters, then standard output and the job summary.
 
 use std::{sync::Arc, time::Duration};
 

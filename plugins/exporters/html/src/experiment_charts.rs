@@ -1,4 +1,6 @@
 //! Plots each column of an experiment: as lines against a numeric factor, or else as a bar for each variant.
+//!
+//! The x axis is the numeric factor with the most values.
 
 use maud::{Markup, html};
 use run_result::{

@@ -1,4 +1,6 @@
 //! Builds the charts over time: latency, throughput, error rate and the time series. All have the same time axis.
+//!
+//! The measured bulk operations of a benchmark share one line, with at most one point per second.
 
 use std::collections::{BTreeMap, BTreeSet};
 

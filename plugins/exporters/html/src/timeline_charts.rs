@@ -1,4 +1,6 @@
 //! Plots the time series of a report: those of the API servers, observed components, benchmarks and Prometheus queries.
+//!
+//! Restarts and OOM kills are vertical lines.
 
 use std::iter::repeat;
 
