@@ -1,4 +1,7 @@
 //! One scrape of a replica, reduced to the selected series.
+//!
+//! As in Prometheus, a duplicate series counts once, and a sample is dropped unless its timestamp is later than that of the
+//! previous sample.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

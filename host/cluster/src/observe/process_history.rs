@@ -1,4 +1,7 @@
 //! Converts the consecutive scrapes of a replica to increases, across counter resets and restarts.
+//!
+//! A new counter counts from 0. It counts from its first value, as a lower bound, if the previous scrape lacked the metrics of the
+//! process, or if it appears in the second scrape above `MAX_INITIAL_COUNT`.
 
 use std::{
     collections::BTreeMap,
