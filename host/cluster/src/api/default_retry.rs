@@ -1,6 +1,7 @@
 //! The retries that every request outside a measurement gets, unless its caller has its own [`RetryPolicy`].
 //!
 //! The retries are part of sending a request, so that no caller can forget them.
+//! A 429, or a response with `Retry-After`, is retried 10 times. Any other 5xx is retried for about 3 s.
 
 use std::time::Duration;
 
