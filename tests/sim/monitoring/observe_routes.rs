@@ -392,3 +392,20 @@ fn control_plane_of_eks_is_read_from_its_metrics_api() {
     assert!(!cluster.findings().contains("observe/missing-metric"));
     assert_eq!(cluster.count_requests("kube-system"), 0);
 }
+
+#[test]
+fn cluster_without_kubeadm_has_one_warning_for_the_control_plane() {
+    let kperf = kperf!();
+    let command =
+        "run --plugin quorum_list --sim=pods=0 --total 2 --observe control-plane -o report.json";
+    let _ = kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(0);
+    let findings = kperf.json("report.json")["findings"].to_string();
+    assert_eq!(
+        findings.matches("no pod of kubeadm").count(),
+        1,
+        "{findings}"
+    );
+    assert!(findings.contains("kube-scheduler, "), "{findings}");
+}

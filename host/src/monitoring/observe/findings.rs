@@ -9,7 +9,27 @@ use super::{Work, recorder::Recorder};
 /// A period of this many windows contains a whole window, even if their lengths vary.
 const MIN_WINDOWS: f64 = 3.0;
 
+/// Returns one warning for the components of `control-plane` that a cluster without kubeadm lacks.
+pub(super) fn missing_static_pods(components: &[String]) -> Option<Finding> {
+    (!components.is_empty()).then(|| {
+        let message = format!(
+            "control-plane: the cluster has no pod of kubeadm for {}; name the address of each component instead",
+            components.join(", ")
+        );
+        Finding::warning(code::OBSERVE_NO_DATA, message)
+    })
+}
+
 impl Recorder {
+    pub(super) fn lacks_static_pod(&self) -> bool {
+        self.spec.is_control_plane && self.gaps.reason.is_none() && !self.has_readings()
+    }
+
+    fn has_readings(&self) -> bool {
+        let mut instances = self.instances.values();
+        instances.any(|record| record.last_reading.is_some())
+    }
+
     pub(super) fn findings(&self, work: Work) -> Vec<Finding> {
         let mut findings = Vec::new();
         let mut warn = |code, message: &str| {
@@ -18,10 +38,7 @@ impl Recorder {
                 format!("component {}: {message}", self.spec.name),
             ));
         };
-        let has_readings = self
-            .instances
-            .values()
-            .any(|record| record.last_reading.is_some());
+        let has_readings = self.has_readings();
         let source = match self.spec.source {
             Source::Kubelets(_) => "kubelets",
             Source::Endpoint(_) => "endpoint",
@@ -48,10 +65,8 @@ impl Recorder {
                 )
             }
             None if has_readings => {}
-            None if self.spec.is_control_plane => warn(
-                code::OBSERVE_NO_DATA,
-                "the cluster has no such pod of kubeadm; name the component's address instead",
-            ),
+            // One warning names all such components.
+            None if self.spec.is_control_plane => {}
             None => warn(
                 code::OBSERVE_NO_DATA,
                 "no running pod was found; check the namespace and the selector",

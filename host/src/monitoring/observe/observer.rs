@@ -231,9 +231,19 @@ impl Period {
     /// Does not poll.
     pub fn results_so_far(&self, work: Work) -> Observed {
         let mut observed = Observed::default();
+        let mut without_pod = Vec::new();
         for recorder in self.recorders.iter() {
-            recorder.lock().add_results(work, &mut observed);
+            let recorder = recorder.lock();
+            recorder.add_results(work, &mut observed);
+            without_pod.extend(
+                recorder
+                    .lacks_static_pod()
+                    .then(|| recorder.spec.name.clone()),
+            );
         }
+        observed
+            .findings
+            .extend(super::findings::missing_static_pods(&without_pod));
         observed
     }
 
