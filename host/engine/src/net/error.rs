@@ -92,6 +92,9 @@ impl ConnectError {
                 "check that the server is running and that the address and port are correct"
             }
             ConnectStage::Proxy => "check the proxy URL and its credentials",
+            ConnectStage::Tls if matches!(failure, ConnectionFailure::Timeout(_)) => {
+                "check that every server behind this address responds"
+            }
             ConnectStage::Tls => {
                 "check the server's certificate, the CA and the client certificate"
             }
