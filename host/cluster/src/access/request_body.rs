@@ -89,7 +89,8 @@ impl Labeller {
 
 /// Returns the labels that the API server gives to an object that has none, because the run's labels suppress this
 /// default. A Job or a ReplicationController inherits the labels of its pod template (`SetDefaults_Job`,
-/// `SetDefaults_ReplicationController`), to which the server adds the Job's name.
+/// `SetDefaults_ReplicationController`), to which the server adds the Job's name. The result lacks `controller-uid`, and
+/// with `generateName` also `job-name`, because only the server knows these values.
 fn default_labels(body: &[u8], resource: &Resource) -> Option<Map<String, Value>> {
     let is_job = resource.is("batch", "jobs");
     if !is_job && !resource.is("", "replicationcontrollers") {

@@ -1,4 +1,10 @@
 //! Retry policy: which failures are retried, and with what backoff.
+//!
+//! With [`RetryPolicy::for_benchmarks`], failures are retried for these times:
+//!
+//! - 25 to 50 s, or as `Retry-After` specifies: a 429, a 5xx with `Retry-After`, or no response.
+//! - 15 to 30 s: any other 5xx, a 409 from a `ResourceQuota`, and a 403 until a service account or a quota's status exists.
+//! - Up to 3 s: a 401, and any other 403 after an outage or with `with_forbidden_retries`.
 
 use std::time::Duration;
 

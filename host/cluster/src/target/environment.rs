@@ -41,6 +41,7 @@ impl Environment {
             all_proxy: None,
             no_proxy: non_empty_var("NO_PROXY").or_else(|| non_empty_var("no_proxy")),
             // kube hides a plugin's stderr, such as a login code, unless the plugin is interactive.
+            // So unlike in kubectl, a terminal on stderr is enough.
             has_terminal: stdin().is_terminal() || stderr().is_terminal(),
         }
     }

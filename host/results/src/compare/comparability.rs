@@ -1,4 +1,7 @@
 //! Compares the conditions of runs. A comparison is unreliable if anything other than the change under test differs.
+//!
+//! A condition that only one side records, such as a new feature gate, is no difference. A load test records the server's
+//! version and feature gates only if it scrapes `/metrics`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

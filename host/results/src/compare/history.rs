@@ -3,6 +3,9 @@
 //! ```text
 //! reports → one series per metric → candidate change points → significance test → trends
 //! ```
+//!
+//! If only the newest run is significantly worse, by more than 25%, a warning asks for one more run. A short, noisy
+//! baseline can hide a drift.
 
 mod formatting;
 mod series;

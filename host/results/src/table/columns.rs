@@ -1,4 +1,14 @@
 //! Parses columns, chooses the default columns of a run, and measures a column in a report.
+//!
+//! The default columns depend on the kind of run:
+//!
+//! - A search has only its capacity.
+//! - A load has p50 and p99 of its requests or workflows and of any `watch_delivery`, its throughput, and its errors.
+//! - Two to four loads have p50 and p99 each, and a closed loop also its throughput.
+//! - An incident has the columns that the descriptors of its metrics name for each measured load.
+//! - A benchmark without loads has p50 and p99 of its main latency, or else its first metrics, and its duration.
+//!
+//! The CPU and memory of the observed components follow, or else the API server's CPU.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,8 @@
 //! Extends the bounds of server-side metrics by the time and the requests that the scrapes have missed.
+//!
+//! A scrape gap prevents every threshold on a `server_interval_*` metric from passing. If the scrapes missed an API server,
+//! only a threshold that selects one `instance` can pass an upper limit. A latency passes no upper limit if more requests
+//! timed out than its quantile allows, or more than 1% for a mean.
 
 use kperf_report::{Metric, Report};
 

@@ -1,4 +1,8 @@
 //! `cleanup --list`: lists the runs that have leftover objects.
+//!
+//! The exit code is 4 if nothing can be listed in the selected namespace, or if the list of namespaces fails. A user
+//! without the permission to list namespaces gets the runs of one namespace instead. Other failed lists cause only a
+//! warning.
 
 use std::collections::BTreeMap;
 

@@ -3,6 +3,9 @@
 //! Only the request duration and the SLI duration have the labels of a request type. Their difference is the time in APF
 //! queues and admission webhooks. Storage and conversion times have only a resource, so they are divided among the
 //! request types of that resource.
+//!
+//! The etcd time of a streamed list (Kubernetes 1.37 and later) includes decoding. Before 1.30, the wait for the watch
+//! cache has no metric, and counts as `apiserver`.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
 //! The stages of a request that the API server times separately. They are details of the component `apiserver`.
+//!
+//! Their metrics have no resource label, so the time of a stage is an estimate. They do not show which requests are audited
+//! either. A blocking audit webhook can therefore take the blame for the network time of requests that its policy excludes,
+//! and a slow audit log counts as `network` if the policy omits `RequestReceived`.
 
 use kperf_cluster::server_metrics::{Buckets, Counters};
 use kperf_formats::latency_component::Component;

@@ -1,4 +1,7 @@
 //! Starts and stops the Go profiles of all components with the measured period.
+//!
+//! If measured work follows the end of a recording, as after a benchmark's cleanup, its profiles are saved in `part-2`, and
+//! so on.
 
 use std::path::PathBuf;
 

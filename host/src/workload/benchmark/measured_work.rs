@@ -3,6 +3,9 @@
 //! The period starts with the plugin. It opens again if the first measured work follows a set-up, and closes provisionally
 //! when the plugin announces its cleanup. This module also counts the requests that belong to no phase, because the costs of
 //! components must cover them.
+//!
+//! The requests of node pools and of the warm-ups of runners cannot be counted, so a period with either has no costs for
+//! the whole run.
 
 use std::{
     mem,

@@ -10,6 +10,9 @@
 //!
 //! The WIT promises that `run.sleep` fails only after an interruption, so a third-party plugin that polls gets only the
 //! warning. The host sends no request until a wait has stalled.
+//!
+//! A wait does not fail while another pod may become ready. A wait for a custom resource gets only the warning, because its
+//! dependence on pods is unknown.
 
 use std::{
     collections::BTreeSet,

@@ -1,5 +1,7 @@
 //! Reads a log once, and sums the cost of its requests by user, user agent and request type. All requests count,
 //! including those that a replay skips.
+//!
+//! A request that has only the stage `RequestReceived` does not count.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
