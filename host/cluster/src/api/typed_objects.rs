@@ -38,10 +38,8 @@ macro_rules! impl_into_json {
         impl IntoJson for $object {
             #[inline(never)]
             fn into_json(self) -> Value {
-                // `to_value` would generate a third more code. Only a map with non-string keys can fail, and these types
-                // have none.
-                let text = serde_json::to_string(&self).unwrap_or_default();
-                serde_json::from_str(&text).unwrap_or_default()
+                // Only a map with non-string keys can fail, and these types have none.
+                serde_json::to_value(self).unwrap_or_default()
             }
         }
     )+};
