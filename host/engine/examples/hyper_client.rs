@@ -4,11 +4,11 @@
 //! The client uses the same TLS provider, allocator, HTTP/2 settings and request headers as kperf-host, and runs on one
 //! thread. It reads every body. It loads no plugin, sets no timeouts and records no latencies, which favours hyper.
 //!
-//! The release profile optimises h2 for size, so override the profile for a fair comparison:
+//! The release profile optimises the engine more than hyper, so use one level for both:
 //!
 //! ```text
 //! cargo build --release --workspace --features kperf-engine/hyper-client --example hyper_client \
-//!     --config profile.release.package.h2.opt-level=3
+//!     --config profile.release.opt-level=3
 //! target/release/compare cost --hyper target/release/examples/hyper_client
 //! ```
 

@@ -3,8 +3,8 @@
 //! The server's metrics do not identify clients, so they are matched with the classes of the report's series.
 //! A series without a class, and an APF priority level, is matched by its request count.
 //!
-//! A comparison omits the other latencies, because each further row widens all confidence intervals. Background requests of
-//! the same type as the run's remain in a row.
+//! A comparison omits the latencies of background traffic, because each further row widens all confidence intervals. Background
+//! requests of the same type as the run's remain in a row.
 
 use std::collections::BTreeMap;
 

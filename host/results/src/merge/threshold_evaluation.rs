@@ -1,7 +1,9 @@
 //! Evaluates thresholds on a merged report.
 //!
 //! A stored threshold keeps its worst result if it has a window or an abort, applies to a component, or did not pass on a
-//! metric that is not pooled. With `--mixed`, so does every stored threshold if all runs have thresholds, and these differ.
+//! metric that is not pooled. With `--mixed`, every stored threshold keeps its worst result if the runs all have thresholds,
+//! but not the same ones.
+//!
 //! A new window applies to the sum of concurrent runs, or to each run if the runs are consecutive.
 
 use kperf_report::{Finding, Report, Threshold};
