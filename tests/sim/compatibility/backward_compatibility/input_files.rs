@@ -33,7 +33,8 @@ fn released_lock_file_still_pins_plugins() {
         for file in files {
             fs::copy(&file, kperf.dir().join(file.file_name().unwrap())).unwrap();
         }
-        let run = ["run", "--profile", "profile.yaml", "--sim="];
+        // The generator reads random pods of ten namespaces.
+        let run = ["run", "--profile", "profile.yaml", "--sim=namespaces=10"];
         let _ = kperf.run(&run).assert_exit_code(0);
         // Replace the plugin with a different component of the same name.
         let other = lock.with_file_name("components/reactive-generator-c.wasm");

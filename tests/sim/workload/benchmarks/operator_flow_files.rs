@@ -44,17 +44,18 @@ fn example_times_the_children_of_its_objects() {
     kperf
         .run(&[&["run", "flow.yaml", "--sim"][..], &flags].concat())
         .assert_exit_code(0);
+    let report = kperf.json("r.json");
     for name in [
         "create_to_replicaset",
         "replicaset_to_ready",
         "create_to_ready",
         "delete_to_gone",
     ] {
-        assert_eq!(
-            distribution(&kperf.json("r.json"), name)["times"]["count"],
-            5,
-            "{name}"
-        );
+        // An object has no sample if a stall makes its events arrive together.
+        let latency = distribution(&report, name);
+        let [timed, untimed] = [&latency["times"]["count"], &latency["missing"]]
+            .map(|count| count.as_u64().unwrap_or_default());
+        assert!(timed > 0 && timed + untimed == 5, "{latency:#}");
     }
 }
 

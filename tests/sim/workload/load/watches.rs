@@ -284,10 +284,11 @@ fn rejected_watches_do_not_blame_the_load_generator() {
 fn reopened_watch_does_not_extend_the_periods_of_its_load() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects=pods=5"]);
-    // The proxy ends the first watch at once, and rejects the next attempt, so the watch reopens after a backoff.
+    // The proxy ends the first watch at once, and rejects the next attempt, so the watch reopens after up to 3 s.
+    // The load passes only if that is less than half of its duration.
     let proxy = faulty_proxy(&sim.kubeconfig, Fault::Cut(0, 429));
     let server = format!("--server=http://127.0.0.1:{}", proxy.port());
-    let run = "run --plugin=watch --set=watchers=1 --rate=50 --duration=5s -o r.json";
+    let run = "run --plugin=watch --set=watchers=1 --rate=50 --duration=10s -o r.json";
     let output = kperf.run(&Vec::from_iter(run.split(' ').chain([&*server])));
     let output = output.assert_exit_code(0);
     let report = kperf.json("r.json");
