@@ -216,6 +216,8 @@ fn counts_across_a_restart_but_not_across_processes() {
     let run = Run::with_sim(&kperf!(), &components);
     assert_eq!(run.value("app", "component_restarts", &[]), 1.0);
     assert_eq!(run.value("app", "component_cpu_time", &[]), 3.0);
+    let peak = run.value("app", "component_memory", &[MAX, ("bound", "at-least")]);
+    assert_eq!(peak, MEMORY as f64);
     run.assert_warning("balanced", "several processes");
     assert_eq!(
         metric(&run.report, "component_cpu", &[("component", "balanced")]),

@@ -111,15 +111,16 @@ impl Recorder {
         // Without the metrics of the process, a restart within a gap goes unnoticed.
         let bridges_gaps = gaps.lost_seconds == 0.0 && self.totals.contains_key(&Quantity::Cpu);
         // A pod's cgroup outlives its containers, but a process takes its last counts with it.
-        let has_lost_counts =
-            (self.restarts > 0 && !self.reads_kubelets()) || (has_long_gaps && !bridges_gaps);
+        let has_lost_process = self.restarts > 0 && !self.reads_kubelets();
+        let has_lost_counts = has_lost_process || (has_long_gaps && !bridges_gaps);
         let lacks_counts = is_cut || is_late || has_lost_counts || self.is_stale(&quantity);
         let lacks_end = self.is_stale(&quantity) && gaps.max_age[&quantity] > MAX_DELAY_SECONDS;
-        // A component often stops responding, or is killed, at its peak.
+        // A component often stops responding, or is killed, at its peak. An endpoint does not report why its process ended.
         let lacks_peak = is_cut
             || lacks_end
             || gaps.may_hide_peak
             || self.oom_kills > 0
+            || has_lost_process
             || self.metrics_api_window.is_some()
             || gaps.start_skew > MAX_DELAY_SECONDS;
         let count = bound(lacks_counts, has_excess || self.has_excess(quantity));

@@ -334,13 +334,15 @@ fn only_a_long_gap_hides_the_peak_and_counters_bridge_it() {
 }
 
 #[test]
-fn oom_kill_hides_the_peak_but_a_restart_does_not() {
+fn restart_hides_the_peak_of_an_endpoint() {
     for (event, peak) in [
-        (InstanceEvent::Restart, Some(50.0)),
-        (InstanceEvent::OomKill, None),
+        (None, Some(50.0)),
+        (Some(InstanceEvent::Restart), None),
+        (Some(InstanceEvent::OomKill), None),
     ] {
         let observed = Pods::scraped(&[&[UP], &[UP]], |_, instance| {
-            instance.events.push((Instant::now(), event))
+            let event = event.map(|event| (Instant::now(), event));
+            instance.events.extend(event);
         });
         assert_eq!(exact(&observed, "component_memory", "max"), peak);
     }
