@@ -136,7 +136,7 @@ pub struct RunArgs {
     /// Print the plan without changing anything.
     ///
     /// Also prints the existing objects that would be modified or deleted, and missing permissions.
-    #[arg(long)]
+    #[arg(long, help_heading = "Run")]
     pub dry_run: bool,
     /// Maximum time to wait, 0 = no limit.
     ///
