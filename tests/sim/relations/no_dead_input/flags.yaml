@@ -390,7 +390,7 @@
 # Search
 - kinds: [OperatorSearch]
   inputs:
-    --precision: {value: 50, given: {--precision: 100, --to: 40, --threshold: sent < 65, --timeout: 16s}, effect: {more: stderr 28.3}}
+    --precision: {value: 50, given: {--precision: 100, --to: 40, --threshold: sent < 65, --timeout: 16s}, effect: {more: report/phases name=28.3/s}}
 - inputs:
     --from: {value: 10, effect: {more: report/phases name=10/s}}
     --to: {value: 40, effect: {more: report/phases name=40/s}}

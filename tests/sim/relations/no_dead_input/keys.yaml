@@ -591,7 +591,7 @@
     operator.duration: {value: 400ms, change: {operator/count: null}, effect: {more: request verb=create load-}}
     operator.arrivals: {value: poisson, given: {operator/count: null, operator/duration: 1s, operator/rate: 200}, effect: {differs: report/overall sent=}}
     operator.client: {value: 1, given: {/faults: latency=1s, operator/client: 50, operator/timeout: 10s}, effect: {delay: [request verb=create load-0, request verb=create load-3]}}
-    operator.warmUp: {value: 200ms, effect: {more: request verb=create load-}}
+    operator.warmUp: {value: 1s, effect: {more: request verb=create load-}}
     operator.lifetime: {value: 4s, effect: {delay: [request load-0, request verb=delete]}}
     operator.milestones: {value: [{name: marker, field: /data}], effect: {more: report/distributions name=create_to_marker}}
     operator.failed: {value: [{field: /data}], effect: *neverReady}
