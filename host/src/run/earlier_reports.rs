@@ -9,14 +9,14 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::LazyLock,
     time::SystemTime,
 };
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
 use kperf_report::{Answer, Outcome, Report};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{conclusion::to_provisional, run_id, signals};
 use crate::{
@@ -31,88 +31,71 @@ use crate::{
 
 const MAX_ERROR_BYTES: usize = 1000;
 
-/// Each run's outputs as written and its input files, until [`track`] is called.
-static SELECTED: Mutex<Vec<(OutputSelection, Vec<PathBuf>)>> = Mutex::new(Vec::new());
-static IS_SINGLE_RUN: AtomicBool = AtomicBool::new(false);
-static TRACKED: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
-/// The files after [`replace`], by destination. A file that still has this version has received no report.
-static REPLACED: Mutex<BTreeMap<String, (Option<FileVersion>, ExportTarget)>> =
-    Mutex::new(BTreeMap::new());
-/// The URLs and directories after [`replace`].
-static AWAITING_REPORT: Mutex<Vec<ExportTarget>> = Mutex::new(Vec::new());
-static LABELS: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
-static RESULT_FILE: Mutex<Option<PathBuf>> = Mutex::new(None);
+static OUTPUTS: LazyLock<Mutex<Outputs>> = LazyLock::new(Mutex::default);
+
+/// One lock covers all writes, so the command and the thread that handles signals never write at the same time.
+#[derive(Default)]
+struct Outputs {
+    /// Each run's outputs as written and its input files, until [`track`] is called.
+    selected: Vec<(OutputSelection, Vec<PathBuf>)>,
+    is_single_run: bool,
+    tracked: Vec<ExportTarget>,
+    /// The files after [`replace`], by destination. A file that still has this version has received no report.
+    replaced: BTreeMap<String, (Option<FileVersion>, ExportTarget)>,
+    /// The URLs and directories after [`replace`].
+    awaiting_report: Vec<ExportTarget>,
+    labels: Vec<(String, String)>,
+    result_file: Option<PathBuf>,
+}
 
 /// Sets the labels of the empty reports, by which tables group them.
 pub fn set_labels(labels: &[(String, String)]) {
-    *LABELS.lock() = labels.to_vec();
+    OUTPUTS.lock().labels = labels.to_vec();
 }
 
 /// Like [`track`], for the seconds in which a command loads its input and its plugins.
 pub fn track_selection(selection: &OutputSelection, inputs: Vec<PathBuf>) {
-    SELECTED.lock().push((selection.clone(), inputs));
+    OUTPUTS.lock().selected.push((selection.clone(), inputs));
 }
 
 /// Confirms that the outputs of [`track_selection`] are final, so that a signal need not wait any longer.
 pub fn confirm_single_run() {
-    IS_SINGLE_RUN.store(true, Ordering::SeqCst);
+    OUTPUTS.lock().is_single_run = true;
     signals::allow_exit();
 }
 
 /// Adds outputs for [`replace`]. Call that function or [`keep`] before a new report is written to them.
 pub fn track<'a>(outputs: impl IntoIterator<Item = &'a ExportTarget>) {
-    let mut tracked = TRACKED.lock();
-    SELECTED.lock().clear();
-    for output in outputs {
-        let accepts_empty_report = output.supports_checkpoints()
-            || output.plugin.is_trusted()
-                && (output.writes_job_summary() || output.is_url_or_directory());
-        if accepts_empty_report && !tracked.iter().any(|other| other.is_same_output(output)) {
-            tracked.push(output.clone());
-        }
-    }
+    OUTPUTS.lock().track(outputs);
 }
 
 /// Sets a file that [`replace`] deletes, because its format cannot mark a result as provisional.
 pub fn track_result_file(file: Option<&Path>) {
-    *RESULT_FILE.lock() = file.filter(|file| is_replaceable(file)).map(Path::to_owned);
+    OUTPUTS.lock().result_file = file.filter(|file| is_replaceable(file)).map(Path::to_owned);
 }
 
 /// Leaves the tracked files unchanged.
 pub fn keep() {
-    TRACKED.lock().clear();
-    track_result_file(None);
+    let mut outputs = OUTPUTS.lock();
+    outputs.tracked.clear();
+    outputs.result_file = None;
 }
 
 /// Writes an empty provisional report to the tracked files that exist.
 pub fn replace() {
-    // The lock keeps a signal from ending the process before the files are written.
-    let mut tracked = TRACKED.lock();
-    if let Some(file) = RESULT_FILE.lock().take() {
-        std::fs::remove_file(file).ok();
-    }
-    AWAITING_REPORT
-        .lock()
-        .extend(tracked.extract_if(.., |output| output.is_url_or_directory()));
-    let existing = tracked
-        .iter()
-        .filter(|output| output.supports_checkpoints() && output.version().is_some());
-    write_empty_report(existing.cloned().collect(), None);
-    for output in tracked.drain(..) {
-        let destination = output.destination.to_string();
-        REPLACED
-            .lock()
-            .insert(destination, (output.version(), output));
-    }
+    OUTPUTS.lock().replace();
 }
 
 /// Writes the result of an interrupted command to the outputs that have received no report.
 pub fn record_interruption() {
-    let message = "the run was interrupted before it had any results".to_owned();
-    record_in_files(Answer::new(Outcome::Interrupted, message));
-    // After a third signal, only files receive the measurements.
-    let message = "the run was interrupted before its results were written".to_owned();
-    record_in_urls_and_directories(Answer::new(Outcome::Interrupted, message));
+    OUTPUTS.lock().record_interruption();
+}
+
+/// Like [`record_interruption`], for a signal that ends the process while the command is still running.
+///
+/// The outputs stay locked, so that the command cannot replace this result with a provisional report.
+pub fn record_final_interruption() {
+    MutexGuard::leak(OUTPUTS.lock()).record_interruption();
 }
 
 /// Writes the error of a command to the outputs that have received no report.
@@ -123,72 +106,113 @@ pub fn record_error(error: &ExitError) {
     };
     let message = kperf_text::one_line(&redact_output(&error.to_string()), MAX_ERROR_BYTES);
     let result = Answer::new(outcome, message);
-    record_in_files(result.clone());
-    record_in_urls_and_directories(result);
+    let mut outputs = OUTPUTS.lock();
+    outputs.record_in_files(result.clone());
+    outputs.record_in_urls_and_directories(result);
 }
 
 /// Writes a result to the URLs and directories of the runs that a command skipped, or that ended without a report.
 pub fn record_missing_runs() {
     let message = "the run was skipped, or failed before it had any results".to_owned();
-    record_in_urls_and_directories(Answer::new(Outcome::Incomplete, message));
+    let result = Answer::new(Outcome::Incomplete, message);
+    OUTPUTS.lock().record_in_urls_and_directories(result);
 }
 
-fn record_in_urls_and_directories(result: Answer) {
-    // The lock keeps a signal from ending the process before the outputs are written.
-    let mut outputs = AWAITING_REPORT.lock();
-    if !outputs.is_empty() {
-        write_if_missing(std::mem::take(&mut outputs), empty_report(Some(result)));
-    }
-}
-
-fn record_in_files(result: Answer) {
-    let selections = std::mem::take(&mut *SELECTED.lock());
-    for (selection, inputs) in selections {
-        let outputs = Plugins::new()
-            .map(|mut plugins| selection.prepare_local(&mut plugins))
-            .unwrap_or_default();
-        if protect_inputs(&outputs, &inputs).is_ok() {
-            // An experiment or a suite must not replace the Pushgateway group of a single run.
-            let is_single_run = IS_SINGLE_RUN.load(Ordering::SeqCst);
-            track(
-                outputs
-                    .iter()
-                    .filter(|output| is_single_run || !output.receives_each_run()),
-            );
+impl Outputs {
+    fn track<'a>(&mut self, outputs: impl IntoIterator<Item = &'a ExportTarget>) {
+        self.selected.clear();
+        for output in outputs {
+            let accepts_empty_report = output.supports_checkpoints()
+                || output.plugin.is_trusted()
+                    && (output.writes_job_summary() || output.is_url_or_directory());
+            let is_tracked = self
+                .tracked
+                .iter()
+                .any(|other| other.is_same_output(output));
+            if accepts_empty_report && !is_tracked {
+                self.tracked.push(output.clone());
+            }
         }
     }
-    replace();
-    let mut replaced = REPLACED.lock();
-    let outputs = std::mem::take(&mut *replaced)
-        .into_values()
-        .filter_map(|(version, output)| (version == output.version()).then_some(output))
-        .collect();
-    write_empty_report(outputs, Some(result));
-}
 
-fn write_empty_report(outputs: Vec<ExportTarget>, result: Option<Answer>) {
-    if outputs.is_empty() {
-        return;
+    fn replace(&mut self) {
+        if let Some(file) = self.result_file.take() {
+            std::fs::remove_file(file).ok();
+        }
+        let (urls_and_directories, files): (Vec<_>, Vec<_>) = self
+            .tracked
+            .drain(..)
+            .partition(ExportTarget::is_url_or_directory);
+        self.awaiting_report.extend(urls_and_directories);
+        let existing = files
+            .iter()
+            .filter(|output| output.supports_checkpoints() && output.version().is_some());
+        self.write_empty_report(existing.cloned().collect(), None);
+        for output in files {
+            let destination = output.destination.to_string();
+            self.replaced
+                .insert(destination, (output.version(), output));
+        }
     }
-    let report = empty_report(result);
-    // The run reports the same errors when it opens and writes its outputs.
-    if let Ok(exporters) = Exporters::start(outputs, &report.run_id) {
-        drop(exporters.finish(report));
-    }
-}
 
-/// The report is provisional unless it has a `result`.
-fn empty_report(result: Option<Answer>) -> Report {
-    let metadata = RunMetadata {
-        labels: LABELS.lock().clone(),
-        ..RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()))
-    };
-    let results = ExtraResults {
-        ended: Some(EndReason::Interrupted),
-        ..ExtraResults::default()
-    };
-    let report = report_builder::build(&metadata, &[], results);
-    let mut report = to_provisional(report, &[], "the measurement");
-    report.answer = result.unwrap_or(report.answer);
-    report
+    fn record_interruption(&mut self) {
+        let message = "the run was interrupted before it had any results".to_owned();
+        self.record_in_files(Answer::new(Outcome::Interrupted, message));
+        // After a third signal, only files receive the measurements.
+        let message = "the run was interrupted before its results were written".to_owned();
+        self.record_in_urls_and_directories(Answer::new(Outcome::Interrupted, message));
+    }
+
+    fn record_in_urls_and_directories(&mut self, result: Answer) {
+        let outputs = std::mem::take(&mut self.awaiting_report);
+        if !outputs.is_empty() {
+            write_if_missing(outputs, self.empty_report(Some(result)));
+        }
+    }
+
+    fn record_in_files(&mut self, result: Answer) {
+        for (selection, inputs) in std::mem::take(&mut self.selected) {
+            let mut outputs = Plugins::new()
+                .map(|mut plugins| selection.prepare_local(&mut plugins))
+                .unwrap_or_default();
+            if protect_inputs(&outputs, &inputs).is_ok() {
+                // An experiment or a suite must not replace the Pushgateway group of a single run.
+                outputs.retain(|output| self.is_single_run || !output.receives_each_run());
+                self.track(&outputs);
+            }
+        }
+        self.replace();
+        let outputs = std::mem::take(&mut self.replaced)
+            .into_values()
+            .filter_map(|(version, output)| (version == output.version()).then_some(output))
+            .collect();
+        self.write_empty_report(outputs, Some(result));
+    }
+
+    fn write_empty_report(&self, outputs: Vec<ExportTarget>, result: Option<Answer>) {
+        if outputs.is_empty() {
+            return;
+        }
+        let report = self.empty_report(result);
+        // The run reports the same errors when it opens and writes its outputs.
+        if let Ok(exporters) = Exporters::start(outputs, &report.run_id) {
+            drop(exporters.finish(report));
+        }
+    }
+
+    /// The report is provisional unless it has a `result`.
+    fn empty_report(&self, result: Option<Answer>) -> Report {
+        let metadata = RunMetadata {
+            labels: self.labels.clone(),
+            ..RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()))
+        };
+        let results = ExtraResults {
+            ended: Some(EndReason::Interrupted),
+            ..ExtraResults::default()
+        };
+        let report = report_builder::build(&metadata, &[], results);
+        let mut report = to_provisional(report, &[], "the measurement");
+        report.answer = result.unwrap_or(report.answer);
+        report
+    }
 }

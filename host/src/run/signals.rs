@@ -240,7 +240,9 @@ async fn exit_if_start_hangs() {
 
 fn exit() {
     // The exporters block, which this thread's runtime does not allow.
-    if let Ok(thread) = std::thread::Builder::new().spawn(earlier_reports::record_interruption) {
+    if let Ok(thread) =
+        std::thread::Builder::new().spawn(earlier_reports::record_final_interruption)
+    {
         thread.join().ok();
     }
     terminal::full_screen::leave();

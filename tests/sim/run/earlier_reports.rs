@@ -383,7 +383,8 @@ fn signal_while_the_input_is_read_is_recorded_in_the_outputs_of_every_run() {
         pipe.write_all(input.as_bytes()).ok();
         drop(pipe);
         let _ = run.wait().assert_exit_code(130);
-        assert_eq!(kperf.json(report)["answer"]["outcome"], "interrupted");
+        let outcome = &kperf.json(report)["answer"]["outcome"];
+        assert_eq!(outcome, "interrupted", "{command}");
         let requests = gateway.requests();
         let pushed = requests
             .iter()
