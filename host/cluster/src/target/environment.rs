@@ -40,8 +40,8 @@ impl Environment {
             http_proxy: non_empty_var("HTTP_PROXY").or_else(|| non_empty_var("http_proxy")),
             all_proxy: None,
             no_proxy: non_empty_var("NO_PROXY").or_else(|| non_empty_var("no_proxy")),
-            // kube hides a plugin's stderr, such as a login code, unless the plugin is interactive.
-            // So unlike in kubectl, a terminal on stderr is enough.
+            // kubectl considers only stdin. A terminal on stderr counts here too, because kube shows the stderr of a
+            // credential plugin, such as a login code, only if the plugin runs interactively.
             has_terminal: stdin().is_terminal() || stderr().is_terminal(),
         }
     }

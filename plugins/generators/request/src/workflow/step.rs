@@ -122,7 +122,7 @@ impl Step {
 }
 
 /// Captures `Retry-After` if the step retries a 429 or 5xx. Returns the index of the selector.
-/// A step that uses all its captures ignores the header.
+/// The header is not captured if the step already has `MAX_CAPTURES` selectors.
 fn capture_retry_after(config: &StepConfig, selectors: &mut Vec<String>) -> Option<usize> {
     const SELECTOR: &str = "header:retry-after";
     let is_needed = statuses::items("on", &config.retry.as_ref()?.on)
