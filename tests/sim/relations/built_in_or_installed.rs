@@ -305,6 +305,10 @@ fn describe_report(report: &Value) -> Vec<String> {
     add("distributions", &["/name", "/labels", "/times/count"]);
     add("thresholds", &["/expression", "/passed"]);
     for metric in items(&report["metrics"]) {
+        // The measured latencies determine which buckets the report names.
+        if metric["name"] == "server_bucket_boundary" {
+            continue;
+        }
         let mut labels = metric["labels"].as_object().cloned().unwrap_or_default();
         labels.retain(|key, _| !VARYING_LABELS.contains(&key.as_str()));
         observations.push(format!(
