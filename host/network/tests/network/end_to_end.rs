@@ -12,7 +12,9 @@ use std::{
     time::Duration,
 };
 
-use crate::harness::{self, HELPER_BINARY, error_class, is_process_running, run, states};
+use crate::harness::{
+    self, HELPER_BINARY, LongSleep, error_class, is_process_running, run, states,
+};
 use crate::support::{Scripts, options};
 use kperf_network::{
     JOURNAL_FILE, NetworkError, RESULTS_FILE, ResultsFile, RunEnd, TaskState, local_run,
@@ -379,9 +381,10 @@ async fn deadline_cancels_tasks_and_kills_tools() {
         let directory = tempfile::tempdir().unwrap();
         let mut options = options(directory.path(), 2);
         options.deadline = Duration::from_secs(seconds);
-        let scripts = Scripts::client("echo seen; exec sleep 1000.125");
+        let sleep = LongSleep::new();
+        let scripts = Scripts::client(&format!("echo seen; {}", sleep.command()));
         let (result, worker_results) = run(options, scripts, |_| (), pending()).await;
-        assert!(!is_process_running("sleep\u{0}1000.125"));
+        assert!(!sleep.is_running());
         let result = match result {
             Err(NetworkError::TooFewWorkers { .. }) => continue,
             result => result.unwrap(),

@@ -9,8 +9,7 @@ use std::{
 };
 
 use crate::harness::{
-    self, Process, certificates, error_class, is_process_running, run, states, wait_until,
-    worker_options,
+    self, LongSleep, Process, certificates, error_class, run, states, wait_until, worker_options,
 };
 use crate::support::{Scripts, options};
 use kperf_network::{
@@ -258,13 +257,14 @@ async fn run_with_worker_processes(
 async fn killing_a_worker_cancels_only_its_tasks() {
     let directory = tempfile::tempdir().unwrap();
     let started_file = directory.path().join("began");
-    let marker = "1000.375";
+    let sleep = LongSleep::new();
     // The first task runs between worker-2 (client) and worker-1 (server). Its client never exits on its own.
     let mut scripts = Scripts::client(&format!(
-        "if [ -e {0} ]; then echo value=1; else touch {0}; exec sleep {marker}; fi",
-        started_file.display()
+        "if [ -e {0} ]; then echo value=1; else touch {0}; {1}; fi",
+        started_file.display(),
+        sleep.command()
     ));
-    scripts.server = format!("echo ready; exec sleep {marker}");
+    scripts.server = format!("echo ready; {}", sleep.command());
     let result = run_with_worker_processes(
         options(directory.path(), 3),
         scripts,
@@ -290,7 +290,7 @@ async fn killing_a_worker_cancels_only_its_tasks() {
         );
     }
     // All tools have exited, including those of the killed worker.
-    wait_until(|| !is_process_running(&format!("sleep\u{0}{marker}"))).await;
+    wait_until(|| !sleep.is_running()).await;
     let file = ResultsFile::read(&directory.path().join(RESULTS_FILE)).unwrap();
     for result in file.results {
         for endpoint in [result.task.client, result.task.server] {

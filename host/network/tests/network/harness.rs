@@ -4,6 +4,7 @@ use std::{
     future::{Future, pending},
     path::Path,
     process::{Child, Command, Stdio},
+    sync::atomic::{AtomicU32, Ordering},
     time::Duration,
 };
 
@@ -136,6 +137,31 @@ pub(crate) fn states(run: &NetworkRun) -> Vec<String> {
 
 pub(crate) fn error_class(task: &TaskRecord) -> &str {
     task.error.as_ref().map_or("", |error| &error.class)
+}
+
+/// A `sleep` command that outlasts its test. Its argument is unique on the machine, so that the processes of other
+/// tests and of other test runs do not count as its own.
+pub(crate) struct LongSleep {
+    seconds: String,
+}
+
+impl LongSleep {
+    pub(crate) fn new() -> Self {
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        Self {
+            seconds: format!("1000.{:07}{number:02}", std::process::id()),
+        }
+    }
+
+    /// Returns the shell command.
+    pub(crate) fn command(&self) -> String {
+        format!("exec sleep {}", self.seconds)
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        is_process_running(&format!("sleep\0{}\0", self.seconds))
+    }
 }
 
 /// Returns whether any process has this text in its command line.
