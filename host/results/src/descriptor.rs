@@ -1,7 +1,7 @@
 //! What a metric means: its unit, its direction, how it merges, and its role in summaries, tables and comparisons.
 //!
 //! The host's metrics are described in [`host_metrics`]. A benchmark declares its descriptors under `x-metrics`, and its
-//! report stores them. `released-metrics.yaml` describes the metrics of reports and plugins that have no descriptors.
+//! report stores them. `default-metrics.yaml` describes the metrics of reports and plugins that have no descriptors.
 
 mod declaration;
 pub mod host_metrics;
@@ -18,8 +18,8 @@ use crate::{compare::Measure, threshold::quote};
 const DOCUMENT: &str = "kperf-host.io/metrics";
 
 #[expect(clippy::expect_used, reason = "the table is a constant")]
-static RELEASED: LazyLock<Descriptors> = LazyLock::new(|| {
-    let table = yaml::from_str(include_str!("descriptor/released-metrics.yaml"));
+static DEFAULTS: LazyLock<Descriptors> = LazyLock::new(|| {
+    let table = yaml::from_str(include_str!("descriptor/default-metrics.yaml"));
     Descriptors::new(table.expect("a test reads the embedded table"))
 });
 static UNDESCRIBED: LazyLock<MetricDescriptor> = LazyLock::new(MetricDescriptor::default);
@@ -174,8 +174,8 @@ impl Descriptors {
     }
 
     /// The descriptors of reports and plugins that have none of their own.
-    pub fn released() -> &'static Self {
-        &RELEASED
+    pub fn defaults() -> &'static Self {
+        &DEFAULTS
     }
 
     /// Reads a plugin's `x-metrics`.
@@ -183,14 +183,14 @@ impl Descriptors {
         Self::new(keyword.as_object().cloned().unwrap_or_default())
     }
 
-    /// Returns the descriptors that the report stores, or else those of the released plugins.
+    /// Returns the descriptors that the report stores, or else the defaults.
     pub fn from_report(report: &Report) -> Cow<'static, Self> {
         let document = report
             .documents
             .iter()
             .find(|stored| stored.name == DOCUMENT);
         let source = document.and_then(|document| serde_json::from_str(&document.text).ok());
-        source.map_or(Cow::Borrowed(&RELEASED), |source| {
+        source.map_or(Cow::Borrowed(&DEFAULTS), |source| {
             Cow::Owned(Self::new(source))
         })
     }

@@ -94,8 +94,8 @@ impl Accumulator {
         self.missing_samples
             .extend(missing_sample_documents(&report));
         match (&mut self.descriptors, Descriptors::from_report(&report)) {
-            (None | Some(Cow::Borrowed(_)), released @ Cow::Borrowed(_)) => {
-                self.descriptors = Some(released)
+            (None | Some(Cow::Borrowed(_)), defaults @ Cow::Borrowed(_)) => {
+                self.descriptors = Some(defaults)
             }
             (known, added) => known.get_or_insert_default().to_mut().merge(&added),
         }
@@ -200,7 +200,7 @@ impl Accumulator {
         metrics.push(self.periods.longest_runner());
         let descriptors = self
             .descriptors
-            .unwrap_or(Cow::Borrowed(Descriptors::released()));
+            .unwrap_or(Cow::Borrowed(Descriptors::defaults()));
         metrics.extend(self.metrics.finish(reports, &descriptors));
         metrics.extend(self.breakdown.finish());
         metrics.extend(workflow_results::run_metrics(&merged_phases));

@@ -123,7 +123,7 @@ impl ColumnSpec {
     /// Adds a limit that no value reaches. Returns `None` for the names that only columns can use.
     pub fn into_threshold(self) -> Option<ThresholdSpec> {
         // No plugin is loaded yet. The capacity of any other search is one of its declared results.
-        let described = Descriptors::released().named();
+        let described = Descriptors::defaults().named();
         let capacities = described
             .filter_map(|(name, descriptor)| Some([name, descriptor.lowest_failing.as_ref()?]));
         let mut names = capacities.flatten().chain([RUN_DURATION]);

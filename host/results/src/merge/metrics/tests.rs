@@ -7,7 +7,7 @@ fn merged(per_runner: &[&str]) -> Vec<String> {
         accumulator.add(&format!("r{index}"), metrics);
     }
     let lines = accumulator
-        .finish(per_runner.len(), Descriptors::released())
+        .finish(per_runner.len(), Descriptors::defaults())
         .map(|metric| {
             let labels: Vec<String> = metric
                 .labels

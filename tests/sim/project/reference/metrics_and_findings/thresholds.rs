@@ -44,7 +44,7 @@ fn threshold_parser_knows_exactly_the_registered_load_metrics() {
     assert_eq!(registered, host_metrics::names(Source::Load).collect());
 }
 
-/// Reports of earlier releases and of this release must give the same results.
+/// Reports with and without stored descriptors must give the same results.
 #[test]
 fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
     for plugin in builtin_plugins::of_kind("benchmark") {
@@ -68,7 +68,7 @@ fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
             };
             for name in states.iter().map(|state| result.replace('*', state)) {
                 let [mut declared, mut released] =
-                    [&declared, Descriptors::released()].map(|table| table.get(&name).clone());
+                    [&declared, Descriptors::defaults()].map(|table| table.get(&name).clone());
                 if !name.starts_with("created_to_") {
                     (declared.part_of, released.part_of) = (None, None);
                 }

@@ -1,4 +1,4 @@
-# The descriptors of reports and plugins without `x-metrics`, and of network tools. They keep the results of earlier releases.
+# The descriptors of reports and plugins without `x-metrics`, and of network tools.
 # Do not add the metrics of benchmarks here: a benchmark declares its own. docs/plugins/metrics.md describes the keys.
 
 # Capacity search
