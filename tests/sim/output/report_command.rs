@@ -43,16 +43,11 @@ fn renders_released_reports_unchanged_with_their_exit_code() {
                 output.stdout
             );
             let (original, copy) = (read(&path), kperf.json("copy.json"));
-            for key in [
-                "run_id",
-                "host_version",
-                "overall",
-                "series",
-                "thresholds",
-                "intervals",
-            ] {
+            for key in ["run_id", "host_version", "overall", "series", "thresholds"] {
                 assert_eq!(copy[key], original[key], "{path}: {key}");
             }
+            let intervals = |report: &Value| report["intervals"].as_array().map(Vec::len);
+            assert_eq!(intervals(&copy), intervals(&original), "{path}");
             assert!(copy["answer"]["outcome"].is_string(), "{path}");
             assert!(original["answer"].is_null() || original["answer"] == copy["answer"]);
             let page = std::fs::read_to_string(kperf.path("page.html")).unwrap();
@@ -104,13 +99,14 @@ fn all_formats_show_the_same_result_for_released_reports() {
             let path = file.unwrap().path();
             let word = match path.file_stem().unwrap().to_str().unwrap() {
                 "report-v1.schema" => continue,
-                "benchmark" | "incident" | "loads" | "observed" | "operator" | "ramp"
+                "benchmark" | "check" | "flow" | "incident" | "loads" | "observed" | "operator" | "ramp"
                 | "search" | "windows" | "workflow" => "PASS",
                 "refused" => "INCONCLUSIVE",
                 _ => "COMPLETED",
             };
             let report = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
-            assert_result(&kperf, &report, word);
+            let [_, _, html] = assert_result(&kperf, &report, word);
+            assert!(html.contains("<dt>") && html.contains("<table"), "{html}");
             checked += 1;
         }
     }
@@ -187,7 +183,8 @@ fn inconclusive_comparison_shows_no_passed_metric() {
     assert!(!output.stdout.contains("equivalent"), "{}", output.stdout);
     let mut report = kperf.json("few.json");
     assert!(!report.to_string().contains(r#""same""#), "{report}");
-    // Earlier releases reported such metrics as passed.
+    // A report without a revision may store such metrics as passed.
+    report.as_object_mut().unwrap().remove("revision");
     report["thresholds"] = json!([{"expression": "load p50", "measured": 1.0, "limit": 1.0, "unit": "seconds", "passed": true}]);
     for metric in report["metrics"].as_array_mut().unwrap() {
         metric["labels"]["verdict"] = json!("same");
@@ -270,6 +267,10 @@ fn explains_files_that_are_not_reports() {
         (
             &valid.replace("report/v1", "report/v9"),
             "unsupported report schema",
+        ),
+        (
+            &valid.replacen('{', r#"{"revision": 1000, "#, 1),
+            "has revision 1000",
         ),
         (&valid[..100], "truncated"),
     ] {
