@@ -1,20 +1,27 @@
-//! Backward compatibility of the current binary with released versions. `tests/data/released` has a directory for each
-//! release, and its README describes the contents. Additions are allowed; removals are not.
+//! The compatibility promise: the stored data of every release opens, and the programs of the latest release keep working.
+//! `tests/data/released` has a directory for each release, and its README describes the contents.
 
 mod cluster_objects;
-mod commands;
 mod common_keys;
 mod experiments;
-mod input_files;
 mod plugin_binaries;
-mod prerelease;
+mod public_interface;
 mod reports;
 mod sdk;
+mod stored_formats;
 
 use std::path::{Path, PathBuf};
 
 use kperf_tests::repo_root;
 use serde_json::Value;
+
+/// The only release whose programs are kept.
+const LATEST_RELEASE: &str = "2027-01-05";
+
+fn latest_release_path(name: &str) -> PathBuf {
+    let releases = repo_root().join("tests/data/released");
+    releases.join(LATEST_RELEASE).join(name)
+}
 
 /// Returns the path of `name` in each release that has it. Panics if no release has it.
 #[track_caller]

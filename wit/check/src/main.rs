@@ -1,4 +1,4 @@
-//! Checks that the WIT is compatible with every release in `wit/released` and that the generated files are up to date. Prints one
+//! Checks that the WIT is compatible with the latest release in `wit/released` and that the generated files are up to date. Prints one
 //! line per finding, and exits with code 1 if there are any.
 //!
 //! With `--write`, regenerates the files instead of comparing them.
@@ -15,17 +15,11 @@ fn main() -> anyhow::Result<ExitCode> {
         _ => anyhow::bail!("usage: kperf-wit-check [--write]"),
     };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let mut findings = Vec::new();
-    for release in fs::read_dir(root.join("wit/released"))? {
-        let release = release?;
-        if release.file_type()?.is_dir() {
-            let version = release.file_name().display().to_string();
-            let violations = check(&release.path(), &root.join("wit"))?;
-            findings.extend(violations.iter().map(|violation| {
-                format!("released {version}: {violation}; see wit/VERSIONING.md")
-            }));
-        }
-    }
+    let violations = check(&root.join("wit/released"), &root.join("wit"))?;
+    let mut findings: Vec<String> = violations
+        .iter()
+        .map(|violation| format!("{violation}; see wit/VERSIONING.md"))
+        .collect();
     for (name, contents) in code_generation::files(&root)? {
         let file = root.join(&name);
         if fs::read(&file).is_ok_and(|existing| existing == contents) {

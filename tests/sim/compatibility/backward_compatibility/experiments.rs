@@ -1,5 +1,5 @@
-//! Experiments of earlier releases: their results directories are still tabulated, their tables keep their names, and
-//! `before` and `after` commands keep their environment.
+//! The results directories of every release are still tabulated and resumed. The experiment files of the latest release
+//! still run, and their commands keep their environment.
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
@@ -7,7 +7,7 @@ use kperf_sim::{Lifecycle, Sim, SimConfig};
 use kperf_tests::{Kperf, kperf};
 use serde_json::Value;
 
-use super::{read_json, read_text, release_paths, sorted_entries};
+use super::{latest_release_path, read_json, read_text, release_paths, sorted_entries};
 
 /// Returns the path of every field, with `[]` for the elements of an array.
 fn field_paths(value: &Value, path: &str) -> BTreeSet<String> {
@@ -128,38 +128,34 @@ fn released_experiment_files_still_apply_to_plugins() {
         ..SimConfig::default()
     })
     .unwrap();
-    for file in release_paths("overrides/experiment.yaml") {
-        let kperf = kperf!();
-        kperf.write("kubeconfig", &sim.kubeconfig());
-        let mut args = vec!["run", "--experiment", file.to_str().unwrap()];
-        args.extend(
-            "--plugin pod_startup_latency --kubeconfig kubeconfig -o table.json".split(' '),
-        );
-        kperf.run(&args).assert_exit_code(0);
-        let counts: Vec<_> = rows(&kperf.json("table.json"))
-            .iter()
-            .map(|row| row["cells"]["pod_startup count"]["values"][0].as_f64())
-            .collect();
-        assert_eq!(counts, [Some(1.0), Some(2.0)]);
-    }
+    let file = latest_release_path("overrides/experiment.yaml");
+    let kperf = kperf!();
+    kperf.write("kubeconfig", &sim.kubeconfig());
+    let mut args = vec!["run", "--experiment", file.to_str().unwrap()];
+    args.extend("--plugin pod_startup_latency --kubeconfig kubeconfig -o table.json".split(' '));
+    kperf.run(&args).assert_exit_code(0);
+    let counts: Vec<_> = rows(&kperf.json("table.json"))
+        .iter()
+        .map(|row| row["cells"]["pod_startup count"]["values"][0].as_f64())
+        .collect();
+    assert_eq!(counts, [Some(1.0), Some(2.0)]);
 }
 
 #[test]
 fn experiment_commands_still_get_the_released_environment() {
-    for file in release_paths("files/experiments/commands.yaml") {
-        let kperf = kperf!();
-        let mut args = vec!["run", file.to_str().unwrap(), "--sim", "--allow", "sh"];
-        args.extend(["--repeat", "1", "--results-dir", "results"]);
-        kperf.run(&args).assert_exit_code(0);
-        let calls = read_text(&kperf.path("results/hooks.txt"));
-        let mut calls: Vec<&str> = calls.lines().collect();
-        calls.sort_unstable();
-        let expected = [
-            "after a large 1 saved",
-            "after a small 1 saved",
-            "before a large 1 none",
-            "before a small 1 none",
-        ];
-        assert_eq!(calls, expected);
-    }
+    let file = latest_release_path("files/experiments/commands.yaml");
+    let kperf = kperf!();
+    let mut args = vec!["run", file.to_str().unwrap(), "--sim", "--allow", "sh"];
+    args.extend(["--repeat", "1", "--results-dir", "results"]);
+    kperf.run(&args).assert_exit_code(0);
+    let calls = read_text(&kperf.path("results/hooks.txt"));
+    let mut calls: Vec<&str> = calls.lines().collect();
+    calls.sort_unstable();
+    let expected = [
+        "after a large 1 saved",
+        "after a small 1 saved",
+        "before a large 1 none",
+        "before a small 1 none",
+    ];
+    assert_eq!(calls, expected);
 }

@@ -1,5 +1,4 @@
-//! Rust plugins written for a released SDK still compile with the current SDK, and their own tests pass. Each release
-//! adds its sources here.
+//! Rust plugins written for the SDK of the latest release still compile with the current SDK, and their own tests pass.
 #![allow(
     dead_code,
     reason = "the host functions that a benchmark calls exist only in a component"
@@ -7,26 +6,23 @@
 
 // `rustfmt::skip` prevents `cargo fmt` from changing the released sources.
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-24/sdk/benchmark.rs"]
-mod benchmark_of_2026_12_24;
+#[path = "../../../data/released/2027-01-05/sdk/benchmark_example.rs"]
+mod benchmark_example;
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-24/sdk/exporter.rs"]
-mod exporter_of_2026_12_24;
+#[path = "../../../data/released/2027-01-05/sdk/benchmark_template.rs"]
+mod benchmark_template;
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-24/sdk/generator.rs"]
-mod generator_of_2026_12_24;
+#[path = "../../../data/released/2027-01-05/sdk/exporter_template.rs"]
+mod exporter_template;
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-24/sdk/tool.rs"]
-mod tool_of_2026_12_24;
+#[path = "../../../data/released/2027-01-05/sdk/generator_example.rs"]
+mod generator_example;
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-26/sdk/benchmark.rs"]
-mod benchmark_of_2026_12_26;
+#[path = "../../../data/released/2027-01-05/sdk/generator_template.rs"]
+mod generator_template;
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-26-27f6c9b/sdk/benchmark.rs"]
-mod benchmark_of_2026_12_26_27f6c9b;
+#[path = "../../../data/released/2027-01-05/sdk/tool_example.rs"]
+mod tool_example;
 #[rustfmt::skip]
-#[path = "../../../data/released/2026-12-27/sdk/additions.rs"]
-mod additions_of_2026_12_27;
-#[rustfmt::skip]
-#[path = "../../../data/released/2026-12-29/sdk/additions.rs"]
-mod additions_of_2026_12_29;
+#[path = "../../../data/released/2027-01-05/sdk/tool_template.rs"]
+mod tool_template;
