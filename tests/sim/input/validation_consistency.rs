@@ -8,9 +8,9 @@ fn incident() -> Value {
     let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-$index", "namespace": "$namespace"}});
     json!({
         "incident": "lists",
-        "objects": [{"count": 20, "rate": 0, "manifest": manifest}],
-        "quiet": [{"name": "reads", "rate": 5, "client": 5, "limits": [], "requests": list}],
-        "happens": [{"name": "storm", "rate": 20, "client": 4, "requests": list}],
+        "setup": [{"count": 20, "rate": 0, "manifest": manifest}],
+        "loads": [{"name": "reads", "rate": 5, "client": 5, "thresholds": [], "requests": list}],
+        "disruptions": [{"name": "storm", "rate": 20, "client": 4, "requests": list}],
     })
 }
 
@@ -43,18 +43,26 @@ fn invalid_incident_is_rejected_before_any_write() {
     let bad_config = json!([{"shares": 1, "quorumGet": {"version": "v1", "resource": "pods"}}]);
     let bad_webhook = json!({"name": "a", "webhook": {"delay": "1s", "resources": ["pods"], "address": "host:99999"}});
     for (pointer, value, expected) in [
-        ("/happens/0/requests", misspelt.clone(), "quorumLst"),
-        ("/quiet/0/requests", misspelt, "quorumLst"),
-        ("/happens/0/requests", bad_config, "happens[0]"),
-        ("/happens/0/rate", json!(-20), "happens[0]"),
-        ("/quiet/0/client", json!(-1), "quiet[0]"),
-        ("/quiet/0/limits", json!(["p99 <"]), "quiet[0].limits"),
-        ("/objects/0/rate", json!(-1), "objects[0].rate"),
-        ("/objects/0/count", json!(1_000_000_000), "objects[0].count"),
-        ("/objects/0/manifest/kind", json!(""), "objects[0].manifest"),
-        ("/objects/0/manifest/metadata/name", json!("c"), "$index"),
-        ("/happens/0", json!({"name": "a", "command": []}), "command"),
-        ("/happens/0", bad_webhook, "webhook.address"),
+        ("/disruptions/0/requests", misspelt.clone(), "quorumLst"),
+        ("/loads/0/requests", misspelt, "quorumLst"),
+        ("/disruptions/0/requests", bad_config, "disruptions[0]"),
+        ("/disruptions/0/rate", json!(-20), "disruptions[0]"),
+        ("/loads/0/client", json!(-1), "loads[0]"),
+        (
+            "/loads/0/thresholds",
+            json!(["p99 <"]),
+            "loads[0].thresholds",
+        ),
+        ("/setup/0/rate", json!(-1), "setup[0].rate"),
+        ("/setup/0/count", json!(1_000_000_000), "setup[0].count"),
+        ("/setup/0/manifest/kind", json!(""), "setup[0].manifest"),
+        ("/setup/0/manifest/metadata/name", json!("c"), "$index"),
+        (
+            "/disruptions/0",
+            json!({"name": "a", "command": []}),
+            "command",
+        ),
+        ("/disruptions/0", bad_webhook, "webhook.address"),
     ] {
         write_incident(&kperf, pointer, value);
         assert_rejected(&kperf, &["validate", "incident.yaml"], expected);
@@ -69,7 +77,7 @@ fn run_checks_incident_commands_and_resource_kinds_before_any_write() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
     let command = json!({"name": "restart", "command": ["./restart"]});
-    write_incident(&kperf, "/happens/0", command);
+    write_incident(&kperf, "/disruptions/0", command);
     // `validate` cannot know the flags of the run.
     let validated = kperf
         .run(&["validate", "incident.yaml"])
@@ -81,7 +89,7 @@ fn run_checks_incident_commands_and_resource_kinds_before_any_write() {
     let dry_run = [&allowed[..], &["--dry-run"]].concat();
     assert_rejected(&kperf, &dry_run, "not found");
 
-    write_incident(&kperf, "/objects/0/manifest/kind", json!("ConfigMapp"));
+    write_incident(&kperf, "/setup/0/manifest/kind", json!("ConfigMapp"));
     assert_run_rejected(&kperf, &sim, "ConfigMapp");
 }
 

@@ -254,8 +254,8 @@ fn placeholder_takes_a_count_and_a_title_takes_a_number() {
     let file = "
 incident: $n
 variables: {n: ''}
-objects: [{count: $n, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]
-quiet: [{name: reads, rate: 1, requests: [{request: {path: /version}}]}]
+setup: [{count: $n, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]
+loads: [{name: reads, rate: 1, requests: [{request: {path: /version}}]}]
 ";
     kperf.write("incident.yaml", file);
     let _ = kperf

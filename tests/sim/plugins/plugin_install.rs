@@ -249,8 +249,8 @@ fn builtin_names_and_file_types_cannot_be_shadowed() {
     install(&kperf, plugin_build::watch_propagation());
     let path = "installed-plugins/watch_propagation.plugin.json";
     let record = kperf.json(path).to_string();
-    let record = record.replace(r#"["watchPropagation"]"#, r#"["incident","quiet"]"#);
-    assert!(record.contains("quiet"), "{record}");
+    let record = record.replace(r#"["watchPropagation"]"#, r#"["incident","loads"]"#);
+    assert!(record.contains(r#""loads""#), "{record}");
     kperf.write(path, &record);
     let record = record.replace("watch-propagation", "clusterloader2");
     kperf.write("installed-plugins/clusterloader2.plugin.json", &record);

@@ -113,7 +113,7 @@ fn finds_collisions_with_builtin_types() {
         (json!({"keys": ["specs", "a"]}), "`load profile`"),
         (json!({"keys": ["version"]}), "`load profile`"),
         (json!({"keys": ["jobs", "a"]}), "plugin kube_burner"),
-        (json!({"keys": ["quiet"]}), "plugin incident"),
+        (json!({"keys": ["incident"]}), "plugin incident"),
         (
             json!({"name": "Incident", "keys": ["a"]}),
             "plugin incident",

@@ -6,7 +6,6 @@ use kperf_variables::Variables;
 use serde_json::Map;
 
 use crate::{
-    key_aliases::{self, WrittenKeys},
     load_variables::substitute_entry,
     objects_config::{ObjectFields, Objects},
     slow_webhooks::WebhookConfig,
@@ -24,10 +23,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-written-scalars" = true, "x-file-types" = [
     {"name": "incident", "keys": ["incident", "loads"], "variables": "variables"},
-    {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
-], "x-common-keys" = {
-    "aliases": {"objects": "setup"}, "templates": ["incident", "loads", "quiet", "disruptions", "happens"],
-}, "x-setup" = {
+], "x-common-keys" = {"templates": ["incident", "loads", "disruptions"]}, "x-setup" = {
     "marked": true, "namespace_prefix": "incident", "deferred": true, "phase": "objects {entry}", "unlimited": true,
 }, "$defs" = nested_schemas()))]
 #[schemars(extend("x-results" = [
@@ -75,17 +71,6 @@ pub(crate) struct Config {
     /// Confirms that the cluster is not needed after the run. Required if the objects may fill its database.
     #[serde(default)]
     disposable: Value,
-    /// Deprecated alias of `periods`.
-    #[schemars(extend("deprecated" = true, "x-alias-of" = "periods"))]
-    #[serde(default)]
-    times: Option<Value>,
-    /// Deprecated alias of `loads`.
-    #[schemars(extend("deprecated" = true, "x-alias-of" = "loads"))]
-    quiet: Option<Vec<Value>>,
-    /// Deprecated alias of `disruptions`.
-    #[schemars(extend("deprecated" = true, "x-alias-of" = "disruptions", "items" = disruption_schema()))]
-    #[serde(default)]
-    happens: Vec<Value>,
 }
 
 /// The host converts a rate such as `600/m` where the schema requires a number. A word of a command may be `true` or `5`.
@@ -131,7 +116,6 @@ pub(crate) struct Incident {
     pub(crate) namespace: String,
     /// False for the namespace of `--namespace`, which may contain the user's objects.
     pub(crate) is_new_namespace: bool,
-    pub(crate) keys: WrittenKeys,
     pub(crate) loads: Vec<MeasuredLoad>,
     pub(crate) disruptions: Vec<Disruption>,
     /// `None` if the file does not set `disposable`.
@@ -151,8 +135,6 @@ pub(crate) struct Periods {
 pub(crate) struct MeasuredLoad {
     pub(crate) name: String,
     pub(crate) thresholds: Vec<String>,
-    /// The path of the thresholds in the file.
-    pub(crate) thresholds_key: String,
     pub(crate) spec: Map<String, Value>,
 }
 
@@ -191,40 +173,18 @@ impl Incident {
             });
             values.collect::<Result<Vec<_>, _>>()
         };
-        let (periods_key, periods) = key_aliases::select(
-            "",
-            ("periods", config.periods.as_ref()),
-            ("times", config.times.as_ref()),
-        )?;
-        let (loads_key, loads) = key_aliases::select(
-            "",
-            ("loads", config.loads.as_deref()),
-            ("quiet", config.quiet.as_deref()),
-        )?;
-        let (disruptions_key, templates) = key_aliases::select(
-            "",
-            ("disruptions", config.disruptions.as_deref()),
-            (
-                "happens",
-                Some(&config.happens[..]).filter(|entries| !entries.is_empty()),
-            ),
-        )?;
-        let templates = templates.unwrap_or_default();
-        let periods = match periods {
-            Some(periods) => Periods::from_value(periods_key, periods)?,
+        let periods = match &config.periods {
+            Some(periods) => Periods::from_value(periods)?,
             None => Periods::DEFAULT,
         };
-        let loads = substitute_all(loads_key, loads.unwrap_or_default())?;
-        let disruptions = substitute_all(disruptions_key, templates)?;
+        let loads = substitute_all("loads", config.loads.as_deref().unwrap_or_default())?;
+        let templates = config.disruptions.as_deref().unwrap_or_default();
+        let disruptions = substitute_all("disruptions", templates)?;
         let incident = Self {
             title: kperf_variables::to_text(title),
             periods,
             namespace: workload::namespaces::for_run(context),
             is_new_namespace: workload::namespaces::existing(context).is_none(),
-            keys: WrittenKeys {
-                loads: loads_key,
-                disruptions: disruptions_key,
-            },
             loads: loads
                 .into_iter()
                 .map(|(key, value)| MeasuredLoad::from_value(&key, value))
@@ -270,7 +230,7 @@ impl Incident {
         if self.loads.is_empty() {
             let message =
                 "must contain at least one load on which to measure the impact of the incident";
-            return Err(Failure::invalid_config(self.keys.loads, message));
+            return Err(Failure::invalid_config("loads", message));
         }
         let names: Vec<&String> = self
             .loads
@@ -283,7 +243,7 @@ impl Incident {
                 let message = format!(
                     "duplicate name `{name}`: names in `loads` and `disruptions` must be unique"
                 );
-                return Err(Failure::invalid_config(self.keys.loads, message));
+                return Err(Failure::invalid_config("loads", message));
             }
         }
         let create_seconds: f64 = self
@@ -302,7 +262,7 @@ impl Incident {
                 "creating the objects of all `disruptions` entries in sequence takes {create_seconds:.0} s, which is longer than the incident: \
                  raise `periods.during` or the `rate` of these entries"
             );
-            return Err(Failure::invalid_config(self.keys.disruptions, message));
+            return Err(Failure::invalid_config("disruptions", message));
         }
         Ok(())
     }
@@ -315,10 +275,10 @@ impl Periods {
         after: 30,
     };
 
-    fn from_value(path: &str, value: &Value) -> Result<Self, Failure> {
+    fn from_value(value: &Value) -> Result<Self, Failure> {
         let Value::Object(durations) = value else {
             let message = "expected a map such as {before: 15s, during: 20s, after: 30s}";
-            return Err(Failure::invalid_config(path, message));
+            return Err(Failure::invalid_config("periods", message));
         };
         let mut periods = Self::DEFAULT;
         for (key, value) in durations {
@@ -328,7 +288,7 @@ impl Periods {
                 "after" => &mut periods.after,
                 _ => {
                     let message = "unknown key; expected `before`, `during` or `after`";
-                    return Err(Failure::invalid_config(format!("{path}.{key}"), message));
+                    return Err(Failure::invalid_config(format!("periods.{key}"), message));
                 }
             };
             let seconds = match value {
@@ -341,13 +301,13 @@ impl Periods {
             };
             if seconds > Some(MAX_SECONDS) {
                 let message = "must be at most 8760h (one year)";
-                return Err(Failure::invalid_config(format!("{path}.{key}"), message));
+                return Err(Failure::invalid_config(format!("periods.{key}"), message));
             }
             *period = seconds.filter(|seconds| *seconds >= MIN_SECONDS).ok_or_else(|| {
                 let message = format!(
                     "must be a duration of at least {MIN_SECONDS}s, such as 20s; shorter periods cannot distinguish a change from noise"
                 );
-                Failure::invalid_config(format!("{path}.{key}"), message)
+                Failure::invalid_config(format!("periods.{key}"), message)
             })?;
         }
         Ok(periods)
@@ -362,13 +322,7 @@ impl MeasuredLoad {
 
     fn from_value(key: &str, value: Value) -> Result<Self, Failure> {
         let (name, mut spec) = take_name(key, value)?;
-        let (written, thresholds) = key_aliases::select(
-            &format!("{key}."),
-            ("thresholds", spec.remove("thresholds")),
-            ("limits", spec.remove("limits")),
-        )?;
-        let thresholds_key = format!("{key}.{written}");
-        let mut thresholds = thresholds.unwrap_or_else(|| json!([]));
+        let mut thresholds = spec.remove("thresholds").unwrap_or_else(|| json!([]));
         // The host evaluates options and presets. It gets the whole list, because an error threshold affects the others.
         let is_plain = |item: &Value| {
             item.as_str()
@@ -386,8 +340,7 @@ impl MeasuredLoad {
         reject_length_keys(key, &spec, &["duration", "total", "stages"])?;
         Ok(Self {
             name,
-            thresholds: deserialize_at(&thresholds_key, thresholds)?,
-            thresholds_key,
+            thresholds: deserialize_at(&format!("{key}.thresholds"), thresholds)?,
             spec,
         })
     }

@@ -20,7 +20,6 @@
 
 mod config;
 mod dry_run_preview;
-mod key_aliases;
 mod load_kinds;
 mod load_result;
 mod load_thresholds;

@@ -25,18 +25,19 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
     };
     let periods = incident.periods;
     for (index, load) in incident.loads.iter().enumerate() {
-        let key = format!("{}[{index}]", incident.keys.loads);
+        let key = format!("loads[{index}]");
+        let thresholds_key = format!("{key}.thresholds");
         if load.thresholds.iter().any(|text| is_on_components(text)) {
             let message = "components are observed during the whole run; move the threshold to the top-level `thresholds`";
-            return Err(Failure::invalid_config(&load.thresholds_key, message));
+            return Err(Failure::invalid_config(&thresholds_key, message));
         }
-        run::judge("", &load.thresholds, None).map_err(at_key(&load.thresholds_key))?;
+        run::evaluate("", &load.thresholds, None).map_err(at_key(&thresholds_key))?;
         let profile = timeline::measured_profile(load, periods).to_string();
         load::validate(&load.name, &profile, 1).map_err(at_key(&key))?;
     }
     let setup = run::describe_setup();
     for (index, disruption) in incident.disruptions.iter().enumerate() {
-        let key = format!("{}[{index}]", incident.keys.disruptions);
+        let key = format!("disruptions[{index}]");
         match &disruption.kind {
             DisruptionKind::Load(spec) => {
                 let profile = timeline::disruption_profile(spec, periods).to_string();
@@ -127,10 +128,7 @@ fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure
 fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
     let mut kinds = Vec::new();
     for (index, load) in incident.loads.iter().enumerate() {
-        kinds.extend(load_kinds::find(
-            &format!("{}[{index}]", incident.keys.loads),
-            &load.spec,
-        ));
+        kinds.extend(load_kinds::find(&format!("loads[{index}]"), &load.spec));
     }
     // A command may install a CRD.
     let has_command = incident
@@ -144,7 +142,7 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
         .enumerate()
         .filter(|_| !has_command)
     {
-        let key = format!("{}[{index}]", incident.keys.disruptions);
+        let key = format!("disruptions[{index}]");
         match &disruption.kind {
             DisruptionKind::Load(spec) => kinds.extend(load_kinds::find(&key, spec)),
             DisruptionKind::Objects(objects) => {

@@ -17,27 +17,13 @@ pub(super) struct Plugin {
 }
 
 impl Plugin {
-    /// The schema of a benchmark's file without the common keys, but with their aliases.
+    /// The schema of a benchmark's file without the common keys.
     pub(super) fn file_schema(&self) -> Value {
         let mut schema = self.schema.clone();
         let keywords = schema.as_object_mut().unwrap();
         keywords.retain(|keyword, _| !keyword.starts_with("x-") && keyword != "$defs");
         let properties = schema["properties"].as_object_mut().unwrap();
         properties.retain(|name, _| COMMON_KEYS.iter().all(|key| key.name != name));
-        for keywords in properties.values_mut().filter_map(Value::as_object_mut) {
-            if keywords.contains_key("x-alias-of") {
-                keywords
-                    .retain(|keyword, _| ["x-alias-of", "description"].contains(&keyword.as_str()));
-            }
-        }
-        let aliases = self.schema["x-common-keys"]["aliases"].as_object();
-        for (alias, name) in aliases.into_iter().flatten() {
-            let description = format!("Deprecated alias of `{}`.", name.as_str().unwrap());
-            properties.insert(
-                alias.clone(),
-                json!({"x-alias-of": name, "description": description}),
-            );
-        }
         schema
     }
 }

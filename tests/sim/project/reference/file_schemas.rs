@@ -54,15 +54,6 @@ fn with_common_keys(mut schema: Value) -> Value {
     for key in COMMON_KEYS {
         schema["properties"][key.name] = key_schema::property(key);
     }
-    for property in schema["properties"].as_object_mut().unwrap().values_mut() {
-        if let Some(name) = property["x-alias-of"].as_str() {
-            *property = json!({
-                "allOf": [{"$ref": format!("#/properties/{name}")}],
-                "description": property["description"],
-                "deprecated": true,
-            });
-        }
-    }
     schema
 }
 

@@ -12,7 +12,7 @@ pub(super) fn top_level() -> Value {
     properties["disruptions"]["items"] = reference("disruption");
     properties["periods"]["anyOf"] = json!([reference("periods")]);
     properties["disposable"]["type"] = json!("boolean");
-    schema["oneOf"] = json!([{"required": ["loads"]}, {"required": ["quiet"]}]);
+    schema["required"] = json!(["incident", "loads"]);
     schema
 }
 
@@ -35,8 +35,6 @@ pub(super) fn definitions() -> Map<String, Value> {
     load["properties"]["thresholds"]["description"] = json!(
         "Thresholds that this load must pass during the incident, such as `response p99 < 1s`."
     );
-    load["properties"]["limits"] = strings("Deprecated alias of `thresholds`.");
-    load["properties"]["limits"]["deprecated"] = json!(true);
     let mut webhook = reference("webhook");
     webhook["description"] = json!("A webhook that becomes slow during the incident.");
     let command = strings(

@@ -157,9 +157,6 @@ fn alternatives(schema: &Value) -> Vec<&Value> {
 }
 
 fn type_name(schema: &Value) -> String {
-    if let Some(name) = schema["x-alias-of"].as_str() {
-        return format!("as {}", code(name));
-    }
     let mut names: Vec<String> = alternatives(schema)
         .into_iter()
         .flat_map(type_names)

@@ -161,17 +161,17 @@ loadProfile: {version: 1, spec: {total: 1, requests: [{shares: 1, staleList: {ve
 const INCIDENT: &str = "\
 incident: every key
 variables: {clients: 2, seconds: 9}
-times: {before: 8s, during: $seconds, after: 10}
+periods: {before: 8s, during: $seconds, after: 10}
 disposable: true
 thresholds: ['errors ratio < 5%']
-objects:
+setup:
   - {count: 2, rate: 5, payload: 9, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$index}}}
-quiet:
+loads:
   - name: reads
     client: $clients
-    limits: ['response p99 < 1s']
+    thresholds: ['response p99 < 1s']
     requests: [{shares: 1, quorumList: {version: v1, resource: pods, limit: $clients}}]
-happens:
+disruptions:
   - {name: lists, conns: 1, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}
   - {name: secrets, rate: 1, manifest: {apiVersion: v1, kind: Secret, metadata: {name: s-$index}}}
   - {name: slow, webhook: {delay: 50ms, resources: [configmaps]}}
@@ -236,10 +236,10 @@ fn runner_group_schema_and_parser_reject_the_same_mistakes() {
 #[test]
 fn incident_schema_and_parser_reject_the_same_mistakes() {
     let mistakes = [
-        ("happens", "happen"),
+        ("disruptions", "disruption"),
         ("before", "befor"),
         ("payload", "payloads"),
-        ("limits", "limit"),
+        ("    thresholds", "    threshold"),
         ("client: $clients", "client: clients"),
         ("conns: 1", "duration: 1"),
         ("name: slow, ", ""),

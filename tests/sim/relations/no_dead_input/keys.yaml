@@ -498,15 +498,10 @@
 - at: incident
   inputs:
     incident.incident: {value: marker, effect: {more: report description= marker}}
-    incident.objects: {value: [{manifest: *marked}], effect: *marker}
     incident.loads: {value: &markedLoads [{name: marked, rate: 4, requests: *markedRequests}], effect: *marker}
-    incident.quiet: {value: *markedLoads, change: {incident/loads: null}, effect: *marker}
     incident.disruptions: {value: *markedLoads, effect: *marker}
-    incident.happens: {value: *markedLoads, change: {incident/disruptions: null}, effect: *marker}
-    incident.periods: {value: &longer {before: 12, during: 8, after: 8}, effect: &laterDisruption {delay: [request load=, request /version?disruption]}}
-    incident.times: {value: *longer, change: {incident/periods: null}, effect: *laterDisruption}
+    incident.periods: {value: {before: 12, during: 8, after: 8}, effect: &laterDisruption {delay: [request load=, request /version?disruption]}}
     incident.disposable: {given: {incident/disruptions: [{name: a, count: 100000, payload: 1000000, manifest: &object {apiVersion: v1, kind: ConfigMap, metadata: {name: object-$index}, data: {a: a$payload}}}]}, effect: {more: request load=}}
-    load.limits: {at: incident/loads/0, value: [sent < 1], effect: *exceeded}
 - at: incident/periods
   inputs:
     periods.before: {value: 12, effect: *laterDisruption}

@@ -1,4 +1,4 @@
-//! The aliases of an incident's keys, and the `stages` of a disruption.
+//! The keys of an incident, and the `stages` of a disruption.
 
 use kperf_tests::kperf;
 use run_result::ThresholdStatus::{Failed, NotEvaluated};
@@ -20,38 +20,19 @@ disruptions:
 ";
 
 #[test]
-fn aliases_work_in_files_overrides_and_errors() {
+fn nested_keys_can_be_overridden_and_are_located_in_errors() {
     let kperf = kperf!();
-    let with_aliases = INCIDENT
-        .replace("periods", "times")
-        .replace("loads", "quiet")
-        .replace("thresholds", "limits")
-        .replace("disruptions", "happens");
-    for (file, key) in [
-        (INCIDENT, "loads[0].thresholds"),
-        (&with_aliases, "quiet[0].limits"),
-    ] {
-        kperf.write("i.yaml", file);
-        let command = "run i.yaml --sim --dry-run --set times.during=9s --set periods.after=10s";
-        let output = run(&kperf, command).assert_exit_code(0);
-        assert!(
-            output
-                .text()
-                .contains("8 s before, 9 s during and 10 s after"),
-            "{}",
-            output.stdout
-        );
-        kperf.write("i.yaml", &file.replace("50%", ""));
-        let stderr = run(&kperf, "validate i.yaml").assert_exit_code(2).stderr;
-        assert!(
-            stderr.contains("i.yaml:7:") && stderr.contains(key),
-            "{stderr}"
-        );
-    }
-    kperf.write("i.yaml", &format!("{INCIDENT}happens: [{{}}]"));
+    kperf.write("i.yaml", INCIDENT);
+    let command = "run i.yaml --sim --dry-run --set periods.during=9s --set periods.after=10s";
+    let text = run(&kperf, command).assert_exit_code(0).text();
+    assert!(
+        text.contains("8 s before, 9 s during and 10 s after"),
+        "{text}"
+    );
+    kperf.write("i.yaml", &INCIDENT.replace("50%", ""));
     run(&kperf, "validate i.yaml")
         .assert_exit_code(2)
-        .assert_stderr_contains(&["alias of `disruptions`"]);
+        .assert_stderr_contains(&["i.yaml:7:", "loads[0].thresholds"]);
 }
 
 #[test]
@@ -59,7 +40,7 @@ fn disruption_ends_with_its_last_stage_or_with_the_incident() {
     let kperf = kperf!();
     // Without `expect`, the number of responses with status 200 is unknown.
     let file = INCIDENT.replace("'errors ratio < 50%'", "'status_200 > 0', 'sent < 1'");
-    kperf.write("i.yaml", &file.replace("periods", "times"));
+    kperf.write("i.yaml", &file);
     run(&kperf, "run i.yaml --sim --output json=r.json").assert_exit_code(3);
     let report = kperf.json("r.json");
     // An incident takes long, so this run also shows that each threshold has its own status.
@@ -79,7 +60,7 @@ fn disruption_ends_with_its_last_stage_or_with_the_incident() {
     // The manifest names no namespace, so the objects are in the incident's.
     let maps = phases.iter().find(|phase| phase["name"] == "maps").unwrap();
     assert_eq!(maps["overall"]["succeeded"], 3);
-    // `compare` matches settings by their standard keys.
+    // `compare` needs the settings to detect a different test.
     assert!(report["environment"]["setting/periods"].is_string());
 }
 

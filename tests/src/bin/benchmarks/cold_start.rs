@@ -96,10 +96,10 @@ const FILES: [(&str, &str); 4] = [
     (
         "incident.yaml",
         "incident: cold start
-times: {before: 8s, during: 8s, after: 8s}
-quiet:
+periods: {before: 8s, during: 8s, after: 8s}
+loads:
   - {name: reads, rate: 10, requests: [{shares: 1, quorumGet: {version: v1, resource: nodes, name: node-1}}]}
-happens:
+disruptions:
   - {name: lists, rate: 10, requests: [{shares: 1, staleList: {version: v1, resource: nodes}}]}
 ",
     ),

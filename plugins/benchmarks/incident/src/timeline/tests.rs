@@ -5,7 +5,6 @@ fn background_load_has_before_during_and_after_phases() {
     let load = MeasuredLoad {
         name: "reads".to_owned(),
         thresholds: Vec::new(),
-        thresholds_key: String::new(),
         spec: Map::from_iter([
             ("rate".to_owned(), json!(20)),
             ("client".to_owned(), json!(5)),
