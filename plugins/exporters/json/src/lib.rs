@@ -23,8 +23,6 @@ struct Config {
     /// Include the full histograms of aggregates: the run's `overall` and `series`, and each phase's `overall`.
     /// Omitting them halves the size of the document, and `kperf-host merge` can still read it.
     derived_histograms: bool,
-    /// Has no effect, because the intervals of a long run are merged.
-    max_interval_bytes: Option<u64>,
 }
 
 impl Default for Config {
@@ -34,7 +32,6 @@ impl Default for Config {
             intervals: true,
             interval_histograms: false,
             derived_histograms: true,
-            max_interval_bytes: None,
         }
     }
 }
@@ -52,11 +49,6 @@ impl Exporter for Json {
             let message = "the json exporter cannot write to a URL or a directory: expected a file or standard output";
             return Err(Failure::new("wrong-kind", message)
                 .hint("next", "use `--output json=PATH` or `--output json`"));
-        }
-        if config.max_interval_bytes.is_some() {
-            kperf_sdk::warn!(
-                "maxIntervalBytes has no effect: the intervals of a long run are merged automatically to limit the report size"
-            );
         }
         if config.interval_histograms && !config.intervals {
             kperf_sdk::warn!("intervalHistograms has no effect without `intervals`");
