@@ -11,10 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::engine_settings::EngineSettings;
 
-/// Name and version of the file's format.
-pub(crate) const SCHEMA: &str = "kperf-host/runner-group/v3";
-/// The version of a plan with fields that a runner must not ignore: it would send a multiple of the load, or never abort.
-pub(crate) const EXTENDED_SCHEMA: &str = "kperf-host/runner-group/v4";
+/// Name and version of the file's format. Runners accept only this version. `rg` also reads the plans of version 3, which
+/// groups have left in clusters, so later fields have defaults.
+pub(crate) const SCHEMA: &str = "kperf-host/runner-group/v4";
 /// Twice the default of `--max-outage`, because heartbeats pass through the API server under test.
 const STANDBY_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
@@ -171,12 +170,8 @@ impl Plan {
     }
 
     pub fn to_json(&self) -> String {
-        let mut plan = self.clone();
-        if self.total_load.is_some() || self.accepts_commands() {
-            EXTENDED_SCHEMA.clone_into(&mut plan.schema);
-        }
         // This cannot fail, because all fields are strings, numbers or lists.
-        serde_json::to_string_pretty(&plan).unwrap_or_default()
+        serde_json::to_string_pretty(self).unwrap_or_default()
     }
 
     pub fn ready_timeout(&self) -> Duration {

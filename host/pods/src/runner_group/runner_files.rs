@@ -8,7 +8,7 @@ use std::{
 
 use kperf_cluster::api::chunked_payload::{self, ChunkedPayload, MAX_PART_BYTES, UnpackError};
 
-use super::plan_file::{EXTENDED_SCHEMA, Plan, SCHEMA};
+use super::plan_file::{Plan, SCHEMA};
 
 pub(crate) const PLAN_FILE: &str = "group.json";
 /// File name of the profile, both packed and unpacked.
@@ -128,9 +128,9 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
     };
     let plan: Plan = serde_json::from_slice(&read(&path)?)
         .map_err(|error| invalid_plan(format!("invalid runner group plan: {error}")))?;
-    if plan.schema != SCHEMA && plan.schema != EXTENDED_SCHEMA {
+    if plan.schema != SCHEMA {
         return Err(invalid_plan(format!(
-            "unsupported format {:?}, expected {SCHEMA} or {EXTENDED_SCHEMA}; the runner image must have the same kperf-host version as the command that launches the group",
+            "unsupported format {:?}, expected {SCHEMA}; the runner image must have the same kperf-host version as the command that launches the group",
             plan.schema
         )));
     }

@@ -46,7 +46,7 @@ fn unpack_rejects_corrupt_or_invalid_bundles() {
     assert!(message.contains("b.wasm is corrupt"), "{message}");
     let message = unpack_error(&|| {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
-        fs::write(path(PLAN_FILE), text.replace("group/v3", "group/v2")).unwrap();
+        fs::write(path(PLAN_FILE), text.replace("group/v4", "group/v3")).unwrap();
     });
     assert!(message.contains("same kperf-host version"), "{message}");
     let message = unpack_error(&|| {
