@@ -54,11 +54,7 @@ impl Error for Cause {
     }
 }
 
-/// Drafts of the interface also had version 0.1.0, so only a type mismatch shows that a plugin was built against a
-/// draft.
-pub(crate) const DRAFT_INTERFACE_MESSAGE: &str =
-    "the plugin was built against an incompatible pre-release draft of plugin interface 0.1.0";
-pub(crate) const REBUILD_HINT: &str = "rebuild the plugin: `kperf-host plugin new NAME` creates a project with the released interface";
+pub(crate) const REBUILD_HINT: &str = "rebuild the plugin with the WIT files of this version; `kperf-host plugin new NAME` creates a project with them";
 
 /// The details of a [`PluginError`]. Fields are `None` if they were not known at the time of the error.
 #[derive(Clone, Debug, Default)]

@@ -7,10 +7,7 @@ use wasmtime::{Error, Trap};
 use wasmtime_wasi::I32Exit;
 
 use crate::{
-    error::{
-        DRAFT_INTERFACE_MESSAGE, INVALID_CONFIG, Phase, PluginError, PluginErrorDetails,
-        REBUILD_HINT, with_key,
-    },
+    error::{INVALID_CONFIG, Phase, PluginError, PluginErrorDetails, REBUILD_HINT, with_key},
     host_call_failure::Failure,
     inspect::{Inspection, World},
     instance_state::Guest,
@@ -82,7 +79,8 @@ impl PluginIdentity {
 
     /// An error for imports or exports whose types differ from those of the interface.
     pub(crate) fn interface_mismatch(&self, phase: Phase, error: &Error) -> PluginError {
-        self.engine_error(phase, "draft", DRAFT_INTERFACE_MESSAGE, error)
+        let message = "the plugin's imports or exports do not match the plugin interface";
+        self.engine_error(phase, "interface-mismatch", message, error)
             .with_hint(REBUILD_HINT)
     }
 

@@ -4,7 +4,7 @@ use kperf_text::one_line;
 use semver::Version;
 
 use super::{InspectErrorBuilder, World, split_version};
-use crate::error::{DRAFT_INTERFACE_MESSAGE, PluginError, REBUILD_HINT};
+use crate::error::{PluginError, REBUILD_HINT};
 
 /// The `kperf:` packages that this host supports, with their versions.
 pub const SUPPORTED_PACKAGES: [(&str, &str); 5] = [
@@ -153,8 +153,10 @@ pub(super) fn check_imports(
             ];
             // The package and its version exist, but the interface does not.
             if !all_imports.concat().contains(&interface) {
-                let message = format!("{DRAFT_INTERFACE_MESSAGE}: it imports {display_name}");
-                return Err(errors.build("draft", message).with_hint(REBUILD_HINT));
+                let message = format!("the plugin imports the unknown interface {display_name}");
+                return Err(errors
+                    .build("interface-mismatch", message)
+                    .with_hint(REBUILD_HINT));
             }
             if !allowed.contains(&interface) {
                 return Err(forbidden_import(

@@ -105,7 +105,7 @@ fn rejects_invalid_plugin_name_version_and_schema() {
     }
     // The identity is valid here, so the next check finds that the functions of the world are missing.
     let error = load_error(&component_with_identity("name", "1.0.0", ""));
-    assert_eq!(error.code(), "draft", "{error}");
+    assert_eq!(error.code(), "interface-mismatch", "{error}");
 }
 
 #[test]
