@@ -28,7 +28,7 @@ pub fn from_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>
         let name = info.world()?;
         let project_world = fs::read(project.join(kperf_plugins::world_file(name))).ok();
         let world = project_world
-            .or_else(|| Some(info.with_exported_version(kperf_plugins::world(name)?)))
+            .or_else(|| kperf_plugins::world(name))
             .with_context(|| format!("unknown WIT world {name}"))?;
         let section = CustomSection {
             name: WORLD_SECTION.into(),
@@ -78,32 +78,6 @@ impl ModuleInfo {
             .any(|name| name.starts_with(interface) && name[interface.len()..].starts_with('@'))
     }
 
-    /// Gives `kperf:workload` in an encoded world the version that the module exports. The encoder matches exports by their
-    /// exact names, and a project from an earlier release has the bindings of an earlier patch version.
-    fn with_exported_version(&self, mut world: Vec<u8>) -> Vec<u8> {
-        const PACKAGE: &[u8] = b"kperf:workload/";
-        let version = self.exports.iter().find_map(|name| {
-            let (version, _) = name
-                .strip_prefix("kperf:workload/generator@")?
-                .split_once('#')?;
-            // Names have a length prefix, so only a version of the same length can replace another.
-            (version.starts_with("0.1.") && version.len() == "0.1.0".len()).then_some(version)
-        });
-        let Some(version) = version else {
-            return world;
-        };
-        for start in 0..world.len() {
-            let name = &mut world[start..];
-            if name.starts_with(PACKAGE)
-                && let Some(at) = name.iter().position(|byte| *byte == b'@')
-                && let Some(written) = name.get_mut(at + 1..=at + version.len())
-            {
-                written.copy_from_slice(version.as_bytes());
-            }
-        }
-        world
-    }
-
     fn world(&self) -> anyhow::Result<&'static str> {
         let has_feedback = self.exports("kperf:workload/feedback");
         let has_arrivals = self.exports("kperf:workload/arrivals");
@@ -126,25 +100,5 @@ impl ModuleInfo {
                 "the module exports no kperf-host interface; `kperf-host plugin new` creates a project with the required exports"
             )
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn world_gets_the_version_of_an_earlier_project() {
-        let info = ModuleInfo {
-            exports: vec!["kperf:workload/generator@0.1.0#open".to_owned()],
-            has_world: false,
-        };
-        let world = info.with_exported_version(kperf_plugins::world("reactive-generator").unwrap());
-        let text = String::from_utf8_lossy(&world);
-        let names: Vec<&str> = text.split("kperf:workload/").skip(1).collect();
-        assert!(names.iter().any(|name| name.starts_with("feedback@")));
-        for name in names {
-            assert!(name.split_once('@').unwrap().1.starts_with("0.1.0"));
-        }
     }
 }
