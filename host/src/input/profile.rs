@@ -197,7 +197,7 @@ impl LoadSpec {
     }
 
     /// Returns whether an entry has `request` or `steps`. kperf cannot read such a spec.
-    pub fn uses_iteration_keys(&self) -> bool {
+    fn uses_iteration_keys(&self) -> bool {
         self.entries.iter().any(|entry| entry.form.is_iteration())
     }
 }

@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use super::{
     Input, Mode, Resolver, RunPlan, Warning, Workload, generator_config, input_file::PluginInput,
-    validation,
 };
 use crate::{
     input::{
@@ -280,15 +279,8 @@ impl Resolver<'_> {
     ) -> Result<(), ExitError> {
         let mode = self.request.mode;
         let has_runners = self.request.placement.is_some() || self.request.runners.is_some();
+        check_thresholds(job, phases, has_runners).or_exit(Exit::Usage)?;
         let mut warn = |message: String| (self.warn)(Warning::General(message));
-        match check_thresholds(job, phases, has_runners) {
-            Err(error)
-                if mode == Mode::Validate && validation::only_warns_about_thresholds(profile) =>
-            {
-                warn(error.to_string())
-            }
-            checked => checked.or_exit(Exit::Usage)?,
-        }
         for warning in PlannedLoad::new(phases).warnings(job) {
             warn(warning);
         }

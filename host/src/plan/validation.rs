@@ -5,14 +5,13 @@ mod file_result;
 use std::{path::Path, sync::Arc};
 
 use anyhow::anyhow;
-use kperf_results::threshold::ThresholdSpec;
 
 pub use self::file_result::FileResult;
 use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, settings_without_effect};
 use crate::{
     input::{
         format_detection::{FileKind, with_article},
-        profile::{self, LoadSpec, Profile},
+        profile,
     },
     monitoring::server_metrics::prometheus::Queries,
     output::live_progress::LiveView,
@@ -144,21 +143,4 @@ impl Resolver<'_> {
         }
         Ok("Prometheus queries, for `kperf-host audit --queries`".to_owned())
     }
-}
-
-/// Returns whether a threshold that can never pass is only a warning. Earlier releases accept such a threshold, so the
-/// exit code stays 0 for every profile that those releases can read.
-pub(super) fn only_warns_about_thresholds(profile: &Profile) -> bool {
-    let has_new_keys = |spec: &LoadSpec| {
-        let has_entry_keys = spec
-            .entries
-            .iter()
-            .any(|entry| entry.name.is_some() || !entry.expect.is_empty());
-        spec.shapes_arrivals() || spec.uses_iteration_keys() || has_entry_keys
-    };
-    let has_new_syntax =
-        |threshold: &ThresholdSpec| !threshold.options().is_empty() || threshold.load().is_some();
-    profile.common.setup.is_empty()
-        && !profile.specs.iter().any(has_new_keys)
-        && !profile.common.thresholds.iter().any(has_new_syntax)
 }

@@ -122,17 +122,12 @@ fn validate_and_run_reject_the_same_profiles() {
         }
     }
 
-    // `validate` only warns, because a run may have queries that provide the metric.
     let profile = format!(
         "version: 1\nthresholds: ['respnse p99 <= 1s']\nspecs:\n- {{requests: [{list}]}}\n"
     );
     kperf.write("load.yaml", &profile);
-    for (command, code) in [
-        ("run --sim", 2),
-        ("run --sim --dry-run", 2),
-        ("validate", 0),
-    ] {
-        let output = run(&kperf, &format!("{command} load.yaml")).assert_exit_code(code);
+    for command in ["run --sim", "run --sim --dry-run", "validate"] {
+        let output = run(&kperf, &format!("{command} load.yaml")).assert_exit_code(2);
         output.assert_stderr_contains(&["can never pass"]);
     }
 
@@ -201,4 +196,31 @@ fn plugin_search_finds_published_and_built_in_plugins() {
     run(&kperf, "plugin search --list list.yaml")
         .assert_exit_code(2)
         .assert_stderr_contains(&["list.yaml", "hot-pods: the reference has no digest"]);
+}
+
+#[test]
+fn rejects_plugins_that_do_not_match_the_interface() {
+    let kperf = kperf!();
+    let function = r#"
+        (core module $m (memory (export "memory") 1) (func (export "f") (result i32) unreachable))
+        (core instance $i (instantiate $m))
+        (func $f (result string) (canon lift (core func $i "f") (memory (core memory $i "memory"))))
+        (instance $exports (export "describe" (func $f)))
+        (export "kperf:core/identity@0.1.0" (instance $exports))"#;
+    let import = |name: &str| {
+        format!(r#"(import "kperf:{name}@0.1.0" (instance (export "emit" (func (param "a" u8)))))"#)
+    };
+    for (imports, world) in [
+        (String::new(), "tool/tool"),
+        (import("core/logging"), "workload/generator"),
+        (import("report/measures"), "report/exporter"),
+    ] {
+        let export = format!(r#"(export "kperf:{world}@0.1.0" (instance $exports))"#);
+        let component = wat::parse_str(format!("(component {imports} {function} {export})"));
+        fs::write(kperf.path("other.wasm"), component.unwrap()).unwrap();
+        kperf
+            .run(&["plugin", "inspect", "other.wasm"])
+            .assert_exit_code(5)
+            .assert_stderr_contains(&["interface", "rebuild the plugin"]);
+    }
 }
