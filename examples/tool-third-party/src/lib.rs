@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_and_truncated_output() {
-        for (text, class) in [
+        for (text, code) in [
             ("", "empty"),
             ("hello\n", "malformed"),
             ("megabytes=1470.5 real_sec", "truncated"),
@@ -189,8 +189,8 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                Nuttcp::parse(&output(text)).unwrap_err().class,
-                class,
+                Nuttcp::parse(&output(text)).unwrap_err().code,
+                code,
                 "{text}"
             );
         }

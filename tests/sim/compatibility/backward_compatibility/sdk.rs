@@ -21,8 +21,5 @@ mod generator_example;
 #[path = "../../../data/released/2027-01-05/sdk/generator_template.rs"]
 mod generator_template;
 #[rustfmt::skip]
-#[path = "../../../data/released/2027-01-05/sdk/tool_example.rs"]
-mod tool_example;
-#[rustfmt::skip]
 #[path = "../../../data/released/2027-01-05/sdk/tool_template.rs"]
 mod tool_template;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use kperf_host::input::common_keys::COMMON_KEYS;
 use kperf_tests::kperf;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub(super) struct Plugin {
     pub(super) name: &'static str,
