@@ -13,6 +13,7 @@ mod empty_columns;
 mod execution;
 mod inputs;
 pub mod journal;
+mod journal_compatibility;
 mod leftovers;
 mod likely_mistakes;
 mod provenance;
@@ -50,6 +51,7 @@ use crate::{
         format_detection,
         overrides::Overrides,
         profile::Problem,
+        yaml_value::Yaml,
     },
     output::{
         live_progress::LiveView,
@@ -302,7 +304,12 @@ fn read_files(
 ) -> anyhow::Result<ExperimentFile> {
     let mut file = match base.input.file().filter(|_| outline.has_common_keys) {
         Some(path) => {
-            ExperimentFile::read(path, &base.parameters.to_overrides()?, base.load.lenient)?
+            let mut overrides = base.parameters.to_overrides()?;
+            // `--set` is the only way to a plugin's own key of this name.
+            if outline.plugin_keys.iter().any(|key| key == experiment::KEY) {
+                overrides.0.retain(|item| item.key() != experiment::KEY);
+            }
+            ExperimentFile::read(path, &overrides, base.load.lenient)?
         }
         None => ExperimentFile::default(),
     };
@@ -333,8 +340,8 @@ fn read_files(
                 .push(Problem::without_file("--experiment", message));
         }
         let mut keys = file.written.as_mapping().cloned().unwrap_or_default();
-        keys.extend(separate_keys);
-        file.written = keys.into();
+        keys.merge(separate_keys);
+        file.written = Yaml::Mapping(keys);
     }
     Ok(file)
 }

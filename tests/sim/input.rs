@@ -9,6 +9,7 @@ mod inline_manifests;
 mod input_limits;
 mod invalid_input;
 mod large_inputs;
+mod name_collisions;
 mod multiple_files;
 mod mutated_values;
 mod unused_input;

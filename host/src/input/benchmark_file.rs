@@ -74,7 +74,7 @@ pub fn resolve(
 ) -> Result<BenchmarkFile, ExitError> {
     let parts = match &plugin.manifest().declarations.common_keys {
         Some(opt_in) => {
-            let document = document.unwrap_or_else(|| default_document(plugin, opt_in));
+            let document = document.unwrap_or_else(|| default_document(plugin));
             split_all_keys(document, plugin, opt_in, overrides, files)
         }
         None => split_host_keys(document.as_ref(), plugin, overrides),
@@ -108,14 +108,11 @@ pub fn resolve(
 pub fn file_schema(manifest: &PluginManifest) -> Value {
     let mut file = manifest.config_schema.clone();
     let properties = file.get_mut("properties").and_then(Value::as_object_mut);
-    let Some((properties, opt_in)) = properties.zip(manifest.declarations.common_keys.as_ref())
+    let Some(properties) = properties.filter(|_| manifest.declarations.common_keys.is_some())
     else {
         return file;
     };
-    for key in COMMON_KEYS
-        .iter()
-        .filter(|key| !is_plugin_key(manifest, key.name))
-    {
+    for key in COMMON_KEYS {
         let mut property = schema::property(key);
         if let Some(default) = properties.get(key.name).and_then(|own| own.get("default")) {
             property["default"] = default.clone();
@@ -130,20 +127,12 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
         }
         properties.insert(key.name.to_owned(), property);
     }
-    for (alias, key) in &opt_in.aliases {
-        let description = format!("Deprecated alias of `{key}`.");
-        properties.insert(
-            alias.clone(),
-            json!({"type": "array", "default": [], "deprecated": true, "description": description}),
-        );
-    }
     file
 }
 
-/// A plugin may be older than the common key `observe` or `experiment`, and have its own key of that name.
-fn is_plugin_key(manifest: &PluginManifest, common_key: &str) -> bool {
-    matches!(common_key, "observe" | "experiment")
-        && !manifest.config_schema["properties"][common_key].is_null()
+/// The common keys of a file belong to the host, so only `--set` reaches a plugin's own key with such a name.
+fn is_hidden_by_common_key(schema: &Value, key: &str) -> bool {
+    matches!(key, "setup" | "observe" | "experiment") && !schema["properties"][key].is_null()
 }
 
 /// Describes an optional key as the schemas of plugins do: null is allowed, and there is no default to fill in.
@@ -162,9 +151,8 @@ fn split_host_keys(
     plugin: &Plugin,
     overrides: &Overrides,
 ) -> anyhow::Result<BenchmarkFile> {
-    let written_name = |key| BASIC_KEYS.contains(&key).then_some(key);
     let mut file = match document {
-        Some(document) => split(document, ResolvedVariables::default(), written_name)?,
+        Some(document) => split(document, ResolvedVariables::default(), &BASIC_KEYS)?,
         None => BenchmarkFile {
             config: plugin.default_config(),
             common: CommonKeys::default(),
@@ -188,14 +176,12 @@ fn split_all_keys(
         .into_iter()
         .flatten()
         .map(|(key, _)| key.as_str());
-    let setup_key = setup_key(&document, opt_in, overrides)?;
+    let (hidden, overrides) =
+        (overrides.0.iter().cloned()).partition(|item| is_hidden_by_common_key(schema, item.key()));
+    let overrides = &Overrides(overrides);
     let format = Format {
-        keys: own_keys
-            .chain(key_names(COMMON_KEYS))
-            .chain([setup_key])
-            .collect(),
+        keys: own_keys.chain(key_names(COMMON_KEYS)).collect(),
         schema,
-        setup_key,
         templates: &opt_in.templates,
     };
     let written = document.to_json().map_err(ProfileError::from)?;
@@ -213,10 +199,7 @@ fn split_all_keys(
         .map_err(ProfileError::from)?;
     // An override may also define a variable that the file or its manifests use without declaring it.
     variables.check_undeclared(|name| {
-        let entries = document.value[setup_key]
-            .as_sequence()
-            .into_iter()
-            .flatten();
+        let entries = document.value["setup"].as_sequence().into_iter().flatten();
         let own_paths = opt_in.manifest_files.keys().flat_map(|key| {
             let of_variants = variants
                 .iter()
@@ -229,10 +212,9 @@ fn split_all_keys(
             .chain([written.to_string()]);
         texts.any(|text| used_in(&text, &variables.values).contains(name))
     })?;
-    let mut file = split(&document, variables, |key| match key {
-        "setup" => Some(setup_key),
-        _ => (!is_plugin_key(plugin.manifest(), key)).then_some(key),
-    })?;
+    let mut file = split(&document, variables, &key_names(COMMON_KEYS))?;
+    file.config =
+        Overrides(hidden).apply_and_record(file.config, schema, &mut file.common.settings)?;
     if let Value::Object(config) = &mut file.config {
         let location = |key: &str| file.common.location(key);
         complete_templates(config, &file.common.variables, &location, opt_in, files)?;
@@ -248,39 +230,14 @@ fn split_all_keys(
     Ok(file)
 }
 
-/// Returns `setup`, or the alias that the file or an override uses instead.
-fn setup_key<'a>(
-    document: &Document,
-    opt_in: &'a CommonKeysOptIn,
-    overrides: &Overrides,
-) -> Result<&'a str, ProfileError> {
-    let is_set = |key: &str| {
-        let is_variable = document.value["variables"].get(key).is_some();
-        document.value.get(key).is_some()
-            || !is_variable && overrides.0.iter().any(|item| item.key() == key)
-    };
-    match opt_in
-        .aliases
-        .iter()
-        .find(|(alias, key)| *key == "setup" && is_set(alias))
-    {
-        Some((alias, _)) if is_set("setup") => {
-            let message = format!("`{alias}` is an alias of `setup`; use only one of them");
-            Err(document.problem(alias, message).into())
-        }
-        Some((alias, _)) => Ok(alias),
-        None => Ok("setup"),
-    }
-}
-
-/// `written_name` returns the name that a common key has in the document, or `None` if the key belongs to the plugin.
-fn split<'a>(
+/// The keys other than `host_keys` belong to the plugin.
+fn split(
     document: &Document,
     variables: ResolvedVariables,
-    written_name: impl Fn(&'a str) -> Option<&'a str>,
+    host_keys: &[&str],
 ) -> Result<BenchmarkFile, ProfileError> {
     let mut reader = FieldReader::new(document, false);
-    let common = CommonKeys::read(&mut reader, variables, &written_name);
+    let common = CommonKeys::read(&mut reader, variables, host_keys);
     if !reader.problems.is_empty() {
         return Err(ProfileError::new(reader.problems));
     }
@@ -293,9 +250,7 @@ fn split<'a>(
                 .into());
         }
     };
-    for key in COMMON_KEYS.iter().filter_map(|key| written_name(key.name)) {
-        config.remove(key);
-    }
+    config.retain(|key, _| !host_keys.contains(&key.as_str()));
     Ok(BenchmarkFile {
         config: config.into(),
         common,
@@ -352,14 +307,10 @@ fn read_manifest(
     Ok(manifest)
 }
 
-fn default_document(plugin: &Plugin, opt_in: &CommonKeysOptIn) -> Document {
+fn default_document(plugin: &Plugin) -> Document {
     let mut config = plugin.default_config();
     if let Value::Object(keys) = &mut config {
-        keys.retain(|name, _| {
-            let is_common = COMMON_KEYS.iter().any(|key| key.name == name);
-            !opt_in.aliases.contains_key(name) && !is_common
-                || is_plugin_key(plugin.manifest(), name)
-        });
+        keys.retain(|name, _| COMMON_KEYS.iter().all(|key| key.name != name));
     }
     Document::from_json(&config, Path::new(&plugin.manifest().name))
 }

@@ -54,7 +54,7 @@ pub struct CommonKeys {
     /// The objects to create before the measurement. Their manifests still refer to the variables.
     pub setup: Vec<SetupEntry>,
     /// As written. [`Components`] reads the entries from `document`, once the access to files is known.
-    pub observe: Option<serde_yaml::Value>,
+    pub observe: Option<super::yaml_value::Yaml>,
     pub thresholds: Vec<ThresholdSpec>,
     /// [`experiment::ExperimentFile`] reads the key.
     pub has_experiment: bool,
@@ -65,26 +65,25 @@ pub struct CommonKeys {
 }
 
 impl CommonKeys {
-    /// Reads the common keys at the top level of the reader's document. `written_name` returns the name that a key has
-    /// in the document, or `None` if the key belongs to a plugin.
-    pub(super) fn read<'a>(
+    /// Reads those common keys at the top level of the reader's document that are among `host_keys`.
+    pub(super) fn read(
         reader: &mut FieldReader<'_>,
         variables: ResolvedVariables,
-        written_name: impl Fn(&'a str) -> Option<&'a str>,
+        host_keys: &[&str],
     ) -> Self {
         let document = reader.document;
         let Some(top) = document.value.as_mapping() else {
             return Self::default();
         };
+        let value = |key: &str| get_non_null(top, key).filter(|_| host_keys.contains(&key));
         Self {
             variables: variables.values,
             unsubstituted: variables.file,
             settings: variables.settings,
-            setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
-            observe: written_name("observe").and_then(|key| get_non_null(top, key).cloned()),
+            setup: value("setup").map_or_else(Vec::new, |_| reader.setup(top)),
+            observe: value("observe").cloned(),
             thresholds: reader.thresholds("", top),
-            has_experiment: written_name(experiment::KEY)
-                .is_some_and(|key| get_non_null(top, key).is_some()),
+            has_experiment: value(experiment::KEY).is_some(),
             grants: reader.grants(top),
             document: Some(Arc::new(document.clone())),
         }

@@ -32,6 +32,13 @@ pub(super) fn find(schema: &Value, file: &Value, path: &[String]) -> Option<Fiel
     })
 }
 
+/// Returns whether a top-level key takes a single value, rather than only a list or a mapping.
+pub(super) fn accepts_scalar(schema: &Value, file: &Value, key: &str) -> bool {
+    let path = [key.to_owned()];
+    let is_scalar = |name: &&str| !matches!(*name, "array" | "object" | "null");
+    declared_types(schema, &path).iter().any(is_scalar) || host_type(schema, file, &path).is_some()
+}
+
 /// Finds the field in the outermost manifest or patch on `path`. In the `config` of a generator other than `request`,
 /// the name of a key does not identify a patch.
 fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {

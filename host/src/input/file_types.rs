@@ -52,7 +52,7 @@ pub struct FileType {
     /// Whether `yes` is a boolean in these files, as in YAML 1.1.
     #[serde(default)]
     yes_is_true: bool,
-    /// Earlier releases declared `x-results` here.
+    /// The stored manifest of an installed plugin may have this key, and must still load.
     #[serde(default, rename = "results")]
     _results: IgnoredAny,
 }

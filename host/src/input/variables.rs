@@ -3,6 +3,7 @@
 mod manifest_files;
 pub mod manifest_secrets;
 mod misspellings;
+mod name_resolution;
 pub mod nested;
 pub mod report_facts;
 mod substitution;
@@ -17,7 +18,6 @@ use serde_json::{Map, Value};
 pub use self::report_facts::fingerprint;
 pub(super) use self::substitution::check_growth;
 use super::{
-    common_keys::experiment,
     document::{Document, Problem, ProfileError, source_map::key_path},
     field_types,
     overrides::{Override, Overrides, load_flags},
@@ -31,8 +31,6 @@ pub(super) struct Format<'a> {
     pub(super) keys: Vec<&'a str>,
     /// The schema of a plugin's own keys, or null.
     pub(super) schema: &'a Value,
-    /// The name that `setup` has in the file.
-    pub(super) setup_key: &'a str,
     /// The keys that a plugin renders again for each object.
     pub(super) templates: &'a [String],
 }
@@ -76,7 +74,6 @@ impl<'a> Format<'a> {
         Self {
             keys,
             schema: &Value::Null,
-            setup_key: "setup",
             templates: &[],
         }
     }
@@ -96,13 +93,8 @@ impl<'a> Format<'a> {
             ..document.problem("", message)
         };
         let declared = read_values(&file, document)?;
-        let overrides = Overrides(
-            overrides
-                .0
-                .iter()
-                .map(|item| self.qualify(item, &file))
-                .collect(),
-        );
+        let qualified = overrides.0.iter().map(|item| self.qualify(item, &file));
+        let overrides = Overrides(qualified.collect::<Result<_, _>>().map_err(flag_problem)?);
         let mut undeclared = Vec::new();
         for item in overrides.0.iter().filter(|item| item.key() == "variables") {
             if let Some(name) = item
@@ -151,7 +143,7 @@ impl<'a> Format<'a> {
         check_growth(&file, &values).map_err(problem)?;
         let typed = kperf_variables::fill_typed_fields(&file, &values, |file, path| match path {
             // The set-up renders its manifests itself, unless they are literal.
-            [key, _, entry_key, ..] if key == self.setup_key && entry_key == "manifest" => None,
+            [key, _, entry_key, ..] if key == "setup" && entry_key == "manifest" => None,
             _ => field_types::find(self.schema, file, path),
         });
         document.update(&substitution::substitute_file(&typed, &values, self));
@@ -162,43 +154,6 @@ impl<'a> Format<'a> {
             settings,
             undeclared,
         })
-    }
-
-    /// Moves an override below `variables`, unless it names a key.
-    fn qualify(&self, item: &Override, file: &Value) -> Override {
-        let name = item.key();
-        let is_key = match file["variables"].as_object() {
-            // A plugin's setting takes precedence over a variable of the same name, unless it has the variable's value.
-            Some(declared) if declared.contains_key(name) && name != "variables" => {
-                let property = &self.schema["properties"][name];
-                let types = &property["type"];
-                let is_setting = !types.is_null() && types != "array" && types[0] != "array";
-                is_setting
-                    && property["x-yields-to-variable"] != true
-                    && !kperf_variables::used_in(&file[name].to_string(), declared).contains(name)
-            }
-            // A file may be older than the common key, and use an undeclared variable of that name.
-            _ if item.path == [experiment::KEY]
-                && file.get(name).is_none()
-                && self.schema["properties"][name].is_null() =>
-            {
-                matches!(
-                    item.value(file, self.schema),
-                    Value::Null | Value::Object(_)
-                )
-            }
-            _ if self.schema["properties"][name]["x-yields-to-variable"] == true
-                && file.get(name).is_none() =>
-            {
-                !kperf_variables::used_in(&file.to_string(), &Map::new()).contains(name)
-            }
-            _ => self.keys.contains(&name) || file.get(name).is_some(),
-        };
-        if is_key {
-            item.clone()
-        } else {
-            item.clone().below("variables")
-        }
     }
 
     fn unknown_name(&self, name: &str, declared: &Map<String, Value>) -> String {

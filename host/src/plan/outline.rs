@@ -4,7 +4,7 @@ use kperf_runtime::World;
 
 use super::{Input, Resolver, RunRequest, generator_config};
 use crate::{
-    input::{common_keys::experiment, format_detection::FileKind},
+    input::format_detection::FileKind,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
@@ -58,10 +58,7 @@ impl Outline {
         Ok(Self {
             is_load,
             is_check: false,
-            has_common_keys: !is_load
-                && is_config
-                && manifest.declarations.common_keys.is_some()
-                && !keys.contains_key(experiment::KEY),
+            has_common_keys: !is_load && is_config && manifest.declarations.common_keys.is_some(),
             is_template: !is_config
                 && file_type.is_some_and(|file_type| file_type.variables.is_some()),
             runs_user_hooks: !is_load && plugin.is_trusted(),

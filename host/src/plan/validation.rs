@@ -11,7 +11,7 @@ use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, settings_wi
 use crate::{
     input::{
         format_detection::{FileKind, with_article},
-        profile,
+        profile::{self, Profile},
     },
     monitoring::server_metrics::prometheus::Queries,
     output::live_progress::LiveView,

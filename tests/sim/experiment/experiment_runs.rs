@@ -574,17 +574,3 @@ fn overrides_pin_factors_and_define_experiments() {
         .assert_stderr_contains(&["before: ./hook-7"]);
     preview("run load.yaml --set=experiment.repeat=3").assert_stderr_contains(&["3 repetitions"]);
 }
-
-#[test]
-fn undeclared_variable_can_be_named_experiment() {
-    let kperf = kperf!();
-    kperf.write(
-        "operator.yaml",
-        "operator: test
-manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $experiment-$index}}
-ready: {field: /data}",
-    );
-    let _ = kperf
-        .run(&["validate", "operator.yaml", "--set=experiment=blue"])
-        .assert_exit_code(0);
-}

@@ -50,8 +50,8 @@ pub struct Declarations {
     pub setup: SetupOptions,
     /// `x-query-files`.
     pub query_files: QueryFiles,
-    /// `x-file-types`, which earlier releases called `recognises`. Format detection validates the value on demand,
-    /// because that compiles regular expressions.
+    /// `x-file-types`, or `recognises` in the stored manifest of an installed plugin. Format detection validates the
+    /// value on demand, because that compiles regular expressions.
     pub file_types: Option<Value>,
 }
 
@@ -67,8 +67,6 @@ pub enum Role {
 /// How the host prepares the configuration of a benchmark that uses the common keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommonKeysOptIn {
-    /// Maps other names to the common keys that they stand for.
-    pub aliases: BTreeMap<String, String>,
     /// The keys whose built-in variables the plugin renders.
     pub templates: Vec<String>,
     /// Maps each key that names a manifest file to the key that receives the manifest.
@@ -79,11 +77,10 @@ pub struct CommonKeysOptIn {
 
 impl CommonKeysOptIn {
     fn parse(keyword: &Value) -> Option<Self> {
-        let names = |key: &str| serde_json::from_value(keyword[key].clone()).unwrap_or_default();
         (keyword.is_object() || *keyword == true).then(|| Self {
-            aliases: names("aliases"),
             templates: strings(&keyword["templates"]).unwrap_or_default(),
-            manifest_files: names("manifest_files"),
+            manifest_files: serde_json::from_value(keyword["manifest_files"].clone())
+                .unwrap_or_default(),
             variants: serde_json::from_value(keyword["variants"].clone()).unwrap_or_default(),
         })
     }

@@ -19,32 +19,12 @@ use crate::{
     input::{overrides::Override, settings::Origin},
 };
 
-/// Released plugins may have keys with the names of these flags. The flag of `bench` then gets the prefix `host-`.
-const YIELDING_FLAGS: [&str; 16] = [
-    "after",
-    "allow-token",
-    "baseline",
-    "before",
-    "cleanup",
-    "column",
-    "command-timeout",
-    "experiment",
-    "fail-on-inconclusive",
-    "observe",
-    "repeat",
-    "results-dir",
-    "resume",
-    "tolerance",
-    "variables",
-    "vary",
-];
-
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     let common = BenchFlags::augment_args(Command::new("bench"));
     // The schema may come from an untrusted plugin, so sanitise its strings for the terminal.
     let mut flags = schema_flags(&text::sanitise_json(schema));
-    flags.retain(|flag| YIELDING_FLAGS.contains(&&*flag.long) || !has_flag(&common, &flag.long));
+    flags.retain(|flag| !has_flag(&common, &flag.long));
     let usages = flags.iter().map(SchemaFlag::usage_width);
     let help_width = help::description_width(usages.max().unwrap_or_default());
     // Add the scenario's flags first, so that the help lists them first.
@@ -54,17 +34,6 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
         .args(flags.iter().map(|flag| flag.to_arg(help_width)));
     let command = BenchFlags::augment_args(command)
         .mut_arg("variables", |arg| arg.alias(None))
-        .mut_args(|arg| {
-            let long = arg.get_long().unwrap_or_default().to_owned();
-            let is_taken = flags
-                .iter()
-                .any(|flag| flag.long == long && *arg.get_id() != flag.id());
-            if YIELDING_FLAGS.contains(&&*long) && is_taken {
-                arg.long(format!("host-{long}"))
-            } else {
-                arg
-            }
-        })
         // Set after adding the flags, because their struct also sets `about`.
         .about(summary.to_owned())
         .long_about(None::<&'static str>)

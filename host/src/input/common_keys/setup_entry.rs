@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use kperf_formats::json_pointer;
 use serde_json::{Value, json};
-use serde_yaml::{Mapping, Value as Yaml};
 
 use crate::input::{
     document::{FieldReader, get_non_null, source_map},
     keys::{Key, keys},
+    yaml_value::{Mapping, Yaml},
 };
 
 /// The keys of an entry of `setup`.
@@ -62,8 +62,6 @@ pub struct SetupObjects {
     /// The key path of the source, such as `setup[1].file`.
     pub path: String,
     pub is_literal: bool,
-    /// Released files with an alias of `setup` rely on substitution in the schemas of inline CRDs.
-    pub has_variables_in_schemas: bool,
     /// What to wait for after the creation, and the timeout.
     pub ready: Option<(Readiness, Duration)>,
 }
@@ -113,7 +111,8 @@ impl SetupEntry {
 }
 
 impl FieldReader<'_> {
-    pub(in crate::input) fn setup(&mut self, top: &Mapping, key: &str) -> Vec<SetupEntry> {
+    pub(in crate::input) fn setup(&mut self, top: &Mapping) -> Vec<SetupEntry> {
+        let key = "setup";
         match get_non_null(top, key) {
             None => Vec::new(),
             Some(Yaml::Sequence(items)) => items
@@ -166,7 +165,6 @@ impl FieldReader<'_> {
         }
         Some(SetupEntry::Objects(Box::new(SetupObjects {
             is_literal: self.boolean(path, map, "literal").unwrap_or(false),
-            has_variables_in_schemas: key == "manifest" && !path.starts_with("setup["),
             ready: self.setup_ready(path, map),
             source: source?,
             count: count.unwrap_or(1),

@@ -86,7 +86,7 @@ pub(super) fn substitute_file(
         }
         for (item, result) in zip_items(value, &mut result) {
             // The set-up renders its manifests itself, unless they are literal.
-            if key == format.setup_key
+            if key == "setup"
                 && let Some((manifest, result)) = zip_key(item, result, "manifest")
             {
                 result.clone_from(manifest);

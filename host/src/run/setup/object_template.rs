@@ -34,16 +34,9 @@ pub(super) struct ObjectTemplate {
 pub(super) struct Renderer {
     document: Arc<Document>,
     variables: Arc<Variables>,
-    substitution: Substitution,
+    is_literal: bool,
     payload_bytes: usize,
     seed: u64,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Substitution {
-    Nowhere,
-    OutsideSchemas,
-    Everywhere,
 }
 
 impl Renderer {
@@ -57,11 +50,7 @@ impl Renderer {
         Self {
             document: Arc::clone(document),
             variables: Arc::clone(variables),
-            substitution: match (entry.is_literal, entry.has_variables_in_schemas) {
-                (true, _) => Substitution::Nowhere,
-                (false, false) => Substitution::OutsideSchemas,
-                (false, true) => Substitution::Everywhere,
-            },
+            is_literal: entry.is_literal,
             payload_bytes: usize::try_from(entry.payload_bytes.unwrap_or(0)).unwrap_or(usize::MAX),
             seed: derive_seed(seed, &entry.path),
         }
@@ -70,10 +59,10 @@ impl Renderer {
     /// Estimates the size of one object without building it.
     pub(super) fn object_bytes(&self) -> u64 {
         let template = &self.document.manifest;
-        match self.substitution {
-            Substitution::Nowhere => template.to_string().len() as u64,
-            _ => self.variables.rendered_size(template, self.payload_bytes),
+        if self.is_literal {
+            return template.to_string().len() as u64;
         }
+        self.variables.rendered_size(template, self.payload_bytes)
     }
 
     fn render(&self, index: u64) -> Result<Value, String> {
@@ -83,11 +72,10 @@ impl Renderer {
             seed: self.seed,
         };
         let template = &self.document.manifest;
-        match self.substitution {
-            Substitution::Nowhere => Ok(template.clone()),
-            Substitution::OutsideSchemas => self.variables.substitute_manifest(template, object),
-            Substitution::Everywhere => self.variables.substitute(template, Some(object)),
+        if self.is_literal {
+            return Ok(template.clone());
         }
+        self.variables.substitute_manifest(template, object)
     }
 
     /// Adds the line of an undefined variable, and suggests `literal`.

@@ -58,36 +58,29 @@ pub struct OperatorFile {
     #[schemars(range(min = 0), extend("default" = DEFAULT_RATE, "x-default-unless" = ["stages", "client"]))]
     pub(crate) rate: Option<f64>,
     /// How long to create objects, in seconds or with a unit (`90s`).
-    #[schemars(extend("x-yields-to-variable" = true))]
     pub(crate) duration: Option<Duration>,
     /// Linear ramps of the rate, each from the previous rate. The first starts at `rate`.
-    #[schemars(length(min = 1, max = 1000), extend("x-yields-to-variable" = true))]
+    #[schemars(length(min = 1, max = 1000))]
     pub(crate) stages: Option<Vec<Stage>>,
     /// How the creates are spaced: evenly (the default), or with random, exponentially distributed gaps.
-    #[schemars(extend("x-yields-to-variable" = true))]
     pub(crate) arrivals: Option<Arrivals>,
     /// The limit on concurrent creates. With `lifetime` and without a rate, the number of objects that exist at once. With
     /// `auto` or 0, it follows the rate, and is 50 without one.
-    #[schemars(extend("x-yields-to-variable" = true))]
     pub(crate) client: Option<Clients>,
     /// How long to create unmeasured objects before the measured ones.
-    #[schemars(extend("x-yields-to-variable" = true))]
     pub(crate) warm_up: Option<Duration>,
     /// Deletes each object this long after it is ready, or reconciled if there is an `update`. Objects then proceed
     /// independently, instead of in batches.
-    #[schemars(extend("x-yields-to-variable" = true))]
     lifetime: Option<Duration>,
     /// States before `ready`, in order. Each has the keys of `ready`, and a `name`.
-    #[schemars(length(max = MAX_CONDITIONS), extend("x-yields-to-variable" = true))]
+    #[schemars(length(max = MAX_CONDITIONS))]
     milestones: Option<Vec<NamedCondition>>,
     /// When an object is ready. Required, unless each class has its own.
     ready: Option<Condition>,
     /// One or more states, with the keys of `ready`, in which an object has failed.
-    #[schemars(extend("x-yields-to-variable" = true))]
     failed: Option<Conditions>,
     /// How long to change nothing after all objects are ready. The `idle_*` metrics show what the controller does in that
     /// time. Excludes `lifetime`.
-    #[schemars(extend("x-yields-to-variable" = true))]
     pub(crate) idle: Option<Duration>,
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
     update: Option<Map<String, Value>>,
@@ -98,7 +91,7 @@ pub struct OperatorFile {
     /// if the objects lack that field, to `observedGeneration` of the `ready` condition.
     observed_generation: Option<String>,
     /// A mix of different objects. A class inherits the keys that it does not set.
-    #[schemars(length(min = 1, max = MAX_CLASSES), extend("x-yields-to-variable" = true))]
+    #[schemars(length(min = 1, max = MAX_CLASSES))]
     pub(crate) classes: Option<Vec<ClassEntry>>,
     /// How long to wait for the controller after the last create, the last update and the last delete. With `lifetime`, after
     /// each write of each object.

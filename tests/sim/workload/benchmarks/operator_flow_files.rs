@@ -3,7 +3,6 @@
 use std::fs;
 
 use kperf_tests::{kperf, repo_root, report_assertions::distribution};
-use serde_json::json;
 
 #[test]
 fn tasks_of_other_benchmarks_are_short_and_valid() {
@@ -139,28 +138,5 @@ fn validate_rejects_mistakes_with_a_hint() {
                 .contains(hint),
             "{flags:?}: {text}"
         );
-    }
-}
-
-#[test]
-fn variable_with_the_name_of_a_flow_key_is_still_set() {
-    let kperf = kperf!();
-    for key in [
-        "duration",
-        "stages",
-        "arrivals",
-        "client",
-        "warmUp",
-        "lifetime",
-        "milestones",
-        "failed",
-        "classes",
-    ] {
-        let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": format!("${key}-$index")}});
-        let file = json!({"operator": "test", "variables": {key: "Invalid_"}, "count": 1, "manifest": manifest, "ready": {"field": "/metadata/uid"}});
-        kperf.write("o.yaml", &file.to_string());
-        kperf
-            .run(&["run", "o.yaml", "--sim", &format!("--set={key}=valid")])
-            .assert_exit_code(0);
     }
 }

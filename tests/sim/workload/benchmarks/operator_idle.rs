@@ -88,21 +88,3 @@ fn search_evaluates_the_period_in_each_step() {
         "{report}"
     );
 }
-
-/// The file may be older than the key.
-#[test]
-fn set_and_vary_prefer_a_variable_with_the_name_of_the_key() {
-    let mut testbed = Testbed::new();
-    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
-    testbed.file["variables"]["idle"] = json!("no");
-    testbed.file["operator"] = json!("idle is $idle");
-    let (output, report) = testbed.run("run", &["--set=idle=yes"], 0);
-    assert!(
-        report.to_string().contains("idle is yes"),
-        "{}",
-        output.text()
-    );
-    assert_eq!(idle_metrics(&report), [None; 4]);
-    // Neither value is a duration.
-    testbed.run("run", &["--vary=idle=often,never"], 0);
-}

@@ -43,26 +43,11 @@ fn flag_values_follow_schema_types() {
 }
 
 #[test]
-fn key_named_observe_keeps_its_flag() {
-    let schema = json!({"properties": {"observe": {"type": "integer"}}});
-    let matches = command("test", "", &schema).get_matches_from([
-        "bench",
-        "--observe=3",
-        "--host-observe=x.yaml",
-    ]);
-    assert_eq!(to_overrides(&schema, &matches)[0].path, ["observe"]);
+fn flags_of_the_host_are_reserved() {
+    let schema =
+        json!({"properties": {"observe": {"type": "integer"}, "repeat": {"type": "integer"}}});
+    let matches =
+        command("test", "", &schema).get_matches_from(["bench", "--observe=x.yaml", "--repeat=3"]);
+    assert_eq!(to_overrides(&schema, &matches), []);
     assert_eq!(matches.get_one::<String>("observe").unwrap(), "x.yaml");
-}
-
-#[test]
-fn keys_named_like_experiment_flags_keep_their_flags() {
-    let experiment =
-        crate::cli::experiment_flags::ExperimentArgs::augment_args(Command::new("test"));
-    for name in experiment.get_arguments().filter_map(Arg::get_long) {
-        let schema = json!({"properties": {name: {"type": "integer"}}});
-        let command = command("test", "", &schema);
-        assert!(has_flag(&command, &format!("host-{name}")));
-        let matches = command.get_matches_from(["bench", &format!("--{name}=3")]);
-        assert_eq!(to_overrides(&schema, &matches)[0].path, [name]);
-    }
 }
