@@ -286,7 +286,7 @@ fn warn_before_start(warning: Option<String>) {
 
 /// Validates the thresholds before any load is sent, and records their limits.
 fn register_thresholds(thresholds: &[String]) -> Result<(), Failure> {
-    run::judge("", thresholds, None)
+    run::evaluate("", thresholds, None)
         .map_err(|failure| Failure::invalid_config("limits", failure.message))?;
     thresholds::report_latency_thresholds(thresholds, None);
     Ok(())

@@ -313,7 +313,7 @@ fn pod_size() -> Result<usize, Failure> {
         TrackerOptions::new("pod to weigh", pods.clone(), scope).milestone(Milestone::new("seen"));
     let tracker = Tracker::start(&options)?;
     tracker.stop();
-    let tracked = tracker.objects(0);
+    let tracked = tracker.records(0);
     let size = match tracked.first() {
         Some(pod) => cluster::get(&pods, &pod.namespace, &pod.name)?.len(),
         None => 0,
@@ -323,11 +323,9 @@ fn pod_size() -> Result<usize, Failure> {
 
 /// Parses an interval such as `10s`, `500ms`, `1m` or `1h` into milliseconds.
 fn parse_interval_ms(text: &str) -> Result<u64, Failure> {
-    go_duration::single_term(text)
-        .and_then(|term| {
-            let unit_ms = go_duration::unit_ns(term.unit)? / 1_000_000;
-            term.number.parse::<u64>().ok()?.checked_mul(unit_ms)
-        })
+    go_duration::parse(text)
+        .ok()
+        .and_then(|ns| u64::try_from(ns / 1_000_000).ok())
         .filter(|ms| *ms > 0)
         .ok_or_else(|| {
             Failure::invalid_config(
