@@ -417,7 +417,7 @@ fn reports_unreadable_files_and_accepts_bom() {
         profile::read(&path, false, &Overrides::default())
             .unwrap_err()
             .to_string()
-            .contains("p.yaml: is UTF-16, but truncated or corrupt")
+            .contains("p.yaml: is not UTF-16LE text: line 1 has an invalid byte")
     );
     fs::write(
         &path,

@@ -1,5 +1,4 @@
-//! Reads user-provided text files. They may be compressed with gzip, and use any encoding that [`crate::decode`]
-//! supports.
+//! Reads user-provided text files. They may be compressed with gzip, and are decoded by [`crate::decode`].
 
 use std::{
     collections::BTreeMap,
@@ -170,7 +169,7 @@ pub fn bytes(file: impl Read + Send, kind: Kind) -> Result<Vec<u8>, FileErrorKin
 
 /// Returns a reader that converts a file of any length to UTF-8. Line endings are left unchanged.
 pub fn stream<'r>(file: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
-    decoding_reader(decompressing_reader(file)?)
+    Ok(Box::new(decoding_reader(decompressing_reader(file)?)))
 }
 
 /// Returns a reader that decompresses the file if it is compressed with gzip.

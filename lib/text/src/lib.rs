@@ -1,4 +1,4 @@
-//! Text handling: reads files in any encoding ([`mod@file`]), sanitises untrusted text from plugins, servers, external
+//! Text handling: reads text files ([`mod@file`]), sanitises untrusted text from plugins, servers, external
 //! programs and reports for display, and formats numbers ([`Amount`]).
 //!
 //! Control characters can move the cursor, change the window title or write to the clipboard, and invisible characters

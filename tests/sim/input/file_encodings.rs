@@ -14,13 +14,13 @@ const OBJECT: &str = r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"
 const QUERIES: &str = "queries:\n  - name: up\n    expr: up\n";
 const TRACE: &str = "0 GET /api/v1/nodes/node-1\n0.01 GET /api/v1/nodes/node-2\n";
 
-/// Encodes `text` as UTF-16LE with a BOM (as PowerShell does), as UTF-16BE without a BOM, and as UTF-8 with a BOM.
+/// Encodes `text` with a BOM and CRLF: as UTF-16LE (as PowerShell does), as UTF-16BE and as UTF-8.
 fn encode(text: &str) -> [Vec<u8>; 3] {
     let windows = text.replace('\n', "\r\n");
     let with_bom = format!("\u{feff}{windows}");
     [
         with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        windows.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        with_bom.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         with_bom.into_bytes(),
     ]
 }
@@ -118,7 +118,12 @@ fn parse_errors_name_cause_line_and_key() {
         (
             "latin1.yaml",
             &b"# M\xfcller\nversion: 1\n"[..],
-            "latin1.yaml: is not UTF-8: byte 0xfc in line 1 looks like Latin-1",
+            "latin1.yaml: is not UTF-8 text: line 1 has an invalid byte; save the file as UTF-8",
+        ),
+        (
+            "no-bom.yaml",
+            b"a\0:\0 \0b\0\n\0",
+            "no-bom.yaml: is not UTF-8 text: line 1 has a NUL byte; save the file as UTF-8",
         ),
         (
             "nbsp.yaml",

@@ -84,7 +84,7 @@ fn declarations_of_a_third_party_generator_take_effect() {
         r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}"#.encode_utf16();
     fs::write(
         kperf.path("map.json"),
-        Vec::from_iter(utf16.flat_map(u16::to_le_bytes)),
+        Vec::from_iter([0xfeff].into_iter().chain(utf16).flat_map(u16::to_le_bytes)),
     )
     .unwrap();
     for (plugin, config, is_predictable) in [

@@ -37,7 +37,7 @@ fn file_errors_name_path_and_cause() {
             "a.yaml: exceeds the limit of 1 MiB for a small file",
         ),
         (&gzip(&large), "a.yaml: exceeds the limit of 1 MiB"),
-        (b"M\xfcller", "a.yaml: is not UTF-8: byte 0xfc in line 1"),
+        (b"M\xfcller", "a.yaml: is not UTF-8 text: line 1"),
     ] {
         std::fs::write(&path, bytes).unwrap();
         let error = read(&path, SMALL).unwrap_err().to_string();

@@ -183,7 +183,11 @@ impl Generator for Replay {
         if log.is_empty() {
             return Err(Failure::invalid_config(
                 "log",
-                format!("no requests to replay: {}", log.summary()),
+                format!(
+                    "no requests to replay: {}{}",
+                    log.summary(),
+                    log.encoding_hint()
+                ),
             ));
         }
         let template_table = TemplateTable::declare(&log, &warnings, templates)?;

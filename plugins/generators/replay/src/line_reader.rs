@@ -135,6 +135,14 @@ impl LineReader {
         }
     }
 
+    /// Returns a suffix for the error about a log without requests.
+    pub(crate) fn encoding_hint(&self) -> &'static str {
+        match self.zero_bytes {
+            0 => "",
+            _ => "; if the file is UTF-16, save it as UTF-8",
+        }
+    }
+
     /// Returns the kinds of input skipped so far, each with its count.
     pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = [

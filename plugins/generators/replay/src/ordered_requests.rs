@@ -366,6 +366,10 @@ impl Log {
         Some(format!("{}: {warning}", self.rules.log))
     }
 
+    pub(crate) fn encoding_hint(&self) -> &'static str {
+        self.lines.encoding_hint()
+    }
+
     /// Summarises the requests that are replayed and skipped, as far as the log has been read.
     pub(crate) fn summary(&self) -> String {
         let LogStats {

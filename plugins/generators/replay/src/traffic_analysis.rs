@@ -51,7 +51,7 @@ pub(crate) fn summarise(rules: &ReplayRules, limit: usize) -> Result<Value, Fail
                 .map(|(reason, count)| format!("; skipped {count} x {reason}"))
                 .collect();
             format!(
-                "{log} has no completed requests{skipped}; expected one `audit.k8s.io/v1` event per line (`jq -c` converts indented JSON)"
+                "{log} has no completed requests{skipped}; expected one `audit.k8s.io/v1` event per line in UTF-8 (`jq -c` converts indented JSON)"
             )
         };
         return Err(Failure::invalid_config("log", message));
