@@ -193,9 +193,8 @@ fn parse_ratio(text: &str) -> Option<f64> {
 }
 
 fn parse_duration(text: &str) -> Option<Duration> {
-    let term = go_duration::single_term(text)
-        .filter(|term| matches!(term.unit, "ns" | "us" | "ms" | "s" | "m"))?;
-    Duration::try_from_secs_f64(term.seconds()?).ok()
+    let ns = go_duration::parse(text).ok()?;
+    u64::try_from(ns).ok().map(Duration::from_nanos)
 }
 
 /// Changes the faults of a running server. Clones control the same server.

@@ -162,29 +162,9 @@ fn parse_int(value: &str) -> Result<i64, Status> {
 
 /// Parses a duration like Go's `time.ParseDuration`, without negative values: `1m0s`, `1.5h`, `0`.
 pub(crate) fn go_duration(text: &str) -> Result<Duration, String> {
-    let bad = || format!("time: invalid duration {text:?}");
-    let rest = text.strip_prefix('+').unwrap_or(text);
-    if rest == "0" {
-        return Ok(Duration::ZERO);
-    }
-    if rest.is_empty() {
-        return Err(bad());
-    }
-    let mut total = Duration::ZERO;
-    for term in go_duration::terms(rest) {
-        let unit = term.unit;
-        if unit.is_empty() {
-            return Err(format!("time: missing unit in duration {text:?}"));
-        }
-        if go_duration::unit_ns(unit).is_none() {
-            return Err(format!("time: unknown unit {unit:?} in duration {text:?}"));
-        }
-        total = Duration::try_from_secs_f64(term.seconds().ok_or_else(bad)?)
-            .ok()
-            .and_then(|part| total.checked_add(part))
-            .ok_or_else(bad)?;
-    }
-    Ok(total)
+    let ns = go_duration::parse(text).map_err(|error| format!("time: {error}"))?;
+    let ns = u64::try_from(ns).map_err(|_| format!("time: invalid duration {text:?}"))?;
+    Ok(Duration::from_nanos(ns))
 }
 
 #[cfg(test)]

@@ -1,6 +1,4 @@
 //! Parses and formats durations in Go's syntax. Values are in nanoseconds.
-//!
-//! [`parse`] follows Go exactly. Callers with other rules for signs, units or range build on [`terms`].
 
 /// The length of a unit in nanoseconds, or `None` if the unit is unknown.
 pub fn unit_ns(unit: &str) -> Option<u64> {
@@ -15,23 +13,8 @@ pub fn unit_ns(unit: &str) -> Option<u64> {
     }
 }
 
-/// A number and its unit, not yet validated. Either may be empty.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Term<'a> {
-    pub number: &'a str,
-    pub unit: &'a str,
-}
-
-impl Term<'_> {
-    /// The length in seconds, or `None` if the number or the unit is invalid.
-    pub fn seconds(self) -> Option<f64> {
-        let unit_seconds = unit_ns(self.unit)? as f64 / 1e9;
-        Some(self.number.parse::<f64>().ok()? * unit_seconds)
-    }
-}
-
-/// Splits an unsigned duration into terms: `1m30.5s` yields `1m` and `30.5s`.
-pub fn terms(text: &str) -> impl Iterator<Item = Term<'_>> {
+/// Splits an unsigned duration into numbers and their units, either of which may be empty.
+fn terms(text: &str) -> impl Iterator<Item = (&str, &str)> {
     let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
     let mut rest = text;
     std::iter::from_fn(move || {
@@ -41,14 +24,8 @@ pub fn terms(text: &str) -> impl Iterator<Item = Term<'_>> {
         let (number, tail) = rest.split_at(rest.find(|c| !is_numeric(c)).unwrap_or(rest.len()));
         let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
         rest = tail;
-        Some(Term { number, unit })
+        Some((number, unit))
     })
-}
-
-/// The only term of a duration, or `None` if there is not exactly one.
-pub fn single_term(text: &str) -> Option<Term<'_>> {
-    let mut terms = terms(text);
-    terms.next().filter(|_| terms.next().is_none())
 }
 
 /// Parses a duration into nanoseconds, as Go's `time.ParseDuration` does. Fails with Go's error message if the text is
@@ -66,7 +43,7 @@ pub fn parse(text: &str) -> Result<i64, String> {
         return Err(invalid());
     }
     let mut total_ns = 0_u64;
-    for Term { number, unit } in terms(rest) {
+    for (number, unit) in terms(rest) {
         let mut parts = number.split('.');
         let whole = parts.next().unwrap_or_default();
         let fraction = parts.next().unwrap_or_default();

@@ -111,9 +111,11 @@ fn injects_no_faults_by_default() {
 }
 
 #[test]
-fn fault_duration_is_one_number_with_a_unit() {
+fn fault_durations_use_go_syntax() {
     for (text, ns) in [
-        ("1.9ns", 2),
+        ("0", 0),
+        ("1m30s", 90_000_000_000),
+        ("1h", 3_600_000_000_000),
         ("7us", 7_000),
         (".5s", 500_000_000),
         ("2m", 120_000_000_000),
@@ -124,7 +126,7 @@ fn fault_duration_is_one_number_with_a_unit() {
             "{text}"
         );
     }
-    for text in ["", "0", "+1s", "-1s", "1m30s", "1h", "7µs"] {
+    for text in ["", "5", "-1s", "1d"] {
         assert_eq!(parse_duration(text), None, "{text}");
     }
 }

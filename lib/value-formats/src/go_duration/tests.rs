@@ -78,15 +78,3 @@ fn formats_durations_like_go() {
         assert_eq!(format(nanos), expected);
     }
 }
-
-#[test]
-fn splits_duration_into_number_and_unit_pairs() {
-    let term = |number, unit| Term { number, unit };
-    assert_eq!(
-        terms("1m30.5s7").collect::<Vec<_>>(),
-        [term("1", "m"), term("30.5", "s"), term("7", "")]
-    );
-    assert_eq!(single_term("5ms"), Some(term("5", "ms")));
-    assert_eq!(single_term("1m30s"), None);
-    assert_eq!(single_term(""), None);
-}

@@ -57,11 +57,11 @@ fn padding_is_added_as_pod_annotation() {
 }
 
 #[test]
-fn interval_must_be_single_integer_with_unit() {
-    for (text, ms) in [("1m", 60_000), ("2h", 7_200_000)] {
+fn interval_is_a_go_duration_of_at_least_1ms() {
+    for (text, ms) in [("2h", 7_200_000), ("1.5s", 1_500), ("1m30s", 90_000)] {
         assert_eq!(parse_interval_ms(text).unwrap(), ms, "{text}");
     }
-    for text in ["1.5s", "1m30s", "+1s", "5000us"] {
+    for text in ["-1s", "500us"] {
         assert!(parse_interval_ms(text).is_err(), "{text}");
     }
 }
