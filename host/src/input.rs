@@ -16,3 +16,4 @@ pub mod request_config;
 pub mod settings;
 pub mod units;
 pub mod variables;
+pub mod yaml_value;

@@ -120,7 +120,7 @@ fn new_event(head: &Parts, request_body: &[u8], received: Timestamp, code: u16) 
 /// Decodes a request body to JSON; `None` if it is not in a format that the API supports.
 fn decode_body(body: &[u8]) -> Option<Value> {
     let json = || serde_json::from_slice(body).ok();
-    let yaml = || serde_yaml::from_slice(body).ok();
+    let yaml = || yaml::from_str(str::from_utf8(body).ok()?).ok();
     match body {
         [] => None,
         [b'k', b'8', b's', 0, ..] => protobuf::decode(body).ok(),

@@ -255,7 +255,7 @@ impl Sim {
             "contexts": [{"name": "kperf-sim", "context": {"cluster": "kperf-sim", "user": "kperf-sim"}}],
             "current-context": "kperf-sim",
         });
-        serde_yaml::to_string(&config).unwrap_or_else(|_| config.to_string())
+        response::to_yaml(&config)
     }
 
     /// Returns a handle to change the faults while the server runs.

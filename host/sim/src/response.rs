@@ -48,10 +48,7 @@ impl ApiResponse {
     pub(crate) fn value(code: StatusCode, value: &Value, accept: &Accept) -> Self {
         let (content_type, body) = match accept.format {
             Format::Json => (JSON, format!("{value}\n").into()),
-            Format::Yaml => (
-                YAML,
-                serde_yaml::to_string(value).unwrap_or_default().into(),
-            ),
+            Format::Yaml => (YAML, to_yaml(value).into()),
             Format::Cbor => (cbor::MEDIA_TYPE, cbor::encode(value).into()),
             Format::Protobuf => {
                 let object = protobuf::encode(value).unwrap_or_default();
@@ -169,6 +166,13 @@ fn parse_media_type(media: &str) -> Option<Accept> {
     }
     let is_supported = shape != Shape::Table || matches!(format, Format::Json | Format::Yaml);
     (group_matches && version_matches && is_supported).then_some(Accept { shape, format })
+}
+
+pub(crate) fn to_yaml(value: &Value) -> String {
+    // libyaml, from which Go's parsers derive, rejects a block scalar that starts with a tab.
+    let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
+    // YAML can represent every JSON value.
+    serde_saphyr::to_string_with_options(value, options).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ mod update;
 mod watch;
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use http::{StatusCode, header::CONTENT_TYPE};
 use serde_json::{Value, json};
 
@@ -190,7 +191,8 @@ fn parse_json(body: &[u8]) -> Result<Value, String> {
 }
 
 fn parse_yaml(body: &[u8]) -> Result<Value, String> {
-    serde_yaml::from_slice(body).map_err(|error| error.to_string())
+    let text = str::from_utf8(body).map_err(|error| error.to_string())?;
+    yaml::from_str(text).map_err(|error| error.to_string())
 }
 
 fn decode_as(
@@ -230,7 +232,7 @@ fn unrecognized(call: &ApiCall<'_>, body: &[u8], reason: &str) -> Status {
         [] => "<empty>".into(),
         [b'{', ..] => String::from_utf8_lossy(start),
         // The real server shows binary data in hexadecimal.
-        _ => start.iter().map(|byte| format!("{byte:02x}")).collect(),
+        _ => HEXLOWER.encode(start).into(),
     };
     Status::bad_request(format!(
         "the object provided is unrecognized (must be of type {kind}): {reason} ({start}{ellipsis})"

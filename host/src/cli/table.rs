@@ -5,6 +5,7 @@ use kperf_text::TextBuilder;
 use serde_json::Value;
 
 use crate::{
+    input::yaml_value,
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
@@ -27,7 +28,7 @@ pub fn print(format: ListFormat, data: &Value, text: &str) -> Result<(), ExitErr
         ListFormat::Table => terminal::print(text, false),
         ListFormat::Json => terminal::write_data(format!("{data:#}\n")),
         ListFormat::Yaml => {
-            terminal::write_data(&serde_yaml::to_string(data).or_exit(Exit::Failure)?)
+            terminal::write_data(&yaml_value::to_string(data).or_exit(Exit::Failure)?)
         }
     }
 }

@@ -44,7 +44,7 @@ impl Hardware {
 /// which take precedence, because the command line can override the file.
 pub(super) fn named_levels(table: &Table, recorded: &BTreeMap<Vec<String>, Labels>) -> Labels {
     let text = table.provenance.file_text.as_deref().unwrap_or_default();
-    let file: Value = serde_yaml::from_str(text).unwrap_or_default();
+    let file: Value = yaml::from_str(text).unwrap_or_default();
     let mut labels = Labels::new();
     for (index, factor) in table.factors.iter().enumerate() {
         for level in &factor.levels {

@@ -8,7 +8,6 @@ use kperf_results::compare::VARIABLE_PREFIX;
 use kperf_text::shell_quote;
 use secrecy::ExposeSecret as _;
 use serde_json::{Map, Value};
-use serde_yaml::Value as Yaml;
 
 use crate::{
     input::{
@@ -18,6 +17,7 @@ use crate::{
             fingerprint, manifest_secrets,
             report_facts::{Sensitivity, is_plain, variable_uses},
         },
+        yaml_value::{self, Yaml},
     },
     output::url_redaction::{is_url, redact_urls},
     plugins::file_access::FileAccess,
@@ -191,10 +191,10 @@ impl Redactor {
     /// Comments are omitted, because they may have secrets too.
     pub(super) fn file_text(&self) -> Option<String> {
         let mut file = self.file.as_mapping()?.clone();
-        for (key, value) in &mut file {
+        for (key, value) in file.iter_mut() {
             match value {
-                Yaml::Mapping(variables) if key == "variables" => {
-                    for (name, value) in variables {
+                Yaml::Mapping(variables) if key.as_str() == Some("variables") => {
+                    for (name, value) in variables.iter_mut() {
                         let text = kperf_variables::to_text(serde_json::to_value(&*value).ok()?);
                         if !self.is_public(name.as_str()?, &text) {
                             *value = PLACEHOLDER.into();
@@ -204,7 +204,7 @@ impl Redactor {
                 _ => self.redact(value, Sensitivity::None),
             }
         }
-        serde_yaml::to_string(&file).ok()
+        yaml_value::to_string(&Yaml::Mapping(file)).ok()
     }
 
     fn redact(&self, value: &mut Yaml, sensitivity: Sensitivity) {
@@ -213,7 +213,7 @@ impl Redactor {
             Yaml::String(text) if sensitivity == Sensitivity::None && !text.contains('\n') => {
                 *text = redact_text(text)
             }
-            Yaml::Number(_) if sensitivity < Sensitivity::Secret => {}
+            Yaml::Number(_) | Yaml::NonFinite(_) if sensitivity < Sensitivity::Secret => {}
             Yaml::Null | Yaml::Bool(_) => {}
             Yaml::Sequence(items) => {
                 let mut next = sensitivity;
@@ -228,7 +228,7 @@ impl Redactor {
             Yaml::Mapping(entries) => {
                 let kind = entries.get("kind").and_then(Yaml::as_str);
                 let may_be_secret = kind.is_none_or(|kind| kind == "Secret" || kind.contains('$'));
-                for (key, child) in entries {
+                for (key, child) in entries.iter_mut() {
                     let own = match key.as_str().unwrap_or_default() {
                         key if self.is_secret(key) || sensitivity == Sensitivity::Secret => {
                             Sensitivity::Secret

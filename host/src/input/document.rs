@@ -16,15 +16,12 @@ use std::{
 use anyhow::Context as _;
 use kperf_text::file::{self, Kind};
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Number, Value};
-use serde_yaml::{
-    Value as Yaml,
-    value::{Tag, TaggedValue},
-};
+use serde_json::{Map, Value};
 use yaml::{Content, DuplicateKey, Entry, Node, Position, Rules, ScalarValue, YamlError};
 
 pub use self::diagnostic::{KeyError, Problem, ProfileError};
 pub(super) use self::field_reader::{FieldReader, get_non_null};
+use crate::input::yaml_value::{NonFinite, Yaml};
 use crate::terminal::did_you_mean::closest_match;
 
 /// Parsed YAML values and their source positions.
@@ -115,7 +112,7 @@ impl Document {
     pub(super) fn from_json(value: &Value, file: &Path) -> Self {
         Self {
             file: file.to_owned(),
-            value: serde_yaml::to_value(value).unwrap_or_default(),
+            value: value.into(),
             warnings: Vec::new(),
             variable_hints: BTreeMap::new(),
             is_generated: false,
@@ -259,8 +256,7 @@ impl Document {
 
     /// Replaces the values. All keys keep their positions, and unchanged scalars keep their source text.
     pub(super) fn update(&mut self, value: &Value) {
-        // YAML can represent every JSON value.
-        self.value = serde_yaml::to_value(value).unwrap_or_default();
+        self.value = value.into();
     }
 
     /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
@@ -336,7 +332,7 @@ fn node_to_yaml(node: &Node, lenient: bool) -> Yaml {
     let convert = |child| node_to_yaml(child, lenient);
     let value = match &node.content {
         Content::Scalar(scalar) => scalar_to_yaml(&scalar.resolved, &scalar.text),
-        Content::List(items) => items.iter().map(convert).collect(),
+        Content::List(items) => Yaml::Sequence(items.iter().map(convert).collect()),
         Content::Map(entries) => {
             let entries = entries.iter().map(|entry| {
                 let key = match lenient {
@@ -348,8 +344,8 @@ fn node_to_yaml(node: &Node, lenient: bool) -> Yaml {
             Yaml::Mapping(entries.collect())
         }
     };
-    match node.local_tag.as_deref().map(Tag::new) {
-        Some(tag) => Yaml::Tagged(Box::new(TaggedValue { tag, value })),
+    match node.local_tag.clone() {
+        Some(tag) => Yaml::Tagged(tag, Box::new(value)),
         None => value,
     }
 }
@@ -358,8 +354,8 @@ fn scalar_to_yaml(resolved: &ScalarValue, text: &str) -> Yaml {
     match resolved {
         ScalarValue::Null => Yaml::Null,
         ScalarValue::Bool(value) => Yaml::Bool(*value),
-        ScalarValue::Number(number) => serde_yaml::to_value(number).unwrap_or_default(),
-        ScalarValue::NonFinite(number) => Yaml::from(*number),
+        ScalarValue::Number(number) => Yaml::Number(number.clone()),
+        ScalarValue::NonFinite(number) => Yaml::NonFinite(NonFinite(*number)),
         ScalarValue::String => text.into(),
     }
 }
@@ -374,34 +370,23 @@ fn duplicate_key_problem(duplicate: &DuplicateKey, hint: &str) -> Problem {
     }
 }
 
-/// Deserialises YAML 1.2, in which `0600` and `yes` are strings.
-fn deserialize<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
-    let error = match serde_yaml::from_str(text) {
-        Ok(value) => return Ok(value),
-        Err(error) => error,
-    };
-    // JSON escapes characters beyond U+FFFF as surrogate pairs; Python writes emoji that way.
-    if let Ok(value) = serde_json::from_str(text) {
-        return Ok(value);
-    }
-    let message = error.to_string();
-    let reason = message
-        .rfind(" at line ")
-        .and_then(|end| message.get(..end));
-    Err(syntax_problem(YamlError {
-        position: error
-            .location()
-            .map(|location| (location.line(), location.column())),
-        message: reason.unwrap_or(&message).to_owned(),
-    }))
-}
-
 /// Deserialises YAML or JSON into a type that determines the meaning of empty and unquoted values.
 pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, ProfileError> {
-    let text = text.trim_start_matches('\u{feff}');
-    // `serde_yaml` needs unbounded time and memory for deep nesting and for nested aliases.
-    load(text)?;
-    Ok(deserialize(text)?)
+    let (root, duplicates) = load(text)?;
+    if let Some(duplicate) = duplicates.first() {
+        return Err(duplicate_key_problem(duplicate, "remove one of them").into());
+    }
+    let root = root.unwrap_or_default();
+    serde_path_to_error::deserialize(&root).map_err(|error| {
+        let path = error.path().to_string();
+        let YamlError { position, message } = error.into_inner();
+        let problem = Problem::without_file(path.trim_start_matches('.'), message);
+        Problem {
+            position,
+            ..problem
+        }
+        .into()
+    })
 }
 
 /// Parses YAML into a JSON value. The requests of a profile keep the text of their scalars.
@@ -437,16 +422,8 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
         Yaml::Null => Value::Null,
         Yaml::Bool(value) => Value::Bool(*value),
         Yaml::String(text) => Value::String(text.clone()),
-        Yaml::Number(number) => {
-            let json = if let Some(value) = number.as_u64() {
-                Some(Number::from(value))
-            } else if let Some(value) = number.as_i64() {
-                Some(Number::from(value))
-            } else {
-                number.as_f64().and_then(Number::from_f64)
-            };
-            Value::Number(json.ok_or((path.to_owned(), "must be a finite number".to_owned()))?)
-        }
+        Yaml::Number(number) => Value::Number(number.clone()),
+        Yaml::NonFinite(_) => return Err((path.to_owned(), "must be a finite number".to_owned())),
         Yaml::Sequence(items) => Value::Array(
             items
                 .iter()
@@ -470,10 +447,10 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
             }
             Value::Object(object)
         }
-        Yaml::Tagged(tagged) => {
+        Yaml::Tagged(tag, _) => {
             return Err((
                 path.to_owned(),
-                format!("has the YAML tag {}; tags are not supported", tagged.tag),
+                format!("has the YAML tag {tag}; tags are not supported"),
             ));
         }
     })

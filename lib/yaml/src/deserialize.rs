@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{
     Deserializer,
     de::{
-        DeserializeSeed, Error, IntoDeserializer as _, MapAccess, SeqAccess, Visitor,
+        DeserializeSeed, Error, IntoDeserializer as _, MapAccess, SeqAccess, Unexpected, Visitor,
         value::MapAccessDeserializer,
     },
     forward_to_deserialize_any,
@@ -27,6 +27,12 @@ impl Error for YamlError {
 }
 
 impl Node {
+    /// Whether the value is missing, as in `key:`, which is also an empty list or mapping. The parser gives a missing
+    /// value the text `~`.
+    fn is_omitted(&self) -> bool {
+        matches!(&self.content, Content::Scalar(scalar) if scalar.is_plain && scalar.text == "~")
+    }
+
     /// Deserialises this node with `seed`, and adds the node's position to errors that have none.
     fn deserialize_seed<'de, S: DeserializeSeed<'de>>(
         &'de self,
@@ -134,6 +140,33 @@ impl<'de> Deserializer<'de> for &'de Node {
         }
     }
 
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
+        if self.is_omitted() {
+            return visitor.visit_seq(Items([].iter()));
+        }
+        self.deserialize_any(visitor)
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
+        if self.is_omitted() {
+            return visitor.visit_map(Entries::new(&[]));
+        }
+        self.deserialize_any(visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        _: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, YamlError> {
+        // A derived visitor would assign the items of a list to the fields.
+        if matches!(self.content, Content::List(_)) {
+            return Err(YamlError::invalid_type(Unexpected::Seq, &visitor));
+        }
+        self.deserialize_map(visitor)
+    }
+
     whole_numbers! {
         deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
         deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64
@@ -142,7 +175,7 @@ impl<'de> Deserializer<'de> for &'de Node {
     texts! { deserialize_char deserialize_str deserialize_string deserialize_identifier }
 
     forward_to_deserialize_any! {
-        i128 u128 f32 f64 bytes byte_buf unit unit_struct seq tuple tuple_struct map struct ignored_any
+        i128 u128 f32 f64 bytes byte_buf unit unit_struct tuple tuple_struct ignored_any
     }
 }
 

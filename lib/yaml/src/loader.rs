@@ -18,7 +18,7 @@ use crate::{
 /// merge (`<<`) overrides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rules {
-    /// YAML 1.2 as `serde_yaml` reads it, for kperf-host's own formats: `0600` and `yes` are strings.
+    /// YAML 1.2, for kperf-host's own formats: `0600` and `yes` are strings.
     Core,
     /// `gopkg.in/yaml.v3`, which kube-burner uses for its configuration: `0600` is 384, and `yes` is a string unless
     /// the target type is a boolean.

@@ -1,8 +1,6 @@
 //! A simulated KubeVirt: its CRDs, and kwok stages that imitate virt-controller and virt-handler.
 
 use anyhow::Context as _;
-use serde::Deserialize as _;
-use serde_json::Value;
 
 use crate::Client;
 
@@ -12,8 +10,7 @@ const DEFINITIONS: &str = include_str!("fake_kubevirt/definitions.yaml");
 pub(crate) const STAGES: &str = include_str!("fake_kubevirt/stages.yaml");
 
 pub(crate) fn create(client: &Client) -> anyhow::Result<()> {
-    for document in serde_yaml::Deserializer::from_str(DEFINITIONS) {
-        let definition = Value::deserialize(document)?;
+    for definition in yaml::documents(DEFINITIONS)? {
         client
             .post(
                 "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",

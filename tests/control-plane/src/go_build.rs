@@ -85,10 +85,7 @@ impl GoModule {
             digest.update(part);
             digest.update([0]);
         }
-        let key: String = digest.finalize()[..8]
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
+        let key = data_encoding::HEXLOWER.encode(&digest.finalize()[..8]);
         let cache = Cache::open(&format!("{name}-{key}"))
             .map_err(|error| format!("cannot open the build cache: {error:#}"))?;
         Ok(Self {

@@ -118,7 +118,7 @@ pub(crate) fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
 
 fn parse(path: &Path) -> anyhow::Result<Value> {
     let text = fs::read_to_string(path).with_context(|| path.display().to_string())?;
-    serde_yaml::from_str(&text).with_context(|| path.display().to_string())
+    yaml::from_str(&text).with_context(|| path.display().to_string())
 }
 
 /// Finds the named cluster, context or user, such as `clusters[name].cluster`.

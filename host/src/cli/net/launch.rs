@@ -28,6 +28,7 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
+    input::yaml_value,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
@@ -174,7 +175,7 @@ fn print_manifests(spec: &LaunchSpec) -> Result<Exit, ExitError> {
     let mut text = String::new();
     for object in objects(spec) {
         text.push_str("---\n");
-        text.push_str(&serde_yaml::to_string(&object).or_exit(Exit::Failure)?);
+        text.push_str(&yaml_value::to_string(&object).or_exit(Exit::Failure)?);
     }
     terminal::write_data(&text)?;
     Ok(Exit::Success)

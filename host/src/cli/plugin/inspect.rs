@@ -14,7 +14,7 @@ use self::required_grants::{RequiredGrants, given_config};
 use super::{Format, print_json};
 use crate::{
     input::benchmark_file::file_schema,
-    input::file_types::file_type_names,
+    input::{file_types::file_type_names, yaml_value},
     plugins::{
         self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
     },
@@ -25,7 +25,7 @@ use crate::{
 pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
     if args.entry {
         let list =
-            serde_yaml::to_string(&[published_entry(&args.plugin)?]).or_exit(Exit::Failure)?;
+            yaml_value::to_string(&[published_entry(&args.plugin)?]).or_exit(Exit::Failure)?;
         terminal::write_data(list)?;
         return Ok(Exit::Success);
     }

@@ -8,7 +8,6 @@ use std::{
 use kperf_text::file::{self, Kind};
 use kperf_variables::{to_text, with_text, written_text};
 use serde_json::{Map, Value};
-use serde_yaml::{Mapping, Value as Yaml};
 
 use crate::{
     input::{
@@ -20,6 +19,7 @@ use crate::{
         overrides::{Override, Overrides},
         settings::Origin,
         variables::Format,
+        yaml_value::{Mapping, Yaml},
     },
     plugins::file_access::parent_dir,
 };

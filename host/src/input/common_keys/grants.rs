@@ -1,9 +1,9 @@
 //! Reads `grants`.
 
 use kperf_cluster::access::grant::Grant;
-use serde_yaml::Mapping;
 
 use crate::input::document::{FieldReader, get_non_null, source_map};
+use crate::input::yaml_value::Mapping;
 
 impl FieldReader<'_> {
     pub(in crate::input) fn grants(&mut self, top: &Mapping) -> Vec<Grant> {

@@ -2,7 +2,6 @@
 //! `errors ratio < 1% over 30s abort`.
 
 use kperf_results::threshold::{API_SLOS_PRESET, Options, ThresholdSpec};
-use serde_yaml::{Mapping, Value as Yaml};
 
 use crate::input::{
     document::{
@@ -10,6 +9,7 @@ use crate::input::{
         source_map::{item_path, key_path},
     },
     keys::{Key, keys},
+    yaml_value::{Mapping, Yaml},
 };
 
 /// The keys of an item of `thresholds`.

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use kperf_runtime::key_for_synonym;
 use serde_json::Value;
-use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{Document, Problem, source_map, to_json};
 use crate::{
@@ -13,6 +12,7 @@ use crate::{
         duration::{parse_duration, parse_seconds_or_duration},
         keys::{Key, Type, key_names},
         units::parse_rate,
+        yaml_value::{Mapping, Yaml},
     },
     terminal::did_you_mean::closest_match,
 };
@@ -68,13 +68,7 @@ impl<'a> FieldReader<'a> {
     ) -> bool {
         let mut all_known = true;
         for key in map.keys() {
-            let name = match key {
-                Yaml::String(name) => name.clone(),
-                other => serde_yaml::to_string(other)
-                    .unwrap_or_default()
-                    .trim()
-                    .to_owned(),
-            };
+            let name = key.scalar_text().unwrap_or_default();
             if known.contains(&name.as_str()) {
                 continue;
             }
@@ -117,13 +111,9 @@ impl<'a> FieldReader<'a> {
         let path = source_map::key_path(path, key);
         match value {
             Yaml::String(text) => Some(text.clone()),
-            Yaml::Number(_) | Yaml::Bool(_) => {
+            Yaml::Number(_) | Yaml::NonFinite(_) | Yaml::Bool(_) => {
                 let source_text = self.document.plain_text(&path).map(str::to_owned);
-                source_text.or_else(|| {
-                    serde_yaml::to_string(value)
-                        .ok()
-                        .map(|text| text.trim().to_owned())
-                })
+                source_text.or_else(|| value.scalar_text())
             }
             other => self.reject(&path, other, "a string"),
         }
@@ -247,9 +237,10 @@ fn describe_value(value: &Yaml) -> String {
         Yaml::Null => "null".into(),
         Yaml::Bool(value) => value.to_string(),
         Yaml::Number(number) => number.to_string(),
+        Yaml::NonFinite(number) => number.to_string(),
         Yaml::String(text) => format!("the string {:?}", text.chars().take(40).collect::<String>()),
         Yaml::Sequence(_) => "a list".into(),
         Yaml::Mapping(_) => "a mapping".into(),
-        Yaml::Tagged(tagged) => format!("a value tagged {}", tagged.tag),
+        Yaml::Tagged(tag, _) => format!("a value tagged {tag}"),
     }
 }

@@ -1,7 +1,8 @@
 //! Builds key paths such as `specs[0].rate`, and looks them up in a document.
 
-use serde_yaml::Value as Yaml;
 use yaml::{Content, Node, PathSegment, Position};
+
+use crate::input::yaml_value::Yaml;
 
 /// Returns the node at a path, and the position of the key or list element that leads to it.
 pub(in crate::input) fn find_node<'a>(
@@ -35,8 +36,8 @@ pub(in crate::input) fn find_value<'a>(root: &'a Yaml, path: &str) -> Option<&'a
         return Some(root);
     }
     match split_first_segment(path)? {
-        (PathSegment::Item(index), rest) => find_value(root.get(index)?, rest),
-        (PathSegment::Key(key), rest) => find_value(root.get(key)?, rest),
+        (PathSegment::Item(index), rest) => find_value(root.as_sequence()?.get(index)?, rest),
+        (PathSegment::Key(key), rest) => find_value(root.get(&key)?, rest),
     }
 }
 

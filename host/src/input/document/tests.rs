@@ -155,56 +155,60 @@ fn rejects_deep_nesting_through_aliases() {
     assert!(error.message.contains("levels deep"), "{error}");
 }
 
-/// The meaning of released files is that of `serde_yaml`.
 #[test]
-fn values_match_serde_yaml() {
-    let alphabet = [
-        "", "0", "1", "8", "-", "+", ".", "_", "e", "x", "X", "o", "b", "B",
-    ];
-    let pairs = alphabet
-        .map(|left| alphabet.map(|right| [left, right].concat()))
-        .concat();
-    let numbers = pairs
-        .iter()
-        .flat_map(|left| pairs.iter().map(move |right| format!("{left}{right}")));
-    let words = "yes No on ~ Null nULL TRUE tRUE .inf -.INF +.inf .NaN inf nan 1e999 1:30 2001-01-01 1.30 \
-                 18446744073709551615 -9223372036854775808 0xB";
-    let others = [
-        "!!str 1",
-        "!!float 1",
-        "!!float 010",
-        "!!int '1'",
-        "!!binary aGk=",
-        "!!set {a}",
-        "!t {a: 1}",
-        "!t x",
-        "&a",
-        "|\n  x",
-        "|\n  x\n",
-        "|+\n  x\n\n",
-        ">\n  x\n  y\n\n   z\n",
-        "|\n",
-        "|\r\n  x\r\n  y\r\n",
-        "x\n  y # z",
-        "'x\n\n  ''y'",
-        r#""\e\/\x41\u00e9\N""#,
-        "{1: a, true: b, ~: c, d, e:f}",
-        "[a: b, http://c:1/d?e]",
-        "{b: 1, <<: [{b: 2, c: 2}, {c: 3, d: 3}]}",
-        "{'<<': {b: 1}}",
-        "{!!merge <<: {b: 1}}",
-    ];
-    for value in numbers.chain(words.split(' ').chain(others).map(str::to_owned)) {
-        let text = format!("a: {value}");
-        let expected = serde_yaml::from_str(&text).map(|mut value: Yaml| {
-            value.apply_merge().unwrap();
-            value
-        });
-        assert_eq!(
-            parse(&text).ok().map(|document| document.value),
-            expected.ok(),
-            "{text:?}"
-        );
+fn values_follow_yaml_1_2() {
+    let value = |text: &str| yaml_to_json(&format!("a: {text}")).unwrap()["a"].take();
+    for text in
+        "yes No on nULL tRUE inf nan 1e999 1:30 2001-01-01 010 -08 1_0 0X1 0B1 0x 1e .e1".split(' ')
+    {
+        assert_eq!(value(text), json!(text));
+    }
+    for (text, expected) in [
+        ("~", json!(null)),
+        ("Null", json!(null)),
+        ("&a", json!(null)),
+        ("TRUE", json!(true)),
+        ("1.30", json!(1.3)),
+        ("1e1", json!(10.0)),
+        ("+.8", json!(0.8)),
+        ("0xB", json!(11)),
+        ("-0o10", json!(-8)),
+        ("0b11", json!(3)),
+        ("18446744073709551615", json!(u64::MAX)),
+        ("-9223372036854775808", json!(i64::MIN)),
+        ("!!str 1", json!("1")),
+        ("!!float 010", json!(10.0)),
+        ("!!int '1'", json!(1)),
+        ("!!binary aGk=", json!("aGk=")),
+        ("|\n  x", json!("x")),
+        ("|+\n  x\n\n", json!("x\n\n")),
+        ("|\r\n  x\r\n  y\r\n", json!("x\ny\n")),
+        ("x\n  y # z", json!("x y")),
+        (r#""\e\/\x41\u00e9\N""#, json!("\u{1b}/Aé\u{85}")),
+        (
+            "[a: b, http://c:1/d?e]",
+            json!([{"a": "b"}, "http://c:1/d?e"]),
+        ),
+        (
+            "{b: 1, <<: [{b: 2, c: 2}, {c: 3, d: 3}]}",
+            json!({"b": 1, "c": 2, "d": 3}),
+        ),
+        ("{'<<': {b: 1}}", json!({"b": 1})),
+    ] {
+        assert_eq!(value(text), expected, "{text:?}");
+    }
+}
+
+#[test]
+fn typed_values_may_be_empty_or_unquoted() {
+    type Lists = BTreeMap<String, Vec<String>>;
+    let lists: Lists = from_yaml("a:\nb: [1.30, yes]").unwrap();
+    assert_eq!(json!(lists), json!({"a": [], "b": ["1.30", "yes"]}));
+    let maps: BTreeMap<String, Lists> = from_yaml("a:").unwrap();
+    assert_eq!(json!(maps), json!({"a": {}}));
+    for (text, expected) in [("a: 1", "a: invalid type"), ("a:\na:", "duplicate key")] {
+        let error = from_yaml::<Lists>(text).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }
 
@@ -255,6 +259,6 @@ fn converts_only_manifest_fields_that_cannot_be_strings() {
         ("gateway.networking.k8s.io/v1", "spec: {readOnly: yes}"),
     ] {
         let (value, text) = read(api_version, fields);
-        assert_eq!(value, serde_yaml::from_str::<Value>(&text).unwrap());
+        assert_eq!(value, yaml::from_str::<Value>(&text).unwrap());
     }
 }

@@ -1,9 +1,9 @@
 //! Finds variables that need quotes in YAML's flow style, where braces and commas end an unquoted string.
 
-use serde_yaml::Value as Yaml;
 use yaml::Position;
 
 use super::source_map;
+use crate::input::yaml_value::Yaml;
 
 const BRACES: &str = "inside `{…}` or `[…]`, a brace ends an unquoted string; quote the string, as in \"name-${id}\"";
 pub(super) const SPLIT_CALL: &str =

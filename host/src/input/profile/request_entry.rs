@@ -5,7 +5,6 @@ use std::path::Path;
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_runtime::Limits;
 use serde_json::{Map, Value};
-use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     EntryForm, PluginRef, RequestSpec,
@@ -15,6 +14,7 @@ use crate::{
     input::{
         document::{FieldReader, get_non_null, source_map},
         keys::{Key, Type, keys},
+        yaml_value::{Mapping, Yaml},
     },
     plugins::{self, catalog, shorthands},
 };

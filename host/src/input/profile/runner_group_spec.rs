@@ -5,7 +5,6 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
 use serde_json::Value;
-use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{Profile, parse};
 use crate::input::{
@@ -14,6 +13,7 @@ use crate::input::{
     keys::{Key, key_names, keys},
     overrides::Overrides,
     variables,
+    yaml_value::{Mapping, Yaml},
 };
 
 /// The top-level keys of a runner group file.

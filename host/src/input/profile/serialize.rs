@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use kperf_engine::config::{Growth, Pacing, PhaseConfig};
 use kperf_formats::status_pattern::StatusPattern;
-use serde_yaml::{Mapping, Value as Yaml};
+use serde_json::Value;
 
 use super::{
     CountOrAuto, EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, arrivals_name,
 };
 use crate::input::common_keys::SetupEntry;
+use crate::input::yaml_value::{Mapping, Yaml};
 
 impl Profile {
     /// Writes YAML that resolves to `resolved`. kperf can read the result too, unless it has `plugin` entries. Plugin
     /// paths stay as written, relative to the directory of the profile.
-    pub fn to_yaml(&self, resolved: &ResolvedProfile) -> Result<String, serde_yaml::Error> {
-        let mut top = Mapping::new();
+    pub fn to_yaml(&self, resolved: &ResolvedProfile) -> anyhow::Result<String> {
+        let mut top = Mapping::default();
         top.insert("version".into(), 1.into());
         if !self.description.is_empty() {
             top.insert("description".into(), self.description.clone().into());
@@ -46,11 +47,11 @@ impl Profile {
             if !self.common.variables.is_empty() {
                 top.insert(
                     "variables".into(),
-                    serde_yaml::to_value(&self.common.variables)?,
+                    Yaml::from(&Value::Object(self.common.variables.clone())),
                 );
             }
             let entries: Vec<_> = self.common.setup.iter().map(SetupEntry::to_json).collect();
-            top.insert("setup".into(), serde_yaml::to_value(entries)?);
+            top.insert("setup".into(), Yaml::from(&Value::Array(entries)));
         }
         if let Some(entries) = &self.common.observe {
             top.insert("observe".into(), entries.clone());
@@ -64,9 +65,9 @@ impl Profile {
             .zip(&resolved.phases)
             .enumerate()
             .map(|(index, (spec, phase))| write_spec(resolved, index, spec, phase))
-            .collect::<Result<_, _>>()?;
+            .collect();
         top.insert(self.order.key().into(), Yaml::Sequence(specs));
-        emitter::to_string(top.into())
+        emitter::to_string(Yaml::Mapping(top))
     }
 }
 
@@ -75,8 +76,8 @@ fn write_spec(
     index: usize,
     spec: &LoadSpec,
     phase: &PhaseConfig,
-) -> Result<Yaml, serde_yaml::Error> {
-    let mut map = Mapping::new();
+) -> Yaml {
+    let mut map = Mapping::default();
     for (key, text) in [("name", &spec.name), ("as", &spec.user)] {
         if let Some(text) = text {
             map.insert(key.into(), text.clone().into());
@@ -105,20 +106,16 @@ fn write_spec(
     );
     map.insert("disableHTTP2".into(), connections.disable_http2.into());
     map.insert("maxRetries".into(), phase.max_retries.into());
-    let requests = spec
-        .entries
-        .iter()
-        .map(write_entry)
-        .collect::<Result<_, _>>()?;
+    let requests = spec.entries.iter().map(write_entry).collect();
     map.insert("requests".into(), Yaml::Sequence(requests));
-    Ok(Yaml::Mapping(map))
+    Yaml::Mapping(map)
 }
 
 /// Writes the keys that determine the send times.
 fn write_schedule(map: &mut Mapping, spec: &LoadSpec, phase: &PhaseConfig) {
     if matches!(phase.pacing, Pacing::Staged(_)) {
         let stages = spec.stages.iter().map(|stage| {
-            let mut map = Mapping::new();
+            let mut map = Mapping::default();
             map.insert("duration".into(), write_duration(stage.duration));
             map.insert("rate".into(), stage.rate_per_sec.into());
             Yaml::Mapping(map)
@@ -147,8 +144,8 @@ fn write_duration(duration: Duration) -> Yaml {
     }
 }
 
-fn write_entry(entry: &RequestSpec) -> Result<Yaml, serde_yaml::Error> {
-    let mut map = Mapping::new();
+fn write_entry(entry: &RequestSpec) -> Yaml {
+    let mut map = Mapping::default();
     map.insert("shares".into(), entry.shares.into());
     if let Some(name) = &entry.name {
         map.insert("name".into(), name.clone().into());
@@ -160,23 +157,21 @@ fn write_entry(entry: &RequestSpec) -> Result<Yaml, serde_yaml::Error> {
         });
         map.insert("expect".into(), Yaml::Sequence(statuses.collect()));
     }
-    let config = entry
-        .config
-        .as_ref()
-        .map(serde_yaml::to_value)
-        .transpose()?;
+    let config = entry.config.as_ref().map(Yaml::from);
     match (entry.form, config) {
         (EntryForm::Plugin, config) => {
             map.insert("plugin".into(), entry.written_name.clone().into());
-            map.extend(config.map(|config| (Yaml::from("config"), config)));
+            if let Some(config) = config {
+                map.insert("config".into(), config);
+            }
         }
-        (EntryForm::Steps, Some(Yaml::Mapping(workflow))) => map.extend(workflow),
+        (EntryForm::Steps, Some(Yaml::Mapping(workflow))) => map.merge(workflow),
         (form, config) => {
             map.insert(
                 form.key().into(),
-                config.unwrap_or(Yaml::Mapping(Mapping::new())),
+                config.unwrap_or(Yaml::Mapping(Mapping::default())),
             );
         }
     }
-    Ok(Yaml::Mapping(map))
+    Yaml::Mapping(map)
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use kperf_engine::config::{ArrivalProcess, Stage, Stages};
-use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     LoadSpec, Profile,
@@ -15,6 +14,7 @@ use crate::input::{
         source_map::{item_path, key_path},
     },
     keys::{Key, keys},
+    yaml_value::{Mapping, Yaml},
 };
 
 pub const STAGE_KEYS: &[Key] = keys! {

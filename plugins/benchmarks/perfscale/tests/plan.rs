@@ -52,7 +52,7 @@ fn example() -> (Config, BTreeMap<String, String>) {
     let vmi = include_str!(
         "../../../../examples/workloads/kubevirt-density/templates/vmi-ephemeral.yaml"
     );
-    let file: Value = serde_yaml::from_str(yaml).unwrap();
+    let file: Value = yaml::from_str(yaml).unwrap();
     let templates = BTreeMap::from([("templates/vmi-ephemeral.yaml".to_owned(), vmi.to_owned())]);
     (config(file).unwrap(), templates)
 }

@@ -7,7 +7,6 @@ use kperf_cluster::observe::{
     Verification,
 };
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
-use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     Components,
@@ -21,6 +20,7 @@ use crate::{
             source_map::{item_path, key_path},
         },
         keys::{Key, Presence, key_names, keys},
+        yaml_value::{Mapping, Yaml},
     },
     plugins::file_access::FileAccess,
 };

@@ -38,7 +38,7 @@ fn detects_secret_in_json_yaml_and_base64() {
                 text.clone(),
                 json.clone(),
                 nested,
-                serde_yaml::to_string(&json!({"text": text})).unwrap(),
+                crate::input::yaml_value::to_string(&json!({"text": text})).unwrap(),
                 format!("text: '{}'", text.replace('\'', "''")),
                 STANDARD.encode(&text),
                 URL_SAFE.encode(&text),
