@@ -15,6 +15,8 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use percent_encoding::percent_decode_str;
+
 const PLACEHOLDER: &str = "[redacted]";
 const WITHHELD: &str = "the server's message is withheld, because it may quote the Secret";
 
@@ -64,7 +66,7 @@ pub fn register_query(url: &str) {
     for range in secret_parameters(url, |c| c == '&') {
         let value = &url[range];
         register_secret(value);
-        register_secret(&percent_decode(value));
+        register_secret(&percent_decode_str(value).decode_utf8_lossy());
     }
 }
 
@@ -206,17 +208,6 @@ fn replace(text: &str, ranges: impl IntoIterator<Item = Range<usize>>) -> String
         position = range.end;
     }
     redacted + &text[position..]
-}
-
-fn percent_decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2).unwrap_or(("", part));
-        bytes.extend(u8::from_str_radix(digits, 16).ok());
-        bytes.extend(rest.bytes());
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 #[cfg(test)]

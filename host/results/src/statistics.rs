@@ -5,6 +5,7 @@ pub(crate) mod pooled_variance;
 pub(crate) mod sampling_error;
 
 use serde::{Deserialize, Serialize};
+use statrs::distribution::{ContinuousCDF as _, StudentsT};
 
 /// The sample mean of one metric, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -95,51 +96,23 @@ fn sum_of_squares(values: &[f64]) -> f64 {
 /// Above this many degrees of freedom, the t distribution equals the normal distribution to the printed precision.
 const MAX_DEGREES_OF_FREEDOM: usize = 10_000;
 
-/// Survival function of Student's t distribution: P(T > `t`), for at least one degree of freedom (Abramowitz and
-/// Stegun, Handbook of Mathematical Functions, 26.7.3 and 26.7.4).
+/// `None` without degrees of freedom.
+fn students_t(df: usize) -> Option<StudentsT> {
+    StudentsT::new(0.0, 1.0, df.min(MAX_DEGREES_OF_FREEDOM) as f64).ok()
+}
+
+/// Survival function of Student's t distribution: P(T > `t`), for at least one degree of freedom.
 pub fn t_survival(t: f64, df: usize) -> f64 {
-    let df = df.min(MAX_DEGREES_OF_FREEDOM);
-    let theta = (t.abs() / (df as f64).sqrt()).atan();
-    let (sin, cos) = theta.sin_cos();
-    let is_odd = df % 2 == 1;
-    let (mut term, mut sum) = (if is_odd { cos } else { 1.0 }, 0.0);
-    for step in (0..df / 2).map(|step| step as f64) {
-        sum += term;
-        let (numerator, denominator) = if is_odd {
-            (2.0 * step + 2.0, 2.0 * step + 3.0)
-        } else {
-            (2.0 * step + 1.0, 2.0 * step + 2.0)
-        };
-        term *= numerator / denominator * cos * cos;
-    }
-    let central = if is_odd {
-        (theta + sin * sum) * std::f64::consts::FRAC_2_PI
-    } else {
-        sin * sum
-    };
-    let upper_tail = (1.0 - central) / 2.0;
-    if t < 0.0 {
-        1.0 - upper_tail
-    } else {
-        upper_tail
-    }
+    // `statrs` panics on NaN.
+    let distribution = students_t(df).filter(|_| !t.is_nan());
+    distribution.map_or(f64::NAN, |distribution| distribution.sf(t))
 }
 
 /// One-sided critical value of Student's t distribution: the `t` with P(T > t) = `alpha`. `alpha` must be below 0.5.
 pub fn t_critical(df: usize, alpha: f64) -> f64 {
-    let (mut low, mut high) = (0.0, 1.0);
-    while t_survival(high, df) > alpha && high < 1e9 {
-        (low, high) = (high, high * 2.0);
-    }
-    for _ in 0..60 {
-        let middle = f64::midpoint(low, high);
-        if t_survival(middle, df) > alpha {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    high
+    students_t(df).map_or(f64::INFINITY, |distribution| {
+        -distribution.inverse_cdf(alpha)
+    })
 }
 
 #[cfg(test)]

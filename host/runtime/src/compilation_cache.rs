@@ -20,10 +20,9 @@ use std::{
     time::SystemTime,
 };
 
+use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
 use wasmtime::{Engine, component::Component};
-
-use crate::inspect::hex;
 
 /// Magic bytes at the start of an entry. Increment the version when the layout changes.
 const MAGIC: &[u8; 16] = b"kperf-code-v002\n";
@@ -306,7 +305,7 @@ fn compatibility_hash(engine: &Engine) -> String {
     let mut hasher = Sha256Hasher(Context::new(&SHA256));
     hasher.write(MAGIC);
     engine.precompile_compatibility_hash().hash(&mut hasher);
-    let hash = hex(hasher.0.finish().as_ref());
+    let hash = HEXLOWER.encode(hasher.0.finish().as_ref());
     hash.chars().take(COMPATIBILITY_CHARS).collect()
 }
 

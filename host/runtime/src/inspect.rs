@@ -4,8 +4,7 @@
 mod interfaces;
 mod world;
 
-use std::fmt;
-
+use data_encoding::HEXLOWER;
 use kperf_text::one_line;
 use ring::digest::{Context, SHA256};
 use wasmparser::{ComponentExternalKind, Encoding, Parser, Payload};
@@ -59,8 +58,8 @@ impl Digests {
         file_digest.update(parts.section);
         file_digest.update(after);
         Self {
-            sha256: hex(file_digest.finish().as_ref()),
-            code_sha256: hex(code_digest.finish().as_ref()),
+            sha256: HEXLOWER.encode(file_digest.finish().as_ref()),
+            code_sha256: HEXLOWER.encode(code_digest.finish().as_ref()),
         }
     }
 }
@@ -168,14 +167,6 @@ pub(crate) fn inspect_with_digests(
         sha256: digests.sha256,
         code_sha256: digests.code_sha256,
         manifest,
-    })
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    use fmt::Write as _;
-    bytes.iter().fold(String::new(), |mut hex, byte| {
-        let _ = write!(hex, "{byte:02x}");
-        hex
     })
 }
 

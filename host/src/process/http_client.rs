@@ -9,7 +9,6 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::{client::legacy::Client, rt::TokioExecutor};
 use kperf_cluster::target::tcp_connector::Dialer;
 use kperf_text::with_causes;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::{
     ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -84,10 +83,9 @@ fn system_roots(extra: Vec<CertificateDer<'static>>) -> Result<RootCertStore, St
 
 /// Encodes pairs for an `application/x-www-form-urlencoded` body or a URL query.
 pub(crate) fn form_encode(form: &[(&str, String)]) -> String {
-    let pairs = form
-        .iter()
-        .map(|(key, value)| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
-    pairs.collect::<Vec<_>>().join("&")
+    form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(form)
+        .finish()
 }
 
 /// Accepts any certificate, for flags such as `--prometheus-insecure-skip-tls-verify`.

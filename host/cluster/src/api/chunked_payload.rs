@@ -3,6 +3,7 @@
 
 use std::io::{Read as _, Write as _};
 
+use data_encoding::HEXLOWER;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use ring::digest::{SHA256, digest};
 
@@ -74,11 +75,7 @@ pub fn unpack(packed: &[u8], length: u64, expected: &str) -> Result<Vec<u8>, Unp
 
 /// Returns the digest in lower-case hexadecimal.
 pub fn sha256(bytes: &[u8]) -> String {
-    digest(&SHA256, bytes)
-        .as_ref()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
 }
 
 #[cfg(test)]

@@ -3,9 +3,17 @@
 //! The path is `/metrics/job/<job>/<label>/<value>…`. Every value is one path segment, which is percent-encoded or,
 //! where that is not enough, in the Pushgateway's base64 form.
 
-use std::{collections::BTreeMap, fmt::Write};
+use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// Everything except the unreserved characters of RFC 3986.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 /// Returns the path of the group, relative to the Pushgateway's URL.
 pub(crate) fn path(job: &str, labels: &BTreeMap<String, String>) -> String {
@@ -43,14 +51,7 @@ fn push_pair(path: &mut String, name: &str, value: &str) {
         return;
     }
     path.push('/');
-    for byte in value.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            path.push(char::from(byte));
-        } else {
-            // Writing to a String cannot fail.
-            let _ = write!(path, "%{byte:02X}");
-        }
-    }
+    path.extend(utf8_percent_encode(value, ESCAPED));
 }
 
 /// The Pushgateway decodes `%2F` before it splits the path, empty segments are dropped, and URL normalisation removes

@@ -129,18 +129,11 @@ impl<'a> UnmatchedPatterns<'a> {
     }
 }
 
+/// A pattern in which only `*` is special. No user name contains NUL, which stands in for the wildcard `?`.
+type Pattern = wildmatch::WildMatchPattern<'*', '\0'>;
+
 fn matches(pattern: &str, name: &str) -> bool {
-    let Some((prefix, rest)) = pattern.split_once('*') else {
-        return pattern == name;
-    };
-    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
-    name.strip_prefix(prefix)
-        .and_then(|name| name.strip_suffix(suffix))
-        .and_then(|name| {
-            let mut parts = middle.split('*');
-            parts.try_fold(name, |rest, part| Some(rest.split_once(part)?.1))
-        })
-        .is_some()
+    Pattern::new(pattern).matches(name)
 }
 
 #[cfg(test)]
@@ -157,6 +150,7 @@ mod tests {
             ("*controller*", "system:kube-controller-manager", true),
             ("a*b*c*d", "a-c-b-d", false),
             ("ab*ba", "aba", false),
+            ("a?", "ab", false),
         ] {
             assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
         }

@@ -3,6 +3,7 @@
 use std::borrow::{Borrow, Cow};
 use std::cmp::Ordering;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::comparison::{equal, integer, is_true, order, type_name};
@@ -242,22 +243,15 @@ fn escape_html(text: &str) -> String {
     out
 }
 
+/// Go's `url.QueryEscape`.
 fn escape_query(text: &str) -> String {
-    percent_encode(text, "-_.~", "+")
-}
-
-/// Percent-encodes a URL component, except letters, digits and the characters in `unreserved`.
-pub(crate) fn percent_encode(text: &str, unreserved: &str, space_replacement: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        let character = char::from(byte);
-        if byte.is_ascii_alphanumeric() || unreserved.contains(character) {
-            out.push(character);
-        } else if byte == b' ' {
-            out.push_str(space_replacement);
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'~')
+        .remove(b' ');
+    utf8_percent_encode(text, ESCAPED)
+        .to_string()
+        .replace(' ', "+")
 }

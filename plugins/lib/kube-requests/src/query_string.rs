@@ -1,6 +1,6 @@
 //! Encodes query strings like Go's `url.Values.Encode`: sorted by key, with `+` for a space and upper-case hexadecimal.
 
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Query parameters. Setting a parameter to an empty string omits it, as in kperf.
 #[derive(Clone, Debug, Default)]
@@ -31,18 +31,20 @@ impl Query {
     }
 }
 
-/// Go's `url.QueryEscape`.
+/// The bytes that Go's `url.QueryEscape` percent-encodes.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b' ');
+
 fn escape(value: &str, out: &mut String) {
-    for byte in value.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
-                out.push(char::from(byte));
-            }
-            b' ' => out.push('+'),
-            // Writing to a String can't fail.
-            _ => drop(write!(out, "%{byte:02X}")),
-        }
-    }
+    out.push_str(
+        &utf8_percent_encode(value, ESCAPED)
+            .to_string()
+            .replace(' ', "+"),
+    );
 }
 
 #[cfg(test)]

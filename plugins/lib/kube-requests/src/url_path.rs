@@ -1,6 +1,6 @@
 //! Builds paths as client-go does: joined and cleaned like Go's `path.Join`, and escaped like `url.URL.EscapedPath`.
 
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Joins segments into an absolute path without empty, `.` or `..` segments.
 pub fn join_path(segments: &[&str]) -> String {
@@ -17,31 +17,24 @@ pub fn join_path(segments: &[&str]) -> String {
     format!("/{}", parts.join("/"))
 }
 
+/// The bytes that Go percent-encodes in a path.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b'$')
+    .remove(b'&')
+    .remove(b'+')
+    .remove(b',')
+    .remove(b'/')
+    .remove(b':')
+    .remove(b';')
+    .remove(b'=')
+    .remove(b'@');
+
 pub fn encode_path(path: &str) -> String {
-    let mut text = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        match byte {
-            b'a'..=b'z'
-            | b'A'..=b'Z'
-            | b'0'..=b'9'
-            | b'-'
-            | b'_'
-            | b'.'
-            | b'~'
-            | b'$'
-            | b'&'
-            | b'+'
-            | b','
-            | b'/'
-            | b':'
-            | b';'
-            | b'='
-            | b'@' => text.push(char::from(byte)),
-            // Writing to a String can't fail.
-            _ => drop(write!(text, "%{byte:02X}")),
-        }
-    }
-    text
+    utf8_percent_encode(path, ESCAPED).to_string()
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ fn validates_client_config_without_leaking_secrets() {
 #[test]
 fn form_encoding_escapes_promql_characters() {
     let form = form_encode(&[("query", "a{b=\"c+d\"} > 1 and x&y".to_owned())]);
-    assert_eq!(form, "query=a%7Bb%3D%22c%2Bd%22%7D%20%3E%201%20and%20x%26y");
+    assert_eq!(form, "query=a%7Bb%3D%22c%2Bd%22%7D+%3E+1+and+x%26y");
 }
 
 #[test]

@@ -8,6 +8,9 @@ use crate::execute::{Execution, StepError};
 use crate::summary_files::ContainerRestarts;
 use crate::test_config::decode::{Fields, invalid};
 
+/// A pattern in which only `*` is special. No pod name contains NUL, which stands in for the wildcard `?`.
+type Pattern = wildmatch::WildMatchPattern<'*', '\0'>;
+
 /// The maximum number of restarts per container.
 #[derive(Clone, Debug)]
 pub struct AllowedRestarts {
@@ -62,7 +65,7 @@ impl AllowedRestarts {
             let overrides = self
                 .by_pod
                 .iter()
-                .filter(|(pattern, _)| matches_wildcard(pattern, &entry.pod));
+                .filter(|(pattern, _)| Pattern::new(pattern).matches(&entry.pod));
             let allowed = overrides
                 .map(|(_, allowed)| *allowed)
                 .fold(self.default, u64::max);
@@ -75,20 +78,6 @@ entry.container, entry.namespace, entry.pod, kperf_text::count(entry.restart_cou
         };
         restarts.iter().filter_map(violation).collect()
     }
-}
-
-/// True if `name` matches `pattern`, in which `*` matches any text.
-fn matches_wildcard(pattern: &str, name: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else {
-        return pattern == name;
-    };
-    let Some(name) = name.strip_prefix(first) else {
-        return false;
-    };
-    (0..=name.len()).any(|offset| {
-        name.get(offset..)
-            .is_some_and(|suffix| matches_wildcard(rest, suffix))
-    })
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! URL parsing and joining.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
 use super::{FunctionTable, ONE};
-use crate::builtins::percent_encode;
 use crate::functions::arguments::{argument, map, string};
 
 pub(super) const TABLE: FunctionTable = &[
@@ -49,20 +49,29 @@ fn parse(url: &str) -> Result<Value, String> {
 }
 
 fn percent_decode(text: &str) -> Result<String, String> {
-    let mut bytes = Vec::new();
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let mut digit = || char::from(rest.next()?).to_digit(16);
-        let code = digit().zip(digit()).map(|(high, low)| high * 16 + low);
-        let code = code.and_then(|code| u8::try_from(code).ok());
-        bytes.push(code.ok_or_else(|| format!("invalid URL escape in {text:?}"))?);
+    // Go rejects a malformed escape, which `percent_decode_str` leaves unchanged. Each valid escape saves two bytes.
+    let bytes: Vec<u8> = percent_decode_str(text).collect();
+    if bytes.len() + 2 * text.matches('%').count() != text.len() {
+        return Err(format!("invalid URL escape in {text:?}"));
     }
     String::from_utf8(bytes).map_err(|_| format!("{text:?} does not decode to valid UTF-8"))
 }
+
+/// The bytes that Go percent-encodes in a path.
+const PATH_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b'$')
+    .remove(b'&')
+    .remove(b'+')
+    .remove(b',')
+    .remove(b'/')
+    .remove(b':')
+    .remove(b';')
+    .remove(b'=')
+    .remove(b'@');
 
 fn join(parts: &Map<String, Value>) -> String {
     let part = |key: &str| parts.get(key).and_then(Value::as_str).unwrap_or_default();
@@ -81,7 +90,7 @@ fn join(parts: &Map<String, Value>) -> String {
         if !host.is_empty() && !path.is_empty() && !path.starts_with('/') {
             url.push('/');
         }
-        url.push_str(&percent_encode(path, "$&+,/:;=@-_.~", "%20"));
+        url.extend(utf8_percent_encode(path, PATH_ESCAPED));
     } else {
         url.push_str(part("opaque"));
     }
