@@ -11,8 +11,6 @@ use std::{
 use anyhow::anyhow;
 use kperf_cluster::access::cleanup_scope::CleanupScope;
 use kperf_engine::request::redaction::redact_output;
-use kperf_report::Report;
-use kperf_results::compare::VARIABLE_PREFIX;
 use parking_lot::Mutex;
 use run_result::RunResult;
 
@@ -21,6 +19,7 @@ use super::{
     commands::{Commands, Stage},
     inputs::Targets,
     journal::{PlannedRun, RunEnd, RunState},
+    journal_compatibility::changed_variable_warnings,
     leftovers::{self, Verification, cleanup_failed},
     readiness,
     results_directory::ResultsDirectory,
@@ -29,10 +28,7 @@ use super::{
     variants::{REPETITION_LABEL, Variant},
 };
 use crate::{
-    input::{
-        report_files::{compressed_path, stored_path},
-        variables::fingerprint,
-    },
+    input::report_files::{compressed_path, stored_path},
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
@@ -436,22 +432,6 @@ impl<'a> Execution<'a> {
 /// Formats an error for the journal and the table.
 pub(super) fn summarise(error: &ExitError) -> String {
     kperf_text::one_line(&redact_output(&format!("{:#}", error.error)), 500)
-}
-
-/// Earlier releases read some values differently, such as `1.30` as `1.3`, and hashed other variables.
-fn changed_variable_warnings(stored: &Report, facts: &[(String, String)]) -> Vec<String> {
-    let warning = |(key, now): &(String, String)| {
-        let (name, before) = (
-            key.strip_prefix(VARIABLE_PREFIX)?,
-            stored.environment.get(key)?,
-        );
-        let is_same = before == now || fingerprint(before) == *now || fingerprint(now) == *before;
-        (!is_same).then(|| format!(
-            "the variable `{name}` had another value or spelling in the stored runs, such as 1.3 for 1.30; \
-             if the difference matters, start a new experiment without --resume"
-        ))
-    };
-    facts.iter().filter_map(warning).collect()
 }
 
 fn check_interrupt() -> Result<(), ExitError> {

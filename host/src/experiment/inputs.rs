@@ -11,6 +11,7 @@ use kperf_text::file;
 
 use super::{
     Experiment, commands,
+    journal_compatibility::is_comparable_input,
     variants::{Variant, selects_target},
 };
 use crate::{
@@ -94,9 +95,7 @@ impl Inputs {
         let names: BTreeSet<&String> = self.digests.keys().chain(recorded.keys()).collect();
         names
             .into_iter()
-            // The journals of earlier releases record this flag, and lack the plugins of a profile.
-            .filter(|name| *name != "--repeat")
-            .filter(|name| recorded.contains_key(*name) || !name.starts_with(PLUGIN_PREFIX))
+            .filter(|name| is_comparable_input(name, name.starts_with(PLUGIN_PREFIX), recorded))
             .filter(|name| self.digests.get(*name) != recorded.get(*name))
             .cloned()
             .collect()

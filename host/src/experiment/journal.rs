@@ -119,13 +119,13 @@ pub struct RunState {
     pub end: Option<RunEnd>,
     /// The ID of a run whose objects may still exist.
     pub pending_cleanup: Option<String>,
-    /// The namespaces of these objects. An empty name stands for the whole cluster. Earlier releases did not record them.
+    /// The namespaces of these objects. An empty name stands for the whole cluster. `None` if they are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_scope: Option<Vec<String>>,
     /// The namespaces that are searched if the user may do so. They have denied a creation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub denied_namespaces: Vec<String>,
-    /// The collections of these objects, as `NAMESPACE/RESOURCE`. Earlier releases did not record them.
+    /// The collections of these objects, as `NAMESPACE/RESOURCE`. Empty if they are unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cleanup_collections: Vec<String>,
     /// Whether a `--resume` has reported a forbidden search. The next one repeats it, but continues if it is still forbidden.

@@ -1,7 +1,6 @@
 //! Selects the directory of an experiment's reports, and starts or resumes its journal.
 
 use std::{
-    collections::BTreeMap,
     fs,
     iter::zip,
     path::{Path, PathBuf},
@@ -13,12 +12,13 @@ use parking_lot::Mutex;
 use super::{
     Experiment,
     inputs::Inputs,
-    journal::{self, Extension, Factor, Header, Journal, PlannedRun, Progress, RunState},
+    journal::{self, Extension, Header, Journal, PlannedRun, Progress, RunState},
+    journal_compatibility::adopt_recorded_levels,
     schedule,
     variants::Variant,
 };
 use crate::{
-    input::{common_keys::experiment::parse_level, report_files::stored_path},
+    input::report_files::stored_path,
     plan::Input,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::run_id,
@@ -190,30 +190,6 @@ pub(super) fn plan_runs(variants: &[Variant], order: &[usize]) -> Vec<PlannedRun
         }
     };
     order.iter().copied().enumerate().map(plan).collect()
-}
-
-/// The journals of earlier releases record the parsed value of a level, such as `true` for `True`.
-fn adopt_recorded_levels(
-    experiment: &Experiment<'_>,
-    recorded: &[Factor],
-    runs: &mut [PlannedRun],
-) {
-    let factors = zip(&experiment.factor_specs, &experiment.factors);
-    for (index, ((spec, factor), recorded)) in zip(factors, recorded).enumerate() {
-        let mut spellings = BTreeMap::new();
-        for (level, (now, before)) in zip(&spec.levels, zip(&factor.levels, &recorded.levels)) {
-            if let Some(parsed) = parse_level(&level.label)
-                && experiment.redactor.level(&factor.name, &parsed.to_string()) == *before
-            {
-                spellings.insert(now.as_str(), before.as_str());
-            }
-        }
-        for run in &mut *runs {
-            if let Some(&before) = spellings.get(run.levels[index].as_str()) {
-                before.clone_into(&mut run.levels[index]);
-            }
-        }
-    }
 }
 
 fn to_file_name(text: &str) -> String {
