@@ -123,11 +123,15 @@ impl Checks {
         };
         let executed = self.0.iter().filter_map(Check::phase);
         let phases: Vec<Phase> = executed.collect();
-        let findings = self
-            .0
-            .iter()
-            .filter_map(|check| Some((check.name.to_string(), check.finding()?)));
-        let results = ExtraResults::default().with_subject_findings(findings);
+        let findings = Vec::from_iter(
+            (self.0.iter())
+                .filter_map(|check| Some(check.finding()?.with_subject(check.name.to_string()))),
+        );
+        let results = ExtraResults {
+            documents: Vec::from_iter(report_builder::subjects_document(&findings)),
+            findings,
+            ..ExtraResults::default()
+        };
         Report {
             length_ns: phases.iter().map(|phase| phase.length_ns).sum(),
             ended: end_state(self.passed()),

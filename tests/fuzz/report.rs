@@ -1,10 +1,10 @@
 //! Fuzzes merging, comparing and rendering reports.
 #![no_main]
 
-use kperf_report::Report;
 use kperf_results::{
     compare::compare,
     merge::{Options, merge_all},
+    stored_report::{self, SavedResults},
     terminal_summary::{Style, render_report},
 };
 use libfuzzer_sys::fuzz_target;
@@ -24,7 +24,7 @@ fuzz_target!(|bytes: &[u8]| {
     if let Some(merged) = outcome.merged {
         render_report(&merged.evaluate(&[], 10).report, Style::default());
     }
-    if let Ok(report) = serde_json::from_slice::<Report>(bytes) {
+    if let Ok(report) = stored_report::load(bytes).and_then(SavedResults::into_report) {
         render_report(&report, Style::default());
         compare(&[report.clone()], &[report], &[]);
     }

@@ -196,7 +196,7 @@ pub struct Interval {
     pub start: SystemTime,
     /// The measured length; the last interval of a phase is shorter than the others.
     pub length: Duration,
-    /// The part of the length before the drain period. `None` if it is unknown, as for a runner of an earlier release.
+    /// The part of the length before the drain period. `None` if it is unknown.
     pub sending: Option<Duration>,
     /// Only the series with at least one request, response or watch event in the interval.
     pub series: Vec<Series>,
@@ -207,7 +207,7 @@ pub struct Interval {
     pub in_flight: u64,
     /// The maximum of [`ShardReport::send_lag`] and of the waits for renewed credentials in the interval.
     pub max_send_lag: Duration,
-    /// `None` if it is unknown, as for a runner or a report of an earlier release.
+    /// `None` if it is unknown. The load then counts as sending, without a backlog.
     pub state: Option<LoadState>,
 }
 

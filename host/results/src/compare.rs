@@ -32,7 +32,6 @@ mod verdict;
 
 use std::collections::BTreeSet;
 
-use kperf_formats::finding_subjects::Subjects;
 use kperf_formats::missing_samples;
 use kperf_report::{Finding, Metric, Outcome, Report};
 use run_result::{ThresholdStatus, experiment::Bound};
@@ -64,7 +63,7 @@ const ALPHA: f64 = 0.01;
 /// The part of [`ALPHA`] that is allotted to the overall latency row. The other rows share the remainder equally
 /// (Bonferroni correction), so with hundreds of rows only large changes are significant in them.
 pub(crate) const OVERALL_LATENCY_ALPHA: f64 = 0.008;
-/// Name of the overall latency row. It is a released name: it appears in metric labels and JUnit case names.
+/// Name of the overall latency row. It appears in metric labels and JUnit case names, so it must not change.
 const OVERALL_LATENCY_NAME: &str = "all times";
 
 /// One metric before and after the change.
@@ -107,7 +106,7 @@ pub struct Comparison {
     pub input_runs: (usize, usize),
     /// Number of runs that were compared, before and after the change. If either is 0, there are no rows.
     pub runs: (usize, usize),
-    /// From worst to best, and then the informational rows. Reports have this released order.
+    /// From worst to best, and then the informational rows. Reports have this order.
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
@@ -115,8 +114,6 @@ pub struct Comparison {
     missing_results: Option<MissingResults>,
     /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
-    /// Marks the findings that bear on the result of no run.
-    pub details: Subjects,
 }
 
 /// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
@@ -187,9 +184,7 @@ pub(crate) fn compare_as_one_of(
             warnings.add(side, run);
         }
     }
-    let (warnings, details) = warnings.into_findings();
-    comparison.findings.extend(warnings);
-    comparison.details = details;
+    comparison.findings.extend(warnings.into_findings());
     comparison
         .findings
         .extend(failed_thresholds_finding(&after));
@@ -280,7 +275,6 @@ fn compare_runs(
         breakdown: Vec::new(),
         missing_results: None,
         findings,
-        details: Subjects::new(),
     }
 }
 

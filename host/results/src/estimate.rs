@@ -25,7 +25,7 @@ pub use self::{
 };
 use crate::{
     descriptor::{Descriptors, MetricRole},
-    lower_bound::{bound_of, has_restarted},
+    lower_bound::has_restarted,
 };
 
 /// A measured value, and the bounds of the true value. Most values are exact.
@@ -70,7 +70,7 @@ impl Estimate {
             true => Uncertainty::Restart,
             false => reason,
         };
-        let Some(bound) = bound_of(metric, report) else {
+        let Some(bound) = Bound::from_metric(metric) else {
             return estimate;
         };
         let descriptors = Descriptors::from_report(report);

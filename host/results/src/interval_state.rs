@@ -1,4 +1,4 @@
-//! Stores the [`LoadState`] of an interval among its counters, because the structs of the report cannot grow.
+//! Stores the [`LoadState`] of an interval among its counters.
 //!
 //! These counters are no counts of events, so each has its own rule for the merging of intervals.
 
@@ -9,10 +9,12 @@ use kperf_report::{Counts, Interval};
 
 use crate::series_aggregation::add_counts;
 
-/// A gauge that earlier releases stored too.
+/// A counter of a phase that has no intervals, although another phase with the same name has intervals.
+pub(crate) const WITHOUT_INTERVALS: &str = "without_intervals";
+/// A gauge: the requests in flight at the end of the interval.
 pub(crate) const IN_FLIGHT: &str = "in_flight";
 /// The length of the interval without the drain period. Only loads have it.
-pub(crate) const SENDING_NS: &str = "state_sending_ns";
+const SENDING_NS: &str = "state_sending_ns";
 const PREFIX: &str = "state_";
 const OPEN_LOOP: &str = "state_open_loop";
 const SENDING: &str = "state_sending";
@@ -31,7 +33,20 @@ pub fn to_counts(state: &LoadState) -> Counts {
     counts
 }
 
-/// Returns `None` for the counters of an earlier release.
+/// Returns the counters for the state and the sending time of an interval.
+pub(crate) fn from_interval(interval: &phase_result::Interval) -> Counts {
+    let Some(state) = &interval.state else {
+        return Counts::new();
+    };
+    let mut counts = to_counts(state);
+    if let Some(time) = interval.sending {
+        let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        counts.insert(SENDING_NS.to_owned(), nanos);
+    }
+    counts
+}
+
+/// Returns `None` if the counters have no state.
 pub fn from_counts(counts: &Counts) -> Option<LoadState> {
     let first_iterations = counts.iter().filter_map(|(name, value)| {
         Some((name.strip_prefix(FIRST_ITERATION)?.to_owned(), *value > 0))
@@ -142,10 +157,10 @@ mod tests {
     }
 
     #[test]
-    fn sum_with_an_earlier_release_has_no_state() {
-        let earlier = kperf_report::counts([("sent", 1)]);
+    fn sum_with_a_stateless_part_has_no_state() {
+        let stateless = kperf_report::counts([("sent", 1)]);
         let mut sum = counts(true, 3, &[("a", true)]);
-        add_concurrent(&mut sum, &earlier);
+        add_concurrent(&mut sum, &stateless);
         add_concurrent(&mut sum, &counts(true, 3, &[]));
         assert_eq!(sum, kperf_report::counts([("sent", 11), (IN_FLIGHT, 4)]));
     }

@@ -31,8 +31,18 @@ pub(crate) fn count(interval: &report::Interval, workflow: &str, counter: &str) 
         .fold(0, u64::saturating_add)
 }
 
+/// Sums a counter over the intervals of a phase.
+pub(crate) fn total(report: &report::Report, phase: &str, workflow: &str, counter: &str) -> u64 {
+    report
+        .intervals
+        .iter()
+        .filter(|interval| interval.phase == phase)
+        .map(|interval| count(interval, workflow, counter))
+        .fold(0, u64::saturating_add)
+}
+
 /// The name of a step does not identify its workflow, because `pods/get/0` may belong to `pods` or to `pods/get`.
-fn key(counter: &str, workflow: &str) -> String {
+pub(crate) fn key(counter: &str, workflow: &str) -> String {
     format!("{counter}:{workflow}")
 }
 

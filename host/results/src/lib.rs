@@ -16,6 +16,7 @@
 //! | [`component_metrics`] | identifies the metrics of observed components |
 //! | [`lower_bound`] | reads the label of a metric that is only a bound |
 //! | [`estimate`] | bounds a measured value, and evaluates it |
+//! | [`stored_report`] | loads a stored report, and migrates it to the current revision |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
 //! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |
@@ -45,6 +46,7 @@ pub mod run_warnings;
 pub mod series_aggregation;
 pub mod series_class;
 pub mod statistics;
+pub mod stored_report;
 pub mod table;
 pub mod terminal_summary;
 pub mod threshold;

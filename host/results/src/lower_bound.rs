@@ -1,7 +1,7 @@
 //! Detects the metrics whose value is only a bound.
 
 use kperf_report::{Metric, Report};
-use run_result::{experiment::Bound, names::metric::COMPONENT_RESTARTS};
+use run_result::names::metric::COMPONENT_RESTARTS;
 
 use crate::{
     descriptor::host_metrics::{Kind, is_kind},
@@ -22,18 +22,9 @@ pub const LOAD_BEFORE_SCRAPE: &str = "kperf-host.io/load-before-scrape";
 /// Likewise, the part of that fraction which the servers' request counters lack.
 pub const UNCOUNTED_LOAD: &str = "kperf-host.io/uncounted-load";
 
-pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
-    // Reports of earlier releases do not label this peak.
-    let is_unsampled = metric.name == metric::SERVER_MEMORY
-        && metric.label("when") == Some("max")
-        && run_result::named(report, metric::SERVER_INTERVAL_MEMORY).count() == 0;
-    Bound::from_metric(metric).or(is_unsampled.then_some(Bound::AtLeast))
-}
-
 /// Includes partial values, whose true value may be higher too.
-pub(crate) fn is_lower_bound(metric: &Metric, report: &Report) -> bool {
-    matches!(metric.label(BOUND_LABEL), None | Some(AT_LEAST | PARTIAL))
-        && bound_of(metric, report).is_some()
+pub(crate) fn is_lower_bound(metric: &Metric) -> bool {
+    matches!(metric.label(BOUND_LABEL), Some(AT_LEAST | PARTIAL))
 }
 
 /// True if a restart explains the bound of a metric. It does not explain the bound of the number of restarts.

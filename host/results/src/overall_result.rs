@@ -262,16 +262,19 @@ pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
 
 /// `None` if any request succeeded, or if none was scheduled.
 pub(crate) fn no_successful_request(report: &Report) -> Option<(Outcome, String)> {
-    let (mut scheduled, mut http_errors, mut unauthorized) = (0, 0, 0);
+    let (mut scheduled, mut http_errors, mut unauthorized) = (0_u64, 0_u64, 0_u64);
     for phase in report.phases.iter().filter(|phase| !phase.is_bulk()) {
         if phase.overall.succeeded > 0 {
             return None;
         }
-        scheduled += phase.overall.sent + phase.counter(counter::DROPPED);
+        scheduled = (scheduled.saturating_add(phase.overall.sent))
+            .saturating_add(phase.counter(counter::DROPPED));
         let errors = phase.overall.errors.iter();
         for (class, count) in errors.filter(|(class, _)| class.starts_with("http/")) {
-            http_errors += count;
-            unauthorized += if class == "http/401" { *count } else { 0 };
+            http_errors = http_errors.saturating_add(*count);
+            if class == "http/401" {
+                unauthorized = unauthorized.saturating_add(*count);
+            }
         }
     }
     if scheduled == 0 {

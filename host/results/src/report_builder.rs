@@ -9,8 +9,11 @@ mod totals;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use kperf_engine::phase_result::{Counters, EndReason, Interval, Series};
-use kperf_formats::finding_subjects;
+use kperf_engine::{
+    phase_result::{Counters, EndReason, Interval, Series},
+    request::redaction::redact_output,
+};
+use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
 pub(crate) use run_result::rates::per_second;
 use run_result::rates::total_length_ns;
@@ -79,30 +82,21 @@ pub struct ExtraResults {
     pub ended: Option<EndReason>,
 }
 
-impl ExtraResults {
-    /// Adds findings, and one document that lists their subjects. Each item is a subject and its finding.
-    pub fn with_subject_findings(
-        mut self,
-        findings: impl IntoIterator<Item = (String, report::Finding)>,
-    ) -> Self {
-        let mut subjects = finding_subjects::Subjects::new();
-        for (subject, finding) in findings {
-            subjects.insert(finding.message.clone(), subject);
-            self.findings.push(finding);
-        }
-        self.add_subjects(subjects);
-        self
-    }
-
-    pub fn add_subjects(&mut self, subjects: finding_subjects::Subjects) {
-        if !subjects.is_empty() {
-            self.documents.push(report::Document {
-                name: finding_subjects::DOCUMENT.to_owned(),
-                labels: report::Labels::new(),
-                text: serde_json::Value::from_iter(subjects).to_string(),
-            });
-        }
-    }
+/// Returns the document that repeats the subjects of the findings; `None` if no finding has a subject.
+pub fn subjects_document(findings: &[report::Finding]) -> Option<report::Document> {
+    // A key must equal the message in the concluded report.
+    let subjects: Subjects = findings
+        .iter()
+        .filter_map(|finding| {
+            let subject = finding.subject.clone()?;
+            Some((redact_output(&finding.message), subject))
+        })
+        .collect();
+    (!subjects.is_empty()).then(|| report::Document {
+        name: finding_subjects::DOCUMENT.to_owned(),
+        labels: report::Labels::new(),
+        text: serde_json::Value::from_iter(subjects).to_string(),
+    })
 }
 
 /// Builds the report. Thresholds are evaluated later.
@@ -150,6 +144,7 @@ pub fn build(
     };
     report::Report {
         schema: report::SCHEMA.to_owned(),
+        revision: report::REVISION,
         run_id: metadata.run_id.clone(),
         host_version: env!("CARGO_PKG_VERSION").to_owned(),
         description: metadata.description.clone(),
@@ -243,11 +238,7 @@ pub fn distribution(
 pub fn interval(measured: &Interval) -> report::Interval {
     let mut counters = counters(&measured.counters);
     counters.insert(interval_state::IN_FLIGHT.to_owned(), measured.in_flight);
-    if let Some(state) = &measured.state {
-        counters.extend(interval_state::to_counts(state));
-        let sending = |time| (interval_state::SENDING_NS.to_owned(), nanos(time));
-        counters.extend(measured.sending.map(sending));
-    }
+    counters.extend(interval_state::from_interval(measured));
     let mut series = Vec::from_iter(measured.series.iter().map(series));
     iteration_counters::record(&mut series, &measured.workflows);
     report::Interval {

@@ -31,7 +31,7 @@ impl ResponseCounts {
         };
         let is_served = |status| reaches_handler(status) && status < 500;
         let slow_failures = series.counter(counter::SLOW_FAILURES);
-        // Bulks and older releases do not measure the time of failed requests.
+        // Bulks do not measure the time of failed requests.
         let has_failure_times = series.counter(counter::FAILED_SERVICE_US) > 0 || slow_failures > 0;
         let timed_failures = sum(failures(), |status| {
             has_failure_times && reaches_handler(status)

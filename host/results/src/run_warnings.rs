@@ -2,7 +2,7 @@
 
 mod figure_ranges;
 
-use kperf_formats::finding_subjects::{DETAIL, Subjects};
+use kperf_formats::finding_subjects::DETAIL;
 use kperf_report::{Finding, Report, Severity};
 use run_result::Relevance;
 
@@ -61,17 +61,15 @@ impl RunWarnings {
         }
     }
 
-    /// Returns the findings, and the subjects that mark those findings which bear on the result of no run.
-    pub fn into_findings(self) -> (Vec<Finding>, Subjects) {
-        let (mut findings, mut details) = (Vec::new(), Subjects::new());
-        for group in &self.groups {
-            let finding = group.to_finding(self.runs);
-            if !group.is_relevant {
-                details.insert(finding.message.clone(), DETAIL.to_owned());
-            }
-            findings.push(finding);
-        }
-        (findings, details)
+    /// The findings that bear on the result of no run have the subject [`DETAIL`].
+    pub fn into_findings(self) -> Vec<Finding> {
+        let groups = self.groups.iter();
+        groups
+            .map(|group| Finding {
+                subject: (!group.is_relevant).then(|| DETAIL.to_owned()),
+                ..group.to_finding(self.runs)
+            })
+            .collect()
     }
 }
 

@@ -45,7 +45,7 @@ impl SeriesClass {
         })
     }
 
-    /// Parses a name such as `LIST /apis/apps/v1/deployments?limit=500`. Reports of earlier releases have only the names.
+    /// Parses a name such as `LIST /apis/apps/v1/deployments?limit=500`. Serves the series for which a report stores no class.
     pub fn from_name(name: &str) -> Option<Self> {
         let (verb, target) = split_name(name)?;
         let Some(path) = ApiPath::parse(target.split(' ').next()?) else {

@@ -277,7 +277,7 @@ impl TableBuilder {
             let values: Vec<_> = readings.iter().flatten().flatten().collect();
             let is_chosen = index < self.chosen;
             let is_needless = match self.chosen {
-                // Not every component has usage metrics, and reports of earlier releases lack the throughput.
+                // Not every component has usage metrics, and not every report has a throughput.
                 0 => {
                     values.is_empty() && (spec.is_on_components() || spec.is_on(REQUEST_THROUGHPUT))
                 }

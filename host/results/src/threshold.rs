@@ -70,8 +70,8 @@ pub use load_scope::{add_load_distributions, load_distributions};
 pub(crate) use missing_samples::{
     MissingKind, MissingWork, Population, missing_sample_documents, never_sent_ratio,
 };
-pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, ObjectWindow, parse_counters};
+pub(crate) use monitor::{evaluate_stored_intervals, planned_length, restore_intervals};
 pub use options::Options;
 pub use parse::ParseError;
 pub(crate) use parse::quote;

@@ -5,7 +5,7 @@ use std::{path::PathBuf, slice, time::SystemTime};
 
 use anyhow::bail;
 use clap::Args;
-use kperf_formats::finding_subjects::Subjects;
+use kperf_formats::finding_subjects::DETAIL;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
     compare::{Tolerance, compare, history},
@@ -55,7 +55,6 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         write_table: &|out| comparison_table::write(&comparison, out),
         conclusion: comparison.conclusion(),
         findings: &comparison.findings,
-        details: &comparison.details,
         outcome: comparison.outcome(),
         is_simulated: runs.iter().all(Report::is_simulated),
     };
@@ -82,7 +81,6 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         write_table: &|out| history_table::write(&history, out),
         conclusion: history.summary(),
         findings: &history.findings,
-        details: &history.details,
         outcome,
         is_simulated,
     };
@@ -103,13 +101,10 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
 }
 
 /// Omits the warnings that bear on the result of no run.
-fn relevant<'a>(
-    findings: &'a [Finding],
-    details: &'a Subjects,
-) -> impl Iterator<Item = &'a Finding> {
+fn relevant(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
     findings
         .iter()
-        .filter(|finding| !details.contains_key(&finding.message))
+        .filter(|finding| finding.subject.as_deref() != Some(DETAIL))
 }
 
 fn print_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, live: &LiveView) {
@@ -132,7 +127,6 @@ struct View<'a> {
     write_table: &'a dyn Fn(&mut Layout),
     conclusion: String,
     findings: &'a [Finding],
-    details: &'a Subjects,
     outcome: Outcome,
     is_simulated: bool,
 }
@@ -143,7 +137,7 @@ impl View<'_> {
         let mut out = Layout::new(summary::style(on_stderr));
         let findings: Vec<&Finding> = match out.is_verbose() {
             true => self.findings.iter().collect(),
-            false => relevant(self.findings, self.details).collect(),
+            false => relevant(self.findings).collect(),
         };
         if let Some(markdown) = &self.markdown {
             print_findings(findings, live);

@@ -8,7 +8,7 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use kperf_report::Report;
-use kperf_results::overall_result::{self, ConclusionInputs};
+use kperf_results::{overall_result, stored_report::SavedResults};
 
 use crate::{
     cli::{
@@ -17,7 +17,7 @@ use crate::{
         table_flags::TableArgs,
     },
     experiment::{find_stored_run, tabulation},
-    input::report_files::{SavedResults, expand_paths, read_saved_results},
+    input::report_files::{expand_paths, read_saved_results},
     output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -56,7 +56,7 @@ fn render_file(file: &Path, args: &ReportArgs) -> Result<Exit, ExitError> {
     }
 }
 
-fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
+fn render(report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
     if let Some(threshold) = overall_result::contradicting_threshold(&report) {
         bail_usage!(
             "{}: corrupt or edited report: the outcome is `{}`, but threshold `{}` did not pass; use the original \
@@ -94,10 +94,6 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
                 return Err(error);
             }
         }
-    }
-    // Reports of the first release have no result.
-    if report.answer.is_empty() {
-        overall_result::conclude(&mut report, &ConclusionInputs::default());
     }
     let exit = Exit::from_report(&report);
     let exporters = Exporters::start(outputs, &report.run_id)?;

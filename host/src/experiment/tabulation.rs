@@ -14,6 +14,7 @@ use kperf_results::{
     names::code,
     report_builder::{self, ExtraResults, RunMetadata},
     run_warnings::RunWarnings,
+    stored_report::SavedResults,
     table::{
         ColumnSpec, TableBuilder,
         factors::{self, LevelSource},
@@ -30,12 +31,10 @@ use super::{
     conditions::{self, Hardware},
     empty_columns::MetricNames,
     journal::{Factor, Header, Progress, RunEnd, TableOptions},
+    journal_compatibility::respell_baseline,
 };
 use crate::{
-    input::{
-        common_keys::experiment::parse_level,
-        report_files::{SavedResults, expand_paths, read_saved_results, stored_path},
-    },
+    input::report_files::{expand_paths, read_saved_results, stored_path},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::run_id,
 };
@@ -67,23 +66,6 @@ pub fn validate(
 pub(super) fn tolerance_warnings(options: &TableOptions) -> Vec<String> {
     let (columns, tolerances) = parse(options).unwrap_or_default();
     TableBuilder::tolerance_warnings(&columns, &tolerances)
-}
-
-/// Returns the baseline in the spelling of its level: `cache=true` selects the level `True`.
-fn respell_baseline(options: &TableOptions, planned: &[Factor]) -> Option<String> {
-    let choice = options.baseline.as_ref()?;
-    let respell = |(name, text): (&str, &str)| {
-        let levels = &planned.iter().find(|factor| factor.name == name)?.levels;
-        let value = parse_level(text).filter(|_| levels.iter().all(|level| level != text))?;
-        let level = levels
-            .iter()
-            .find(|level| parse_level(level).as_ref() == Some(&value))?;
-        Some(format!("{name}={level}"))
-    };
-    choice
-        .split_once('=')
-        .and_then(respell)
-        .or_else(|| Some(choice.clone()))
 }
 
 fn level_source(has_names: bool) -> LevelSource {
@@ -388,8 +370,7 @@ impl Reader {
             let message = format!("the runs of one row differ in {names}; --by separates them");
             findings.push(Finding::warning(code::TABLE_SETTINGS, message));
         }
-        let (warnings, details) = self.warnings.into_findings();
-        findings.extend(warnings);
+        findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
         let (mut table, mut answer, mut labels) =
             self.builder
@@ -431,7 +412,8 @@ impl Reader {
             labels,
             text: serde_json::to_string(&table)?,
         });
-        results.add_subjects(details);
+        let subjects = report_builder::subjects_document(&findings);
+        results.documents.extend(subjects);
         Ok(Report {
             answer,
             findings,

@@ -1,14 +1,13 @@
 //! Finds and reads saved reports.
 
 use std::{
-    io,
+    io::{self, Read},
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, bail};
-use kperf_report::{Report, SCHEMA};
-use kperf_text::file::{self, Kind};
-use serde::{Deserialize, de::IgnoredAny};
+use anyhow::{Context as _, ensure};
+use kperf_results::stored_report::{self, SavedResults};
+use kperf_text::file::{self, FileErrorKind, Kind};
 
 use crate::process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 
@@ -61,57 +60,19 @@ fn list_reports(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// The content of a file that an earlier run wrote.
-pub enum SavedResults {
-    Report(Box<Report>),
-    /// The results file of a network benchmark. `has_tool` is true if the file names its measurement tool.
-    Network {
-        has_tool: bool,
-    },
-}
-
-/// The top-level fields that identify the format of a JSON file.
-#[derive(Deserialize)]
-struct FormatProbe {
-    schema: Option<String>,
-    results: Option<Vec<IgnoredAny>>,
-    benchmark: Option<IgnoredAny>,
-    #[serde(
-        rename = "perSpecResults",
-        alias = "totalReceivedBytes",
-        alias = "loadSpec"
-    )]
-    kperf_marker: Option<IgnoredAny>,
-}
-
-/// Reads a file, or standard input if the path is `-`. The caller adds the path to errors.
+/// Loads a file, or standard input if the path is `-`. The caller adds the path to errors.
 pub fn read_saved_results(path: &Path) -> anyhow::Result<SavedResults> {
-    const HINT: &str = "`--output json=FILE` writes a report";
-    let text = if path == Path::new("-") {
-        file::read_from(io::stdin(), Kind::REPORT)?
-    } else {
-        file::read(path, Kind::REPORT).map_err(|error| error.problem)?
+    let source: Box<dyn Read> = match path == Path::new("-") {
+        true => Box::new(io::stdin()),
+        false => Box::new(file::open(path, Kind::REPORT)?),
     };
-    let parsed = match serde_json::from_str::<Report>(&text) {
-        Ok(report) if report.schema == SCHEMA => return Ok(SavedResults::Report(Box::new(report))),
-        parsed => parsed,
-    };
-    let probe = match serde_json::from_str::<FormatProbe>(&text) {
-        Ok(probe) => probe,
-        Err(error) if text.trim_start().starts_with('{') => {
-            bail!("truncated or corrupt report: {error}")
-        }
-        Err(_) => bail!("the file is not a JSON object; {HINT}"),
-    };
-    match (probe.schema, parsed) {
-        (Some(schema), Err(error)) if schema == SCHEMA => bail!("corrupt report: {error}"),
-        (Some(schema), _) => bail!("unsupported report schema `{schema}`; expected `{SCHEMA}`"),
-        (None, _) if probe.results.is_some() => Ok(SavedResults::Network {
-            has_tool: probe.benchmark.is_some(),
-        }),
-        (None, _) if probe.kperf_marker.is_some() => {
-            bail!("the file is in kperf's JSON format, which has no histograms; {HINT}")
-        }
-        (None, _) => bail!("not a kperf-host report (no `schema` field); {HINT}"),
-    }
+    let (mut bytes, max_bytes) = (Vec::new(), Kind::REPORT.max_bytes());
+    (source.take(max_bytes + 1))
+        .read_to_end(&mut bytes)
+        .map_err(FileErrorKind::from)?;
+    ensure!(
+        bytes.len() as u64 <= max_bytes,
+        FileErrorKind::TooLarge(Kind::REPORT)
+    );
+    stored_report::load(&bytes)
 }

@@ -183,7 +183,7 @@ fn reported_collections(report: &Report) -> (Vec<Grant>, bool) {
     (used, is_complete)
 }
 
-/// Confirms that a runner's report names all its collections. The runners of an earlier build name none.
+/// Confirms that a runner's report names all its collections.
 fn confirm_collections(ledger: &Ledger, report: &mut Report) {
     if !ledger.has_unnamed_kinds() {
         let confirmation = Metric::new(metric::COLLECTION_RUNNERS, 1.0, "count");

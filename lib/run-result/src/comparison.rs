@@ -2,14 +2,10 @@
 
 mod row_kind;
 
-use kperf_report::{Outcome, Report, Threshold};
+use kperf_report::{Report, Threshold};
 
 pub use self::row_kind::{RowKind, apf_queue_row, row_title};
-use crate::{
-    experiment::Bound,
-    named,
-    names::{code, metric},
-};
+use crate::{experiment::Bound, named, names::metric};
 
 /// Larger factors are not shown exactly.
 const MAX_FACTOR: f64 = 10_000.0;
@@ -83,15 +79,6 @@ impl<'a> Change<'a> {
 /// Returns true for the report of a comparison or a history.
 pub fn is_comparison(report: &Report) -> bool {
     named(report, metric::BEFORE).any(|metric| metric.label("verdict").is_some())
-}
-
-/// Returns true if a comparison had too few valid runs. Earlier releases mark its metrics without a regression as
-/// `passed`, although the runs cannot rule out a regression.
-pub fn is_inconclusive_comparison(report: &Report) -> bool {
-    let mut findings = report.findings.iter();
-    report.answer.outcome() == Some(Outcome::Inconclusive)
-        && is_comparison(report)
-        && !findings.any(|finding| finding.code == code::COMPARE_INCONCLUSIVE)
 }
 
 /// Returns the expression of a threshold or, in a comparison, the display name of its row.

@@ -3,7 +3,7 @@
 
 use kperf_report::{Document, Report, Threshold, labels};
 
-use crate::{GENERATOR_SATURATED, legacy_messages};
+use crate::GENERATOR_SATURATED;
 
 /// The reason why the value of a threshold decides nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +39,7 @@ impl InvalidMeasurement {
         }
         // Until its run is concluded, a threshold has only the reason that this program gave it.
         let mut causes = Self::ALL.into_iter();
-        let cause = causes.find(|cause| cause.reason() == threshold.reason);
-        cause.or_else(|| legacy_messages::invalid_measurement(&threshold.reason))
+        causes.find(|cause| cause.reason() == threshold.reason)
     }
 
     /// Stores the codes of the report's thresholds, which must be final.
@@ -50,12 +49,17 @@ impl InvalidMeasurement {
             .retain(|document| document.name != Self::DOCUMENT);
         for (index, threshold) in report.thresholds.iter().enumerate() {
             if let Some(cause) = Self::of(threshold, report) {
-                report.documents.push(Document {
-                    name: Self::DOCUMENT.to_owned(),
-                    labels: labels([("index", index.to_string())]),
-                    text: cause.code().to_owned(),
-                });
+                report.documents.push(cause.to_document(index));
             }
+        }
+    }
+
+    /// `index` is the position of the threshold in the report.
+    pub fn to_document(self, index: usize) -> Document {
+        Document {
+            name: Self::DOCUMENT.to_owned(),
+            labels: labels([("index", index.to_string())]),
+            text: self.code().to_owned(),
         }
     }
 

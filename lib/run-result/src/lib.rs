@@ -9,7 +9,6 @@ mod generator_state;
 mod impact;
 mod invalid_measurement;
 pub mod latency_by_arrival;
-pub mod legacy_messages;
 pub mod missing_objects;
 pub mod names;
 pub mod network;
@@ -23,13 +22,13 @@ pub mod time_series;
 pub mod user;
 pub mod workflow;
 
-use kperf_report::{Distribution, Document, EndState, Metric, Outcome, Report, Threshold};
+use kperf_report::{Distribution, Document, Metric, Outcome, Report, Threshold};
 
 use self::names::code;
 pub use self::{
     apf_seats::describe_free_seats,
     breakdown::{Breakdown, Part},
-    comparison::{Change, is_comparison, is_inconclusive_comparison},
+    comparison::{Change, is_comparison},
     generator_state::GeneratorState,
     impact::{Impact, LoadImpact},
     invalid_measurement::InvalidMeasurement,
@@ -37,7 +36,7 @@ pub use self::{
     send_lag::{DELAYS_PER_REQUEST, send_lag_remark},
     statuses::{describe_successes, expected_statuses, failed_before_sending},
     step::Step,
-    threshold_row::{ThresholdRow, finding_subjects},
+    threshold_row::ThresholdRow,
 };
 
 /// Returns true for the name of a server-side metric, and for a threshold that starts with such a name.
@@ -183,28 +182,9 @@ impl From<Outcome> for RunResult {
 }
 
 impl RunResult {
+    /// A missing or unknown outcome is an error, because it must not count as a success.
     pub fn of(report: &Report) -> Self {
-        let has_finding = |code| has_finding(report, code);
-        let has_threshold = |status| {
-            let mut thresholds = report.thresholds.iter();
-            thresholds.any(|threshold| ThresholdStatus::of(threshold, report) == status)
-        };
-        let has_failed_threshold = has_threshold(ThresholdStatus::Failed);
-        match report.answer.outcome() {
-            // Earlier releases store an inconclusive benchmark as failed.
-            Some(Outcome::Failed) if has_finding(code::INCONCLUSIVE) && !has_failed_threshold => {
-                Self::Inconclusive
-            }
-            Some(outcome) => outcome.into(),
-            _ if !report.answer.is_empty() => Self::Error,
-            // Reports of the first release have no outcome, so it is derived from their other fields.
-            _ if report.end_state() != Some(EndState::Completed) => Self::Error,
-            _ if has_finding(code::BENCHMARK_FAILED) || has_failed_threshold => Self::Fail,
-            _ if report.overall.sent > 0 && report.overall.succeeded == 0 => Self::Inconclusive,
-            _ if has_threshold(ThresholdStatus::NotEvaluated) => Self::Inconclusive,
-            _ if has_finding(code::BENCHMARK_PASSED) || !report.thresholds.is_empty() => Self::Pass,
-            _ => Self::Completed,
-        }
+        report.answer.outcome().map_or(Self::Error, Self::from)
     }
 
     pub fn label(self) -> &'static str {
@@ -243,9 +223,9 @@ impl ThresholdStatus {
             Some(cause) => cause != InvalidMeasurement::NoSuccess,
             None => threshold.measured.is_none(),
         };
-        if threshold.passed && !is_inconclusive_comparison(report) {
+        if threshold.passed {
             Self::Passed
-        } else if threshold.passed || is_unknown {
+        } else if is_unknown {
             Self::NotEvaluated
         } else {
             Self::Failed

@@ -100,14 +100,13 @@ impl<'a> Pair<'a> {
 
 /// Returns true for a metric of a pair.
 pub fn covers(report: &Report, metric: &Metric) -> bool {
-    metric.name.starts_with(PREFIX)
-        && (report.environment.contains_key(MAIN_METRIC_KEY) || metric.labels.contains_key(CLIENT))
+    metric.name.starts_with(PREFIX) && report.environment.contains_key(MAIN_METRIC_KEY)
 }
 
-/// Returns the first value of the main metric. Reports of the first release do not name that metric, which comes first.
+/// Returns the first value of the main metric.
 pub fn main_metric(report: &Report) -> Option<&Metric> {
-    let name = report.environment.get(MAIN_METRIC_KEY).map(String::as_str);
-    tool_metrics(report).find(|metric| name.is_none() || metric.name.strip_prefix(PREFIX) == name)
+    let name = report.environment.get(MAIN_METRIC_KEY)?;
+    tool_metrics(report).find(|metric| metric.name.strip_prefix(PREFIX) == Some(name.as_str()))
 }
 
 /// Returns the means of the values that the tool measured.

@@ -155,7 +155,7 @@ pub fn receiving_ns(phase: &Phase) -> u64 {
     phase.length_ns.max(completion_ns(phase))
 }
 
-/// The reports of earlier releases have only the length.
+/// The length is the default, because the phase of a threshold's window has no periods.
 fn period_ns(phase: &Phase, metric: &str) -> u64 {
     phase
         .metric(metric)

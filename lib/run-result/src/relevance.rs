@@ -4,20 +4,16 @@
 //! A finding does not bear on the result if it describes an influence that has decided nothing, or a consequence of a
 //! cause that the output names.
 
-use kperf_formats::{
-    finding_subjects::{DETAIL, Subjects},
-    report_names::FindingCode,
-};
+use kperf_formats::{finding_subjects::DETAIL, report_names::FindingCode};
 use kperf_report::{Finding, Report, Severity};
 
 use crate::{
-    InvalidMeasurement, RunResult, component, finding_subjects, has_finding, is_comparison,
-    is_server_metric, names::code,
+    InvalidMeasurement, RunResult, component, has_finding, is_comparison, is_server_metric,
+    names::code,
 };
 
 pub struct Relevance<'a> {
     report: &'a Report,
-    subjects: Subjects,
     send_lag_warning: Option<&'a Finding>,
 }
 
@@ -25,7 +21,6 @@ impl<'a> Relevance<'a> {
     pub fn of(report: &'a Report) -> Self {
         Self {
             report,
-            subjects: finding_subjects(report),
             send_lag_warning: send_lag_warning(report),
         }
     }
@@ -33,8 +28,7 @@ impl<'a> Relevance<'a> {
     /// `finding` must be a reference into the report.
     pub fn bears_on_result(&self, finding: &Finding) -> bool {
         let report = self.report;
-        let subject = self.subjects.get(&finding.message);
-        if subject.is_some_and(|subject| subject == DETAIL) {
+        if finding.subject.as_deref() == Some(DETAIL) {
             // The thresholds of a comparison are not those of its runs.
             return finding.is_error()
                 || !is_comparison(report) && has_threshold_without_value(report);

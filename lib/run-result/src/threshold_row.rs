@@ -3,7 +3,6 @@
 //! A benchmark evaluates the thresholds of its own file, such as those of a kube-burner measurement or of an incident's
 //! load. The report has no entry for such a threshold, only a finding.
 
-use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_report::{Finding, Report, Severity, Threshold};
 
 use crate::{
@@ -11,7 +10,7 @@ use crate::{
     names::code,
 };
 
-/// Earlier releases do not name the threshold of a finding.
+/// A plugin can report a failed threshold as a plain finding, which has no subject.
 const UNNAMED: &str = "benchmark threshold";
 
 #[derive(Clone, Debug)]
@@ -37,7 +36,6 @@ impl<'a> ThresholdRow<'a> {
             threshold: Some(threshold),
             finding: None,
         });
-        let subjects = finding_subjects(report);
         // A benchmark learns only that a threshold has not passed.
         let not_passed = match RunResult::of(report) {
             RunResult::Inconclusive => ThresholdStatus::NotEvaluated,
@@ -47,9 +45,7 @@ impl<'a> ThresholdRow<'a> {
         let mut own: Vec<Self> = findings
             .filter(|finding| Self::covers(finding, report))
             .map(|finding| {
-                let name = subjects
-                    .get(&finding.message)
-                    .map_or(UNNAMED, String::as_str);
+                let name = finding.subject.as_deref().unwrap_or(UNNAMED);
                 Self {
                     name: name.to_owned(),
                     title: name.to_owned(),
@@ -64,7 +60,7 @@ impl<'a> ThresholdRow<'a> {
                 }
             })
             .collect();
-        // JUnit numbers cases with the same name, and a failed threshold keeps its released name.
+        // JUnit numbers cases with the same name, and a failed threshold must get the name without a number.
         own.sort_by_key(|row| row.status);
         evaluated.chain(own).collect()
     }
@@ -79,7 +75,7 @@ impl<'a> ThresholdRow<'a> {
     /// Returns true if a row shows the finding, which then need not be listed as a warning.
     pub fn covers(finding: &Finding, report: &Report) -> bool {
         if finding.code == code::THRESHOLD_PASSED && finding.severity() == Some(Severity::Info) {
-            return finding_subjects(report).contains_key(&finding.message);
+            return finding.subject.is_some();
         }
         let has_failed = finding.is_error()
             && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED);
@@ -100,15 +96,4 @@ impl<'a> ThresholdRow<'a> {
             None => missing_value(threshold).to_owned(),
         }
     }
-}
-
-/// Maps the messages of findings to their subjects.
-pub fn finding_subjects(report: &Report) -> Subjects {
-    report
-        .documents
-        .iter()
-        .filter(|document| document.name == finding_subjects::DOCUMENT)
-        .filter_map(|document| serde_json::from_str::<Subjects>(&document.text).ok())
-        .flatten()
-        .collect()
 }

@@ -178,7 +178,7 @@ impl Timeline {
     }
 
     fn add_server_series(&mut self, report: &Report, name: &str, min_seconds: f64) {
-        // Reports of earlier releases lack the time of the first scrape.
+        // The label `at` counts from the start of the run, unless the report has another origin.
         let origin = report
             .metric(metric::SERVER_OBSERVED_SINCE)
             .unwrap_or(report.start_unix_us as f64 / 1e6);

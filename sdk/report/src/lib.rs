@@ -10,8 +10,12 @@
 //!
 //! # Compatibility
 //!
-//! Fields may be added at any time, so readers must ignore unknown fields. A new field needs `#[serde(default)]`,
-//! because older reports lack it. Changing or removing a field requires a new version of the format.
+//! Fields may be added at any time. Readers must therefore ignore unknown fields, and struct literals must end with
+//! `..Default::default()`. A new field needs `#[serde(default)]`, because stored reports lack it. Changing or removing
+//! a field requires a new version of the format.
+//!
+//! The host migrates a stored report to its own [`REVISION`] when it loads the report, so an exporter needs no
+//! fallbacks for earlier revisions.
 
 mod histogram;
 mod report;
@@ -21,8 +25,8 @@ use std::collections::BTreeMap;
 
 pub use histogram::{Histogram, Quantile, Quantiles};
 pub use report::{
-    Answer, Distribution, Document, Finding, Metric, Milestone, ObjectTable, Plugin, Report,
-    SCHEMA, SIMULATOR_KEY, Threshold, more_is_better,
+    Answer, Distribution, Document, Finding, Metric, Milestone, ObjectTable, Plugin, REVISION,
+    Report, SCHEMA, SIMULATOR_KEY, Threshold, more_is_better,
 };
 use serde::{Deserialize, Serialize};
 pub use status::{EndState, LoadGeneratorStatus, Outcome, Severity};

@@ -9,6 +9,9 @@ use crate::{
 /// The name and version of the report format, which is the value of [`Report::schema`].
 pub const SCHEMA: &str = "kperf-host/report/v1";
 
+/// The revision of the reports that this version writes, which is the value of [`Report::revision`].
+pub const REVISION: u32 = 1;
+
 /// The key in [`Report::environment`] that is set to `true` if the target was the simulator.
 pub const SIMULATOR_KEY: &str = "simulator";
 
@@ -20,6 +23,10 @@ pub struct Report {
     /// Format and version of this document: always `kperf-host/report/v1`.
     #[cfg_attr(feature = "schema", schemars(extend("const" = SCHEMA)))]
     pub schema: String,
+    /// Revision of the contents within the format. The host migrates a stored report with a lower revision when it
+    /// loads the report, and rejects a higher revision. A report without this field has revision 0.
+    #[serde(default)]
+    pub revision: u32,
     /// Unique identifier of the run.
     pub run_id: String,
     /// Version of the host that produced the report.
@@ -40,8 +47,8 @@ pub struct Report {
     /// Result of the load generator's self-check: `certified` (ok), `suspect` (degraded) or `invalid` (saturated). The
     /// reasons are in `findings`.
     pub verdict: String,
-    /// Overall result of the run, which determines the exit code and which exporters display. Optional: a stored
-    /// report can lack it.
+    /// Overall result of the run, which determines the exit code and which exporters display. Only a report of
+    /// revision 0 can lack it.
     #[serde(default, skip_serializing_if = "Answer::is_empty")]
     pub answer: Answer,
     /// Messages for the user, such as the reasons for `verdict`, plugin errors and warnings.
@@ -187,6 +194,9 @@ pub struct Answer {
     pub outcome: String,
     /// A one-sentence summary of the result. May be empty.
     pub message: String,
+    /// True if the run stored no result, so the host derived the result when it loaded the report. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub derived: bool,
 }
 
 /// A message for the user, with a severity and a code.
@@ -199,6 +209,9 @@ pub struct Finding {
     pub code: String,
     /// Description of the finding, and of what to do about it.
     pub message: String,
+    /// The step, measurement or threshold that the finding is about. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
 }
 
 /// A plugin that was used in the run.
@@ -222,6 +235,7 @@ impl Answer {
         Self {
             outcome: outcome.to_string(),
             message: message.into(),
+            derived: false,
         }
     }
 
@@ -247,6 +261,7 @@ impl Finding {
             severity: severity.to_owned(),
             code: code.to_owned(),
             message: message.into(),
+            subject: None,
         }
     }
 
@@ -272,6 +287,13 @@ impl Finding {
     #[must_use]
     pub fn error(code: &str, message: impl Into<String>) -> Self {
         Self::with_severity(Severity::Error, code, message)
+    }
+
+    /// Sets the step, measurement or threshold that the finding is about.
+    #[must_use]
+    pub fn with_subject(mut self, subject: impl Into<String>) -> Self {
+        self.subject = Some(subject.into());
+        self
     }
 
     /// Returns the severity, or `None` if `severity` has an unknown value.
@@ -343,17 +365,9 @@ impl Report {
     /// measurements are then not representative of a real cluster.
     #[must_use]
     pub fn is_simulated(&self) -> bool {
-        if self
-            .environment
+        self.environment
             .get(SIMULATOR_KEY)
             .is_some_and(|value| value == "true")
-        {
-            return true;
-        }
-        // Older reports lack the key, and name the simulator only in the description of the target.
-        let target = self.environment.get("target").map_or("", String::as_str);
-        let names = ["the simulator in this process", "context \"kperf-sim\""];
-        names.iter().any(|name| target.contains(name))
     }
 
     /// Returns `true` if the self-check failed only because the server was too slow for requests to be sent or to

@@ -99,8 +99,8 @@ fn all_formats_show_the_same_result_for_released_reports() {
             let path = file.unwrap().path();
             let word = match path.file_stem().unwrap().to_str().unwrap() {
                 "report-v1.schema" => continue,
-                "benchmark" | "check" | "flow" | "incident" | "loads" | "observed" | "operator" | "ramp"
-                | "search" | "windows" | "workflow" => "PASS",
+                "benchmark" | "check" | "flow" | "incident" | "loads" | "observed" | "operator"
+                | "ramp" | "search" | "windows" | "workflow" => "PASS",
                 "refused" => "INCONCLUSIVE",
                 _ => "COMPLETED",
             };

@@ -40,7 +40,7 @@ pub(super) fn metrics(before: &[&Report], after: &[&Report]) -> Vec<Metric> {
     metrics
 }
 
-/// Returns a finding if only one side has a breakdown, for example because the baseline is from an older release.
+/// Returns a finding if only one side has a breakdown.
 pub(super) fn one_sided_finding(before: &[&Report], after: &[&Report]) -> Option<Finding> {
     let side = match [before, after].map(|runs| times_by_load(runs).is_empty()) {
         [true, false] => "before",

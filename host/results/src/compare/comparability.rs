@@ -71,7 +71,7 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 record(&mut settings, key, side, &request_types(load));
             }
             let values = benchmark_settings(report);
-            // Reports of earlier releases have no benchmark settings.
+            // A report without any benchmark settings does not show that they differ.
             for key in benchmark_keys.iter().filter(|_| !values.is_empty()) {
                 let value = values.get(key).unwrap_or(&"none");
                 record(&mut settings, (*key).to_owned(), side, value);

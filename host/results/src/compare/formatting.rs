@@ -2,7 +2,6 @@
 
 use std::time::SystemTime;
 
-use kperf_formats::finding_subjects::Subjects;
 use kperf_report::{Answer, Document, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
 use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
@@ -99,14 +98,7 @@ impl Comparison {
         let rows: Vec<&Row> = self.rows.iter().collect();
         let reason =
             Conclusion::from_rows(&self.rows).result_reason(self.outcome(), self.has_enough_runs());
-        let mut report = report_from_rows(
-            &rows,
-            self.findings.clone(),
-            self.details.clone(),
-            reason,
-            run_id,
-            start,
-        );
+        let mut report = report_from_rows(&rows, self.findings.clone(), reason, run_id, start);
         report.metrics.extend_from_slice(&self.breakdown);
         report.answer = result(self.outcome(), &self.conclusion(), &self.findings);
         report.description = self.summary();
@@ -114,7 +106,7 @@ impl Comparison {
     }
 }
 
-/// The reason in the result line of a comparison or a history. Reports of earlier releases lack it.
+/// The reason in the result line of a comparison or a history. Returns `None` if the report stores no reason.
 pub(crate) fn stored_result_reason(report: &Report) -> Option<String> {
     let document = report
         .documents
@@ -146,7 +138,6 @@ pub(super) fn result(outcome: Outcome, summary: &str, findings: &[Finding]) -> A
 pub(super) fn report_from_rows(
     rows: &[&Row],
     findings: Vec<Finding>,
-    details: Subjects,
     reason: String,
     run_id: String,
     start: SystemTime,
@@ -167,22 +158,22 @@ pub(super) fn report_from_rows(
         passed: !row.is_regression() && !row.is_inconclusive(),
         reason: row.describe_regression().unwrap_or_default(),
     });
-    let not_measured = inconclusive.iter().map(|row| {
+    let not_measured = Vec::from_iter(inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);
         let message = format!("{} is not evaluated ({})", row.title(), row.verdict);
-        (subject, Finding::info(code::NOT_MEASURED, message))
-    });
+        Finding::info(code::NOT_MEASURED, message).with_subject(subject)
+    }));
     let facts = RunMetadata {
         start,
         ..RunMetadata::now(run_id)
     };
-    let mut results = ExtraResults {
+    let documents = [&not_measured, &findings].map(|list| report_builder::subjects_document(list));
+    let results = ExtraResults {
         metrics: rows.iter().flat_map(|row| row.metrics()).collect(),
-        findings,
+        documents: documents.into_iter().flatten().collect(),
+        findings: [findings, not_measured].concat(),
         ..ExtraResults::default()
-    }
-    .with_subject_findings(not_measured);
-    results.add_subjects(details);
+    };
     let mut report = report_builder::build(&facts, &[], results);
     report.thresholds = thresholds.collect();
     report.documents.push(Document {

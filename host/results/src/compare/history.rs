@@ -12,7 +12,6 @@ mod series;
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use kperf_formats::finding_subjects::Subjects;
 use kperf_report::{Finding, Outcome, Report};
 
 use self::series::{MetricSeries, collect_series, skipped_runs, trends};
@@ -38,14 +37,12 @@ pub struct History {
     /// The runs that were compared, ordered by start time.
     pub runs: Vec<Run>,
     /// Regressions come first, and informational rows last. Each group starts with the overall latency, followed by the
-    /// most recent change. Reports have this released order.
+    /// most recent change. Reports have this order.
     pub trends: Vec<Trend>,
     /// Set if the history would pass, but the most recent runs lack results.
     missing_results: Option<MissingResults>,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
-    /// Marks the findings that bear on the result of no run.
-    pub details: Subjects,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -119,15 +116,13 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     for run in &included {
         warnings.add("", run);
     }
-    let (warnings, details) = warnings.into_findings();
-    findings.extend(warnings);
+    findings.extend(warnings.into_findings());
     let mut history = History {
         input_runs: reports.len(),
         runs: included.iter().map(|run| Run::from_report(run)).collect(),
         trends,
         missing_results: None,
         findings,
-        details,
     };
     if !history.has_enough_runs() {
         inconclusive::withhold_passes(history.trends.iter_mut().map(|trend| &mut trend.last));

@@ -76,7 +76,7 @@ impl Verdict {
         matches!(self, Self::Masked(_) | Self::Unconfirmed(_))
     }
 
-    /// The value of the `verdict` label in reports. These values are released and must not change.
+    /// The value of the `verdict` label in reports. Programs read these values, so they must not change.
     pub(super) fn as_label(self) -> &'static str {
         match self {
             Self::Missing => "gone",

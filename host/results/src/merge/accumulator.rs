@@ -7,7 +7,7 @@ use std::{
 
 use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Outcome, Phase, Plugin,
-    Report, SCHEMA,
+    REVISION, Report, SCHEMA,
 };
 use run_result::{InvalidMeasurement, ThresholdRow, rates::total_length_ns};
 
@@ -29,7 +29,7 @@ use crate::{
     histogram::DecodeCache,
     names::{code, metric},
     ordered_map::OrderedMap,
-    report_builder::{Totals, derived_findings, is_derived_finding, rfc3339},
+    report_builder::{Totals, derived_findings, is_derived_finding, rfc3339, subjects_document},
     series_aggregation::HistogramSum,
     series_class::StoredClasses,
     threshold::missing_sample_documents,
@@ -211,7 +211,9 @@ impl Accumulator {
         let (mut windows, _) = self.windows.finish();
         windows.retain(|_| reports > 1 && self.periods.count() == reports);
         let (thresholds, own_thresholds) = self.thresholds.finish();
-        findings.extend(own_thresholds.findings);
+        let mut documents = self.missing_samples;
+        documents.extend(subjects_document(&own_thresholds));
+        findings.extend(own_thresholds);
 
         let distributions =
             self.distributions
@@ -226,6 +228,7 @@ impl Accumulator {
         let start_unix_us = self.periods.start_unix_us();
         let mut report = Report {
             schema: SCHEMA.to_owned(),
+            revision: REVISION,
             run_id: options
                 .run_id
                 .unwrap_or_else(|| merged_run_id(start_unix_us, &self.runners)),
@@ -252,7 +255,7 @@ impl Accumulator {
             series,
             intervals: self.intervals.finish(&names),
             phases,
-            documents: [self.missing_samples, own_thresholds.documents].concat(),
+            documents,
             // Results, object tables and other tools' documents belong to a single run, so they are not merged.
             ..Report::default()
         };

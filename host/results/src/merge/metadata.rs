@@ -1,7 +1,7 @@
 //! Merges the metadata of many runners (statuses, labels, findings), storing each distinct value once with the runners
 //! that reported it.
 
-use std::fmt;
+use std::{fmt, hash::Hash};
 
 use kperf_engine::warning_header::MAX_WARNINGS;
 use kperf_report::{EndState, Finding, Labels, LoadGeneratorStatus};
@@ -82,22 +82,28 @@ impl Default for WorstStatus<LoadGeneratorStatus> {
 
 /// Up to `N` distinct values of one key, with the runners that reported them.
 #[derive(Debug, Default)]
-pub(super) struct DistinctValues<const N: usize> {
-    values: OrderedMap<String, RunnerNames>,
+pub(super) struct DistinctValues<const N: usize, T = String> {
+    values: OrderedMap<T, RunnerNames>,
     /// Runners that reported further values.
     overflow: RunnerNames,
     /// A runner adds its values one after another, and counts only once in the overflow.
     last_overflowing_runner: Option<String>,
 }
 
-impl<const N: usize> DistinctValues<N> {
-    pub(super) fn add(&mut self, runner: &str, text: &str) {
-        if let Some(names) = self.values.entry(text.to_owned(), N) {
+impl<const N: usize, T: Clone + Eq + Hash> DistinctValues<N, T> {
+    fn insert(&mut self, runner: &str, value: T) {
+        if let Some(names) = self.values.entry(value, N) {
             names.add(runner);
         } else if self.last_overflowing_runner.as_deref() != Some(runner) {
             self.last_overflowing_runner = Some(runner.to_owned());
             self.overflow.add(runner);
         }
+    }
+}
+
+impl<const N: usize> DistinctValues<N> {
+    pub(super) fn add(&mut self, runner: &str, text: &str) {
+        self.insert(runner, text.to_owned());
     }
 
     /// The value, if all runners reported the same one.
@@ -156,11 +162,14 @@ impl MergedLabels {
     }
 }
 
+/// The message of a finding, and its subject.
+type FindingText = (String, Option<String>);
+
 /// Findings grouped by severity and code. Findings with the same code differ only in their figures, so a few messages
 /// per group are enough.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    groups: OrderedMap<(String, String), DistinctValues<3>>,
+    groups: OrderedMap<(String, String), DistinctValues<3, FindingText>>,
     /// Each of these has its own subject, and none depends on the runner.
     shared_warnings: Vec<Finding>,
 }
@@ -177,7 +186,7 @@ impl Findings {
         }
         let key = (finding.severity, finding.code);
         if let Some(texts) = self.groups.entry(key, MAX_KEYS) {
-            texts.add(runner, &finding.message);
+            texts.insert(runner, (finding.message, finding.subject));
         }
     }
 
@@ -185,14 +194,17 @@ impl Findings {
     pub(super) fn finish(self, runners: u64) -> Vec<Finding> {
         let mut findings = Vec::new();
         for ((severity, code), texts) in self.groups.entries {
-            findings.extend(texts.values.entries.iter().map(|(text, names)| {
+            findings.extend(texts.values.entries.iter().map(|((text, subject), names)| {
                 let is_unanimous = runners > 1 && names.count >= runners;
                 let message = if is_unanimous {
                     format!("{text} (each of {runners} runners)")
                 } else {
                     format!("{names}: {text}")
                 };
-                Finding::new(&severity, &code, message)
+                Finding {
+                    subject: subject.clone(),
+                    ..Finding::new(&severity, &code, message)
+                }
             }));
             if let Some(last) = findings.last_mut().filter(|_| texts.overflow.count > 0) {
                 let suffix = format!(" (similar findings from {})", texts.overflow);

@@ -29,9 +29,10 @@ struct Runs {
 
 impl Outcomes {
     /// Failed and interrupted runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
-    /// Reports of the first release have no result, and their runs exited with 0 even without a successful request.
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
-        let has_outcome = |outcome: Outcome| report.answer.outcome() == Some(outcome);
+        // A merge repeats the exit codes of its runs, and no run has exited with a derived result.
+        let recorded = report.answer.outcome().filter(|_| !report.answer.derived);
+        let has_outcome = |outcome: Outcome| recorded == Some(outcome);
         self.has_leftovers |= has_outcome(Outcome::Leftovers);
         self.has_failed_benchmark |=
             has_finding(report, code::BENCHMARK_FAILED) && !has_finding(report, code::INCONCLUSIVE);

@@ -6,9 +6,7 @@ use kperf_report::{Finding, Report, Threshold};
 use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::accumulator::MAX_ENTRIES;
-use crate::{
-    names::code, ordered_map::OrderedMap, report_builder::ExtraResults, threshold::ThresholdSpec,
-};
+use crate::{names::code, ordered_map::OrderedMap, threshold::ThresholdSpec};
 
 #[derive(Debug, Default)]
 pub(super) struct WorstThresholds {
@@ -69,14 +67,15 @@ impl WorstThresholds {
         }
     }
 
-    /// Returns the host's thresholds, and the findings and documents that describe those of the benchmark.
-    pub(super) fn finish(self) -> (Vec<Threshold>, ExtraResults) {
+    /// Returns the host's thresholds, and the findings that describe those of the benchmark.
+    pub(super) fn finish(self) -> (Vec<Threshold>, Vec<Finding>) {
         let thresholds = self.by_expression.entries.into_iter();
         let findings = self.by_subject.entries.into_iter();
-        let findings = findings.filter_map(|((subject, _), worst)| Some((subject, worst?.1)));
+        let findings =
+            findings.filter_map(|((subject, _), worst)| Some(worst?.1.with_subject(subject)));
         (
             thresholds.filter_map(|(_, worst)| Some(worst?.1)).collect(),
-            ExtraResults::default().with_subject_findings(findings),
+            findings.collect(),
         )
     }
 }

@@ -318,7 +318,7 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
             columns.extend(["p50", "p99"].map(|q| format!("watch_delivery {q}")));
         }
     }
-    // Earlier releases show only the loads of a benchmark that has any.
+    // A benchmark with loads but without `x-metrics` has only the columns of its loads.
     if matches!(descriptors, Cow::Owned(_)) || loads(report).next().is_none() {
         columns.extend(declared_columns(report, &descriptors));
     }
@@ -335,7 +335,7 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
             columns.push("server_total_cores_used as total API server CPU".to_owned());
         }
     }
-    let is_sampled = named(report, metric::SERVER_MEMORY).all(|peak| !is_lower_bound(peak, report));
+    let is_sampled = named(report, metric::SERVER_MEMORY).all(|peak| !is_lower_bound(peak));
     if has(metric::SERVER_MEMORY) && is_sampled {
         columns.push("server_memory{when=\"max\"} as API server memory max".to_owned());
     }

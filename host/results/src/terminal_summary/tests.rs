@@ -2,8 +2,7 @@
 
 use std::time::SystemTime;
 
-use kperf_report::{self as report, Outcome};
-use run_result::RunResult;
+use kperf_report as report;
 
 use super::{
     sanitise_and_wrap::{width, wrap},
@@ -55,6 +54,7 @@ fn forged_report() -> report::Report {
             severity: forged(),
             code: forged(),
             message: forged(),
+            ..Default::default()
         }],
         ..ExtraResults::default()
     };
@@ -214,24 +214,6 @@ fn unevaluated_thresholds_are_not_shown_as_failed() {
 }
 
 #[test]
-fn benchmark_can_declare_its_failure_inconclusive() {
-    let mut report = Report {
-        answer: report::Answer::new(Outcome::Failed, "no result"),
-        ..Report::default()
-    };
-    assert_eq!(ResultLine::from_report(&report).kind, RunResult::Fail);
-    report
-        .findings
-        .push(report::Finding::info("inconclusive", ""));
-    assert_eq!(
-        ResultLine::from_report(&report).kind,
-        RunResult::Inconclusive
-    );
-    report.thresholds.push(threshold("a", Some(1.0), false));
-    assert_eq!(ResultLine::from_report(&report).kind, RunResult::Fail);
-}
-
-#[test]
 fn colours_do_not_change_the_layout() {
     let report = forged_report();
     let mut text = render_report(
@@ -252,19 +234,12 @@ fn colours_do_not_change_the_layout() {
 fn simulated_run_starts_with_simulator_notice() {
     let mut report = forged_report();
     assert!(!render(&report).contains("simulator"));
-    // Older reports have only the description of the target.
-    for label in [
-        (report::SIMULATOR_KEY, "true"),
-        ("target", "the simulator in this process"),
-        ("target", "context \"kperf-sim\" of kubeconfig"),
-    ] {
-        report.environment = report::labels([label]);
-        let text = render(&report);
-        assert!(
-            text.starts_with(&format!("Target    {SIMULATOR_NOTICE}\n")),
-            "{text}"
-        );
-    }
+    report.environment = report::labels([(report::SIMULATOR_KEY, "true")]);
+    let text = render(&report);
+    assert!(
+        text.starts_with(&format!("Target    {SIMULATOR_NOTICE}\n")),
+        "{text}"
+    );
 }
 
 #[test]

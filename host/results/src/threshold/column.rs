@@ -8,7 +8,6 @@ use crate::{
     compare::Measure,
     descriptor::MetricDescriptor,
     estimate::{Estimate, Uncertainty},
-    lower_bound::bound_of,
 };
 
 /// A latency is only a lower bound if the work without a latency could raise it by more than this factor.
@@ -43,7 +42,7 @@ impl ThresholdSpec {
     pub(crate) fn measure(&self, descriptor: &MetricDescriptor, unit: &str) -> Measure {
         let described = descriptor.measure().filter(|_| !self.has_statistic());
         match (described, self.infer_measure(unit)) {
-            // The released tolerance of a column with a duration is that of the overall latency.
+            // A column with a duration has the tolerance of the overall latency.
             (Some(Measure::Value | Measure::Mean), Measure::OverallLatency) => {
                 Measure::OverallLatency
             }
@@ -151,7 +150,7 @@ impl ThresholdSpec {
             "bytes".clone_into(&mut unit);
         }
         let bound = metrics.clone().find_map(|metric| {
-            bound_of(metric, report)
+            Bound::from_metric(metric)
                 .filter(|bound| *bound != Bound::AtMost || metric.value == value)
         });
         let missing = (estimate.reasons.iter())

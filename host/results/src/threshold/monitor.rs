@@ -25,7 +25,6 @@ use super::{SeriesKind, ThresholdSpec};
 use crate::{estimate::Decision, names::code};
 
 mod concurrent_loads;
-mod estimated_state;
 mod failing_iterations;
 mod in_flight;
 mod object_windows;
@@ -38,8 +37,8 @@ mod tracker;
 mod verdict;
 mod window;
 
-pub(crate) use stored_intervals::evaluate_stored_intervals;
 pub use stored_intervals::parse_counters;
+pub(crate) use stored_intervals::{evaluate_stored_intervals, planned_length, restore_intervals};
 
 /// The result of a threshold that aborts the load, and the time of the abort.
 type Abort = (Threshold, Duration);

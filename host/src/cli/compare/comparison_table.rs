@@ -112,7 +112,7 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
     for breakdown in Breakdown::from_report(&comparison.breakdown_report()) {
         write_markdown_breakdown(&breakdown, &mut text);
     }
-    for (index, finding) in super::relevant(&comparison.findings, &comparison.details).enumerate() {
+    for (index, finding) in super::relevant(&comparison.findings).enumerate() {
         if index == 0 {
             writeln!(text);
         }

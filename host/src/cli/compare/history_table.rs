@@ -65,7 +65,7 @@ pub(super) fn render_markdown(history: &History) -> String {
         );
     }
     writeln!(text);
-    let findings = super::relevant(&history.findings, &history.details)
+    let findings = super::relevant(&history.findings)
         .map(|finding| format!("{}: {}", finding.severity, finding.message));
     let omitted = history.trends.iter().filter(|trend| !trend.is_notable());
     let inconclusive = omitted

@@ -11,7 +11,7 @@ use kperf_results::compare::trim;
 
 use crate::{
     experiment::find_stored_run,
-    input::report_files::{SavedResults, expand_paths, read_saved_results},
+    input::report_files::{expand_paths, read_saved_results},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -95,9 +95,7 @@ fn read_reports(
 }
 
 fn read_report(path: &Path) -> anyhow::Result<Report> {
-    let SavedResults::Report(report) = read_saved_results(path)? else {
-        bail!("the file contains network results, not a report");
-    };
+    let report = read_saved_results(path)?.into_report()?;
     if run_result::network::main_metric(&report).is_some() {
         bail!(
             "`compare` does not support network benchmarks; gate them with --threshold or --tolerance"
@@ -112,7 +110,7 @@ fn read_report(path: &Path) -> anyhow::Result<Report> {
             "the report contains no measurements; if it is a comparison or a table, keep it apart from the reports of runs"
         );
     }
-    Ok(*report)
+    Ok(report)
 }
 
 /// Returns the deepest directory that contains all the files.

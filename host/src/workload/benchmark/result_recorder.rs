@@ -8,15 +8,12 @@ mod thresholds;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
-use kperf_formats::{
-    finding_subjects::{NEXT_SUBJECT, Subjects},
-    missing_samples::MissingSamples,
-};
+use kperf_engine::phase_result::EndReason;
+use kperf_formats::{finding_subjects::NEXT_SUBJECT, missing_samples::MissingSamples};
 use kperf_report::{self as report, Severity};
 use kperf_results::{
     names::code,
-    report_builder::{ExtraResults, MeasuredPhase},
+    report_builder::{ExtraResults, MeasuredPhase, subjects_document},
 };
 use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
@@ -72,7 +69,6 @@ struct RecorderState {
     run_info: RunInfo,
     /// No part of the report, because the digest allows guessing the secrets in the templates.
     rendered_digest: Option<serde_json::Value>,
-    subjects: Subjects,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
     missing_samples: Vec<MissingSamples>,
@@ -104,20 +100,13 @@ impl RecorderState {
         self.admit(length(self) < MAX_ENTRIES)
     }
 
-    fn add_finding(&mut self, finding: report::Finding, subject: Option<String>) {
+    fn add_finding(&mut self, mut finding: report::Finding, subject: Option<String>) {
         if finding.code == code::THRESHOLD_NOT_EVALUATED {
             self.unevaluated_threshold
                 .get_or_insert(finding.message.clone());
         }
         if self.admit_entry(|state| state.results.findings.len()) {
-            // The key must equal the message in the final report.
-            let entry = subject.map(|subject| {
-                (
-                    redact_output(&finding.message),
-                    truncate(subject, MAX_TEXT_BYTES),
-                )
-            });
-            self.subjects.extend(entry);
+            finding.subject = subject.map(|subject| truncate(subject, MAX_TEXT_BYTES));
             self.results.findings.push(finding);
         }
     }
@@ -251,12 +240,12 @@ impl Recorder {
         let documents = [
             state.missing_samples_document(),
             state.latency_by_arrival_document(),
+            subjects_document(&state.results.findings),
         ];
         state
             .results
             .documents
             .extend(documents.into_iter().flatten());
-        state.results.add_subjects(state.subjects);
         state.results.length = Some(length);
         state.results.ended = Some(ended);
         state.phases.sort_by_key(|phase| phase.report.start_unix_us);

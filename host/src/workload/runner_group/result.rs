@@ -165,7 +165,7 @@ impl ReportCollector {
     pub(super) fn add(&mut self, runner: CollectedRunner) {
         let missing = match &runner.outcome {
             RunnerOutcome::Reported(report) => {
-                // Runners of earlier releases send no classes.
+                // The classes are optional: without them, the name of a series determines its class.
                 let classes = Vec::deserialize(&runner.series_classes);
                 self.classes.import(classes.unwrap_or_default());
                 let rejected = self.merger.add(&runner.name, report).err();

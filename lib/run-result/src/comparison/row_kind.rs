@@ -1,6 +1,6 @@
 //! The identifiers of a comparison's rows, and their titles.
 //!
-//! The labels `number` and `measure` identify a row. Their values are released, and appear in JUnit case names.
+//! The labels `number` and `measure` identify a row. Their values appear in JUnit case names, so they must not change.
 //! `number` is a scope, such as a load or a component, and may have a subject: `SCOPE: SUBJECT`. A comparison builds its
 //! subjects from the constants here, and outputs look up their titles.
 

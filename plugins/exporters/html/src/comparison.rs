@@ -48,7 +48,7 @@ pub(crate) fn run_line(run: &Report, points: Vec<Point>) -> Line {
 impl<'a> Comparison<'a> {
     pub(crate) fn from_report(report: &'a Report) -> Self {
         let changes = Change::from_report(report)
-            .map(|change| (verdict(&change, report), change))
+            .map(|change| (verdict(&change), change))
             .collect();
         Self { changes }
     }
@@ -125,11 +125,10 @@ impl<'a> Comparison<'a> {
     }
 }
 
-fn verdict(change: &Change<'_>, report: &Report) -> Verdict {
+fn verdict(change: &Change<'_>) -> Verdict {
     match change.verdict {
         "worse" => REGRESSION,
         "gone" => MISSING_AFTER,
-        _ if run_result::is_inconclusive_comparison(report) => INCONCLUSIVE,
         "higher" => INCREASE,
         "better" => IMPROVEMENT,
         "same" => EQUIVALENT,

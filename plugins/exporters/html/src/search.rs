@@ -38,19 +38,12 @@ impl<'a> Search<'a> {
         let unit = &highest.or(lowest).or(find(&[metric::SEARCH_STEP]))?.unit;
         let highest_passed = highest.map(|metric| metric.value);
         let lowest_failed = lowest.map(|metric| metric.value);
-        let mut steps = Step::from_report(report);
-        if steps.is_empty() {
-            let phases = report.phases.iter();
-            steps.extend(
-                phases.filter_map(|phase| step_from_phase(phase, highest_passed, lowest_failed)),
-            );
-        }
         Some(Self {
             report,
             unit,
             highest_passed,
             lowest_failed,
-            steps,
+            steps: Step::from_report(report),
             latency_name: Step::latency_name(report),
         })
     }
@@ -187,25 +180,6 @@ impl<'a> Search<'a> {
             .map_or_else(|| "Steps".to_owned(), |name| format!("Steps ({name})"));
         table(&title, &headers, &rows.collect::<Vec<_>>())
     }
-}
-
-/// Older reports have only the bounds of the search, and a phase for each step whose name starts with its value.
-/// A phase between the bounds did not finish, so it has no result.
-fn step_from_phase(
-    phase: &Phase,
-    highest_passed: Option<f64>,
-    lowest_failed: Option<f64>,
-) -> Option<Step<'_>> {
-    let value: f64 = phase.name.split(['/', ' ']).next()?.parse().ok()?;
-    let passed = highest_passed.is_some_and(|highest| value <= highest);
-    let failed = lowest_failed.is_some_and(|lowest| value >= lowest);
-    (passed || failed).then_some(Step {
-        name: &phase.name,
-        value,
-        passed,
-        is_inconclusive: false,
-        reason: "",
-    })
 }
 
 fn heading(step: &Step<'_>) -> String {

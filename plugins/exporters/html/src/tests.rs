@@ -47,6 +47,7 @@ fn stalled_report() -> Report {
         answer: report::Answer {
             outcome: "missed".to_owned(),
             message: "a threshold failed".to_owned(),
+            ..Default::default()
         },
         verdict: "certified".to_owned(),
         start: "2026-01-02T03:04:05Z".to_owned(),
@@ -166,6 +167,7 @@ fn slow_server_is_not_reported_as_saturated_load_generator() {
         severity: "error".to_owned(),
         code: "self-check/dropped".to_owned(),
         message: "all clients were busy".to_owned(),
+        ..Default::default()
     });
     let page = render_html(report, Vec::new());
     assert!(page.contains("all clients were busy"));
@@ -176,7 +178,7 @@ fn slow_server_is_not_reported_as_saturated_load_generator() {
 fn title_names_simulator_for_simulated_runs() {
     let simulated = |description: &str| Report {
         description: description.to_owned(),
-        environment: labels([("target", "the simulator in this process")]),
+        environment: labels([(report::SIMULATOR_KEY, "true")]),
         ..stalled_report()
     };
     let title = " against the simulator</title>";
@@ -188,21 +190,18 @@ fn title_names_simulator_for_simulated_runs() {
 
 #[test]
 fn result_uses_the_words_of_the_terminal_summary() {
-    for (outcome, finding, word) in [
-        ("passed", "", "PASS"),
-        ("missed", "", "FAIL"),
-        ("missed", "inconclusive", "INCONCLUSIVE"),
-        ("no-answer", "", "INCONCLUSIVE"),
-        ("measured", "", "COMPLETED"),
-        ("unreachable", "", "ERROR"),
-        ("from-a-later-release", "", "ERROR"),
-        ("", "", "COMPLETED"),
-        ("", "benchmark/failed", "FAIL"),
+    for (outcome, word) in [
+        ("passed", "PASS"),
+        ("missed", "FAIL"),
+        ("no-answer", "INCONCLUSIVE"),
+        ("measured", "COMPLETED"),
+        ("unreachable", "ERROR"),
+        ("from-a-later-release", "ERROR"),
+        ("", "ERROR"),
     ] {
         let mut report = stalled_report();
         report.thresholds.clear();
         report.answer.outcome = outcome.to_owned();
-        report.findings.push(report::Finding::info(finding, ""));
         let page = render_html(report, Vec::new());
         assert_contains(&page, &[&format!("<h2>{word}</h2>")]);
     }
@@ -214,7 +213,7 @@ fn threshold_without_samples_or_with_saturated_generator_is_not_evaluated() {
     no_samples.thresholds[0].measured = None;
     let mut saturated = stalled_report();
     saturated.verdict = "invalid".to_owned();
-    saturated.thresholds[0].reason = "the load generator was saturated".to_owned();
+    saturated.thresholds[0].reason = run_result::GENERATOR_SATURATED.to_owned();
     for report in [no_samples, saturated] {
         let page = render_html(report, Vec::new());
         assert_contains(&page, &[">NOT EVALUATED</span>"]);
@@ -254,28 +253,6 @@ fn released_report(release: &str, name: &str) -> Report {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
     let path = format!("{root}/tests/data/released/{release}/reports/{name}.json");
     kperf_sdk::serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
-}
-
-#[test]
-fn renders_reports_of_all_releases() {
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/data/released");
-    let mut count = 0;
-    for release in std::fs::read_dir(root).unwrap().map(Result::unwrap) {
-        let files = std::fs::read_dir(release.path().join("reports"));
-        for file in files.into_iter().flatten().map(Result::unwrap) {
-            let name = file.file_name().into_string().unwrap();
-            let name = name.trim_end_matches(".json");
-            if !name.ends_with(".schema") {
-                let report = released_report(release.file_name().to_str().unwrap(), name);
-                let page = render_html(report, Vec::new());
-                assert_contains(&page, &["<dt>", "<table"]);
-                assert!(!page.contains("NaN"), "{name}: {page}");
-                assert!(page.len() < 100_000, "{name}: {}", page.len());
-                count += 1;
-            }
-        }
-    }
-    assert!(count >= 12, "{count}");
 }
 
 #[test]

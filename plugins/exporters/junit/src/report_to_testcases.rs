@@ -14,21 +14,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_formats::finding_subjects::Subjects;
 use kperf_sdk::report::{self, EndState, Outcome, Severity};
 use run_result::{
     RunResult, ThresholdRow, ThresholdStatus,
     experiment::Table,
-    legacy_messages,
     names::{code, metric},
 };
 
 /// Returns the measurement name of a `not-measured` finding.
 ///
-/// Earlier releases, merged reports and third-party plugins provide no subject.
-fn measurement_name<'a>(subjects: &'a Subjects, message: &'a str) -> &'a str {
-    let subject = subjects.get(message).map(String::as_str);
-    subject.unwrap_or_else(|| legacy_messages::skipped_measurement(message))
+/// A plugin need not provide a subject. The name is then that in `NAME is not ...`, or else the first word.
+fn measurement_name(finding: &report::Finding) -> &str {
+    let message = &finding.message;
+    (finding.subject.as_deref())
+        .or_else(|| Some(message.split_once(" is not ")?.0))
+        .or_else(|| message.split_whitespace().next())
+        .unwrap_or_default()
 }
 
 pub(crate) struct Suite {
@@ -60,7 +61,6 @@ impl Suite {
 
 /// Builds the test suite for a run. Empty names default to values from the report.
 pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
-    let subjects = run_result::finding_subjects(report);
     let config_name = test_config_name(report);
     let has_steps = report
         .phases
@@ -100,13 +100,13 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
         } else {
             &phases.first()?.name
         };
-        phase_case(report, &subjects, phases, name, test)
+        phase_case(report, phases, name, test)
     });
     let measurements = report
         .metrics
         .iter()
         .filter(|metric| metric.name == metric::CASE)
-        .map(|metric| measurement_case(report, &subjects, metric, test));
+        .map(|metric| measurement_case(report, metric, test));
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
     // Sort phase steps and measurement steps by number, followed by everything else.
     steps.sort_by_key(|(number, _)| number.unwrap_or(u32::MAX));
@@ -122,7 +122,7 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
         .iter()
         .filter(|finding| finding.code == code::NOT_MEASURED)
         .map(|finding| Case {
-            name: format!("{test}: {}", measurement_name(&subjects, &finding.message)),
+            name: format!("{test}: {}", measurement_name(finding)),
             skipped: Some(finding.message.clone()),
             ..Case::default()
         });
@@ -202,12 +202,11 @@ fn step_number(name: &str) -> Option<u32> {
 /// Builds the test case for a measurement and returns it with its step number.
 fn measurement_case(
     report: &report::Report,
-    subjects: &Subjects,
     metric: &report::Metric,
     test: &str,
 ) -> (Option<u32>, Case) {
     let name = metric.labels.get("case").map_or("", String::as_str);
-    let case_errors = errors(report).filter(|finding| belongs_to(subjects, finding, name));
+    let case_errors = errors(report).filter(|finding| belongs_to(finding, name));
     let case = Case {
         name: format!("{test}: {name}"),
         duration_ns: (metric.value * 1e9) as u64,
@@ -220,7 +219,6 @@ fn measurement_case(
 /// Builds the test case for a phase, or for all phases of a step, and returns it with the step number.
 fn phase_case(
     report: &report::Report,
-    subjects: &Subjects,
     phases: &[report::Phase],
     mut name: &str,
     test: &str,
@@ -237,7 +235,7 @@ fn phase_case(
         {
             name = step_name;
         }
-        let step_errors = errors(report).filter(|finding| belongs_to(subjects, finding, step));
+        let step_errors = errors(report).filter(|finding| belongs_to(finding, step));
         failures.extend(step_errors.map(format_error));
     }
     // Phases of one step may overlap.
@@ -270,11 +268,9 @@ fn errors(report: &report::Report) -> impl Iterator<Item = &report::Finding> {
 
 /// Returns true if an error occurred in the named step or measurement. Without a subject, the message starts with
 /// that name.
-fn belongs_to(subjects: &Subjects, error: &report::Finding, name: &str) -> bool {
-    subjects
-        .get(&error.message)
-        .unwrap_or(&error.message)
-        .starts_with(name)
+fn belongs_to(error: &report::Finding, name: &str) -> bool {
+    let subject = error.subject.as_ref().unwrap_or(&error.message);
+    subject.starts_with(name)
 }
 
 fn format_error(finding: &report::Finding) -> String {

@@ -27,6 +27,7 @@ fn run_result(outcome: &str, message: &str) -> report::Answer {
     report::Answer {
         outcome: outcome.to_owned(),
         message: message.to_owned(),
+        ..Default::default()
     }
 }
 
@@ -157,6 +158,7 @@ fn failed_phases_and_thresholds_fail_own_and_overall_test_cases() {
             severity: severity.to_owned(),
             code: format!("plugin/{severity}"),
             message: "unexpected <value>".to_owned(),
+            ..Default::default()
         });
     }
     let text = export("stdout", json!({}), report);
@@ -204,6 +206,7 @@ fn clusterloader2_run_uses_clusterloader2_case_names() {
         severity: "error".to_owned(),
         code: "plugin/step-failed".to_owned(),
         message: "[step: 02] Create deployments: 1 of 3 operations failed".to_owned(),
+        ..Default::default()
     });
     let pair = labels([("measurement", "PodStartupLatency"), ("test", "density")]);
     report.distributions.push(clusterloader2_distribution(pair));
@@ -219,6 +222,7 @@ fn clusterloader2_run_uses_clusterloader2_case_names() {
         severity: "error".to_owned(),
         code: "plugin/step-failed".to_owned(),
         message: format!("{case}: timed out"),
+        ..Default::default()
     });
     let text = export("file", json!({}), report);
     let document = Document::parse(&text).unwrap();
@@ -356,16 +360,14 @@ fn report_with_findings(error: &str, not_measured: &str) -> Report {
 #[test]
 fn subjects_name_skipped_cases_and_assign_errors() {
     let mut report = report_with_findings("timed out", "Prometheus is not reachable");
-    let subjects =
-        json!({"timed out": "[step: 01] Create", "Prometheus is not reachable": "DnsLookup"});
-    report.documents.push(report::Document {
-        name: "finding-subjects".to_owned(),
-        labels: report::Labels::new(),
-        text: subjects.to_string(),
-    });
+    report.findings[0].subject = Some("[step: 01] Create".to_owned());
+    report.findings[1].subject = Some("DnsLookup".to_owned());
+    let same_message = report.findings[1].clone().with_subject("EtcdMetrics");
+    report.findings.push(same_message);
     let suite = crate::report_to_testcases::suite(&report, "", "t");
     assert_eq!(suite.cases[1].failures, ["step-failed: timed out"]);
     assert_eq!(suite.cases[2].name, "t: DnsLookup");
+    assert_eq!(suite.cases[3].name, "t: EtcdMetrics");
 }
 
 #[test]

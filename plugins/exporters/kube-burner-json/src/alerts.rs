@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::{Document, Finding, Report, Severity};
-use run_result::{legacy_messages, names::code};
+use run_result::names::code;
 use serde_json::Value;
 
 /// Name of the documents that list a job's alerts. Their `job` label names the job.
@@ -23,14 +23,14 @@ pub(crate) fn from_report(report: &Report) -> Vec<Alert<'_>> {
         .filter(|document| document.name == DOCUMENT)
         .flat_map(from_document)
         .collect();
-    // A job has no document in reports of earlier releases, or if the host dropped the document at a size limit.
+    // A job has no document in a merged report, or if the host dropped the document at a size limit.
     let documented_jobs: BTreeSet<&str> = alerts.iter().map(|alert| alert.job).collect();
     alerts.extend(
         report
             .findings
             .iter()
             .filter(|finding| finding.code == code::ALERT)
-            .map(from_legacy_finding)
+            .map(from_finding)
             .filter(|alert| {
                 documented_jobs.is_empty()
                     || !(alert.job.is_empty() || documented_jobs.contains(alert.job))
@@ -51,10 +51,11 @@ fn from_document(document: &Document) -> impl Iterator<Item = Alert<'_>> {
     })
 }
 
-/// Reports of earlier releases have no alert documents, and name the job only in the message.
-fn from_legacy_finding(finding: &Finding) -> Alert<'_> {
-    let (job, description) =
-        legacy_messages::alert(&finding.message).unwrap_or(("", &finding.message));
+/// The finding of an alert names the job only in its message.
+fn from_finding(finding: &Finding) -> Alert<'_> {
+    let (job, description) = (finding.message.strip_prefix("alert in job "))
+        .and_then(|rest| rest.split_once(": "))
+        .unwrap_or(("", &finding.message));
     Alert {
         job,
         severity: finding.severity().unwrap_or(Severity::Info),

@@ -5,7 +5,7 @@
 //! | `jobSummary` | metrics `job_elapsed`, `job_start` and `job_problems` with the label `job`; `step_start` and `step_elapsed` for steps | `jobSummary.json` |
 //! | `podLatencyQuantilesMeasurement` and similar | distributions with the labels `job` and `condition` | `<document>-<job>.json` |
 //! | metrics profile documents, named after the metric | other metrics with the label `job`, averaged over the job | `<metric>.json` |
-//! | `alert` | `alerts` documents with the label `job`; findings in reports of earlier releases | `alert.json` |
+//! | `alert` | `alerts` documents with the label `job`, or else the findings | `alert.json` |
 //! | `podLatencyMeasurement` and similar, one per object | documents of the same name with the label `job`, which `reportObjects` adds to the report | `<document>-<job>.json` |
 //!
 //! kube-burner writes latencies in whole milliseconds, except for services. This exporter also writes each latency in
@@ -95,16 +95,6 @@ const BUILT_IN_METRICS: [&str; 13] = [
 /// Cluster metadata that kube-burner queries before the run, by key in the report's environment.
 const CLUSTER_METADATA: [&str; 2] = ["k8sVersion", "totalNodes"];
 
-/// Maps pod milestones to field names in a pod's document.
-const POD_LATENCY_FIELDS: [(&str, &str); 6] = [
-    ("PodScheduled", "schedulingLatency"),
-    ("PodReadyToStartContainers", "readyToStartContainersLatency"),
-    ("Initialized", "initializedLatency"),
-    ("ContainersReady", "containersReadyLatency"),
-    ("Ready", "podReadyLatency"),
-    ("ContainersStarted", "containersStartedLatency"),
-];
-
 /// Documents by file name, without the extension.
 pub(crate) type Files = BTreeMap<String, Vec<Value>>;
 
@@ -191,21 +181,6 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
             file.or_default().extend(object_documents);
         }
     }
-    // Reports of the first release have no documents, so build them from the object tables.
-    let tables = report.objects.iter().filter(|_| {
-        report.documents.iter().all(|document| {
-            run_result::is_host_document(document)
-                || document.name == run_result::time_series::DOCUMENT_NAME
-        })
-    });
-    for table in tables {
-        if let Some(job) = table.name.strip_prefix("podLatency of ") {
-            let pods =
-                (0..table.names.len()).filter_map(|row| pod_document(report, job, table, row));
-            let file = files.entry(format!("podLatencyMeasurement-{job}"));
-            file.or_default().extend(pods);
-        }
-    }
     remove_skipped_jobs(&mut files);
     for key in CLUSTER_METADATA {
         let Some(text) = report.environment.get(key) else {
@@ -242,38 +217,6 @@ fn remove_skipped_jobs(files: &mut Files) {
         });
         !documents.is_empty()
     });
-}
-
-/// Builds the document for a pod. Returns `None` if its creation was not observed.
-fn pod_document(
-    report: &report::Report,
-    job: &str,
-    table: &report::ObjectTable,
-    row: usize,
-) -> Option<Value> {
-    let received_ns = |name: &str| {
-        let found = table
-            .milestones
-            .iter()
-            .find(|milestone| milestone.name == name)?;
-        found.received_ns.get(row).copied().filter(|ns| *ns > 0)
-    };
-    let created_ns = received_ns("created")?;
-    let mut document = json!({
-        "metricName": "podLatencyMeasurement",
-        "uuid": report.run_id,
-        "timestamp": timestamp(report, created_ns),
-        "jobName": job,
-        "namespace": table.namespaces.get(row),
-        "podName": table.names.get(row),
-    });
-    for (milestone, name) in POD_LATENCY_FIELDS {
-        // A milestone observed in the same event as the creation has no measurable latency.
-        if let Some(reached_ns) = received_ns(milestone).filter(|ns| *ns != created_ns) {
-            insert_latency(&mut document, name, reached_ns.saturating_sub(created_ns));
-        }
-    }
-    Some(document)
 }
 
 /// Inserts a latency in whole milliseconds and in nanoseconds.
@@ -341,7 +284,7 @@ fn step_id(report: &report::Report, labels: &report::Labels) -> Option<String> {
     Some(format!("{}-{job}-{iterations}", report.run_id))
 }
 
-/// Returns the configuration of a job, or `None` for reports of the first release.
+/// Returns the configuration of a job, or `None` if the report has no such document, as after a merge.
 fn job_config(report: &report::Report, job: &str) -> Option<Value> {
     let mut documents = report.documents.iter();
     let is_job_config = |document: &&report::Document| {

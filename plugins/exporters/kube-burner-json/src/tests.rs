@@ -62,27 +62,12 @@ fn report() -> Report {
             metric("job_problems", 0.0),
         ],
         distributions: vec![latency("Ready", 10), latency("Initialized", 0)],
-        objects: vec![report::ObjectTable {
-            name: "podLatency of kubelet/density".to_owned(),
-            namespaces: vec!["a".to_owned(), "a".to_owned()],
-            names: vec!["p-1".to_owned(), "unseen".to_owned()],
-            milestones: vec![
-                milestone("created", [1_000_000_000, 0]),
-                milestone("Ready", [2_500_600_000, 5]),
-                milestone("Initialized", [0, 0]),
-                milestone("PodScheduled", [1_000_000_000, 0]),
-            ],
-            ..report::ObjectTable::default()
+        documents: vec![report::Document {
+            name: "podLatencyMeasurement".to_owned(),
+            labels: labels([("job", "kubelet/density")]),
+            text: json!([{"podName": "p-1"}]).to_string(),
         }],
         ..Report::default()
-    }
-}
-
-fn milestone(name: &str, received_ns: [u64; 2]) -> report::Milestone {
-    report::Milestone {
-        name: name.to_owned(),
-        received_ns: received_ns.to_vec(),
-        ..report::Milestone::default()
     }
 }
 
@@ -171,7 +156,6 @@ fn alert_fails_its_job_if_only_another_job_has_an_alert_document() {
 #[test]
 fn parses_alert_message_in_reports_without_alert_documents() {
     let mut report = report();
-    // The wording of earlier releases.
     let message = "alert in job kubelet/density: etcd: slow";
     report
         .findings
@@ -187,6 +171,7 @@ fn error_alert_fails_job_and_prometheus_job_label_is_restored() {
         severity: "error".to_owned(),
         code: "alert".to_owned(),
         message: "alert in job kubelet/density: etcd: slow".to_owned(),
+        ..Default::default()
     });
     report.metrics.push(report::Metric {
         name: "up".to_owned(),
@@ -253,23 +238,6 @@ fn incremental_job_has_summary_per_step() {
             [10.0, 5, "r1-kubelet/density-5"],
             [13.75, 10, null]
         ])
-    );
-}
-
-#[test]
-fn builds_pod_latency_documents_from_per_pod_timestamps() {
-    begin("directory").unwrap().finish(report()).unwrap();
-    assert_eq!(
-        read_output("out/podLatencyMeasurement-kubelet_density.json"),
-        json!([{
-            "metricName": "podLatencyMeasurement",
-            "uuid": "r1",
-            "timestamp": "2024-07-29T19:29:36Z",
-            "jobName": "kubelet/density",
-            "namespace": "a",
-            "podName": "p-1",
-            "podReadyLatency": 1501, "podReadyLatencyNs": 1_500_600_000,
-        }])
     );
 }
 
@@ -355,6 +323,7 @@ fn retries_bulk_items_rejected_with_429() {
 #[test]
 fn splits_bulk_requests_by_document_count_and_size() {
     let mut report = report();
+    report.documents.clear();
     let document = |bytes: usize| json!({"text": "x".repeat(bytes)});
     let mut documents = vec![document(1); 2_500];
     documents.extend([

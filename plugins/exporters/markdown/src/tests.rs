@@ -191,16 +191,11 @@ fn heading_has_the_result() {
         ("measured", "COMPLETED"),
         ("left-behind", "ERROR"),
         ("from-a-later-release", "ERROR"),
-        ("", "COMPLETED"),
+        ("", "ERROR"),
     ] {
         report.answer.outcome = outcome.to_owned();
         assert_renders(&report, &format!(" {label}: load test\n"));
     }
-    report.answer = Answer::new(Outcome::Failed, "");
-    report.findings.push(Finding::info("inconclusive", ""));
-    assert_renders(&report, " INCONCLUSIVE: ");
-    report.thresholds.push(threshold("a", Some(1.0), false));
-    assert_renders(&report, " FAIL: ");
 }
 
 #[test]
@@ -285,6 +280,7 @@ fn lists_failed_and_slowest_worker_pairs_first() {
         metric(name, value, "bits-per-second", &labels)
     };
     let report = Report {
+        environment: labels([("main_metric", "bandwidth")]),
         metrics: vec![
             pair("network_bandwidth", "a", 2e9),
             pair("network_bandwidth", "b", 1e9),

@@ -123,6 +123,7 @@ fn build_report() -> Report {
             severity: "warning".to_owned(),
             code: "self-check/lag".to_owned(),
             message: "late".to_owned(),
+            ..Default::default()
         }],
         ended: "completed".to_owned(),
         ..Report::default()

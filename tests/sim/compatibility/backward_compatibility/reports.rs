@@ -3,7 +3,8 @@
 
 use std::{fs, path::PathBuf};
 
-use kperf_report::Report;
+use kperf_report::{REVISION, Report};
+use kperf_results::{interval_state, stored_report};
 use kperf_tests::{Kperf, kperf, report_assertions::assert_matches_schema_file};
 use serde_json::{Value, json};
 
@@ -24,12 +25,86 @@ fn reports() -> Vec<PathBuf> {
     files.filter(|file| !file.ends_with(SCHEMA)).collect()
 }
 
+fn load(report: &Value) -> Report {
+    let saved = stored_report::load(report.to_string().as_bytes()).unwrap();
+    saved.into_report().unwrap()
+}
+
 #[test]
-fn released_reports_round_trip_without_losing_fields() {
+fn migration_keeps_every_stored_field() {
     for file in reports() {
         let before = read_json(&file);
-        let report: Report = serde_json::from_value(before.clone()).unwrap();
-        assert_superset(&serde_json::to_value(report).unwrap(), &before);
+        let mut after = serde_json::to_value(load(&before)).unwrap();
+        // The migration may append entries to these lists.
+        for list in ["metrics", "documents"] {
+            if let (Some(stored), Some(migrated)) =
+                (before[list].as_array(), after[list].as_array_mut())
+            {
+                migrated.truncate(stored.len());
+            }
+        }
+        assert_superset(&after, &before);
+    }
+}
+
+#[test]
+fn migration_completes_released_reports() {
+    for file in reports() {
+        let (report, name) = (load(&read_json(&file)), file.display());
+        assert_eq!(report.revision, REVISION, "{name}");
+        assert!(report.answer.outcome().is_some(), "{name}");
+        let is_network = file.ends_with("network.json");
+        assert_eq!(
+            run_result::network::main_metric(&report).is_some(),
+            is_network,
+            "{name}"
+        );
+        let has_steps = !run_result::Step::from_report(&report).is_empty();
+        assert!(has_steps || !file.ends_with("search.json"), "{name}");
+        for interval in &report.intervals {
+            let state = interval_state::from_counts(&interval.counters);
+            assert!(state.is_some(), "{name}: interval {}", interval.index);
+        }
+    }
+}
+
+#[test]
+fn migration_changes_nothing_in_a_complete_report() {
+    let kperf = kperf!();
+    let mut complete = Vec::from_iter(
+        (reports().iter()).map(|file| serde_json::to_value(load(&read_json(file))).unwrap()),
+    );
+    for plugin in ["stale_get --total 20", "pod_startup_latency"] {
+        let line = format!("run --sim --output json=now.json --plugin {plugin}");
+        let _ = kperf
+            .run(&Vec::from_iter(line.split(' ')))
+            .assert_exit_code(0);
+        complete.push(kperf.json("now.json"));
+    }
+    for mut report in complete {
+        assert_eq!(report["revision"], REVISION);
+        let unmigrated = serde_json::to_value(load(&report)).unwrap();
+        report.as_object_mut().unwrap().remove("revision");
+        let migrated = serde_json::to_value(load(&report)).unwrap();
+        assert!(migrated == unmigrated, "{}", report["run_id"]);
+    }
+}
+
+#[test]
+fn every_command_rejects_a_later_revision() {
+    let kperf = kperf!();
+    let mut report = read_json(&reports()[0]);
+    report["revision"] = json!(REVISION + 1);
+    kperf.write("later.json", &report.to_string());
+    for (line, code) in [
+        ("report later.json", 2),
+        ("compare later.json later.json", 2),
+        ("merge later.json", 1),
+    ] {
+        kperf
+            .run(&Vec::from_iter(line.split(' ')))
+            .assert_exit_code(code)
+            .assert_stderr_contains(&["later.json", "upgrade kperf-host"]);
     }
 }
 

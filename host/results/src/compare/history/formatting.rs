@@ -95,14 +95,7 @@ impl History {
         let reason = self
             .changes()
             .result_reason(self.outcome(), self.has_enough_runs());
-        let mut report = report_from_rows(
-            &rows,
-            self.findings.clone(),
-            self.details.clone(),
-            reason,
-            run_id,
-            start,
-        );
+        let mut report = report_from_rows(&rows, self.findings.clone(), reason, run_id, start);
         let notable = self.trends.iter().filter(|trend| trend.is_notable());
         report
             .metrics

@@ -2,17 +2,17 @@
 
 use kperf_report::{Metric, Report};
 use run_result::comparison::{RowKind, apf_queue_row};
+use run_result::experiment::Bound;
 
 use super::{Collector, Observation, incomplete_share_of_cost};
 use crate::{
     compare::{Measure, component_rows, own_traffic::OwnTraffic},
-    lower_bound::bound_of,
     names::{OTHERS, metric},
 };
 
 impl Observation {
     pub(super) fn set_bounds(&mut self, metric: &Metric, report: &Report) {
-        self.bound = bound_of(metric, report);
+        self.bound = Bound::from_metric(metric);
         self.details.incomplete_share =
             incomplete_share_of_cost(|name| metric.name == name, report);
     }
@@ -51,7 +51,7 @@ impl Collector {
             memory,
             false,
         ) {
-            observation.bound = peaks.find_map(|peak| bound_of(peak, report));
+            observation.bound = peaks.find_map(Bound::from_metric);
         }
         let known_traffic = own_traffic.classified();
         for name in [

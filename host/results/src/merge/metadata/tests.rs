@@ -57,3 +57,15 @@ fn sums_numeric_values_and_lists_non_numeric_ones() {
     }
     assert_eq!(labels.finish()["rate"], "150.5, replay");
 }
+
+#[test]
+fn findings_with_the_same_message_keep_their_subjects() {
+    let mut findings = Findings::default();
+    for subject in ["dns", "etcd"] {
+        let finding = Finding::warning("not-measured", "no data");
+        findings.add("a", finding.with_subject(subject));
+    }
+    let merged = findings.finish(1);
+    let subjects = Vec::from_iter(merged.iter().map(|finding| finding.subject.as_deref()));
+    assert_eq!(subjects, [Some("dns"), Some("etcd")]);
+}

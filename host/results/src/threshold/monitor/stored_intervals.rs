@@ -18,7 +18,6 @@ use super::Monitor;
 use crate::{
     descriptor::host_metrics::{self, Source},
     interval_state,
-    names::metric,
     threshold::{SeriesKind, ThresholdSpec},
 };
 
@@ -110,7 +109,7 @@ fn replay(report: &mut Report, spec: &ThresholdSpec, failures: UncountedFailures
 }
 
 /// Returns the usual length of an interval or, if all phases were shorter, the maximum.
-fn planned_length(report: &Report) -> Option<Duration> {
+pub(crate) fn planned_length(report: &Report) -> Option<Duration> {
     let lengths = report.intervals.iter().map(|stored| stored.length_ns);
     median_length(report.intervals.iter()).or(lengths.max().map(Duration::from_nanos))
 }
@@ -118,7 +117,7 @@ fn planned_length(report: &Report) -> Option<Duration> {
 /// Ignores the last intervals of the phases, which are the majority in a run with many short bulks.
 fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> Option<Duration> {
     let mut lengths: Vec<u64> = intervals
-        .filter(|stored| !interval_state::has_stopped_sending(stored))
+        .filter(|stored| !is_drained(stored))
         .map(|stored| stored.length_ns)
         .collect();
     lengths.sort_unstable();
@@ -128,22 +127,28 @@ fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> O
         .map(Duration::from_nanos)
 }
 
+/// True if the load has sent its last request, and has no request in flight.
+fn is_drained(stored: &report::Interval) -> bool {
+    let in_flight = stored.counters.get(interval_state::IN_FLIGHT);
+    interval_state::has_stopped_sending(stored) && in_flight.is_none_or(|count| *count == 0)
+}
+
 /// The loads of a benchmark are not marked as concurrent, but may overlap.
 fn has_concurrent_loads(report: &Report) -> bool {
     run_result::is_benchmark(report) || report.phases.iter().any(is_concurrent)
 }
 
-/// Large runner groups have no intervals. Neither have the bulks of earlier releases, which may share the name of a load.
+/// Large runner groups have no intervals.
 fn has_requests_without_intervals(report: &Report, spec: &ThresholdSpec) -> bool {
     let with_intervals = BTreeSet::from_iter(report.intervals.iter().map(|stored| &stored.phase));
-    let has_state =
-        |stored: &report::Interval| interval_state::from_counts(&stored.counters).is_some();
-    let covers_bulks = report.intervals.iter().all(has_state);
     let is_selected = |series: &report::Series| {
         series.sent > 0 && spec.selected_name().is_none_or(|name| name == series.name)
     };
     measured::phases(&report.phases)
-        .filter(|phase| phase.is_bulk() && !covers_bulks || !with_intervals.contains(&phase.name))
+        .filter(|phase| {
+            phase.counter(interval_state::WITHOUT_INTERVALS) > 0
+                || !with_intervals.contains(&phase.name)
+        })
         .filter(|phase| spec.load().is_none_or(|load| load == phase.name))
         .any(|phase| phase.series.iter().any(is_selected))
 }
@@ -198,12 +203,20 @@ fn replay_concurrent_loads(
         let interval = interval(stored, report, workflows);
         monitor.observe_load(load, &interval, kind_of, false);
         // Another bulk of the same name may follow much later.
-        let is_drained = interval_state::has_stopped_sending(stored) && interval.in_flight == 0;
-        if is_drained || index == last_indices[&stored.phase] {
+        if is_drained(stored) || index == last_indices[&stored.phase] {
             loads.remove(&stored.phase);
             monitor.end_load(load, kind_of, false);
         }
     }
+}
+
+/// Converts the intervals of a report to those of the engine.
+pub(crate) fn restore_intervals(report: &Report) -> Vec<Interval> {
+    let mut workflows = StoredWorkflows::new(report, UncountedFailures::Latest);
+    let intervals = report.intervals.iter();
+    intervals
+        .map(|stored| interval(stored, report, &mut workflows))
+        .collect()
 }
 
 fn interval(
@@ -225,18 +238,14 @@ fn interval(
         service_time: with_min_and_mean(&series.service_time),
         ..Series::empty(&series.name)
     });
-    let state = interval_state::from_counts(&stored.counters);
     let in_flight = stored.counters.get(interval_state::IN_FLIGHT);
     let mut interval = Interval {
         phase: stored.phase.clone(),
         index: stored.index,
         start: UNIX_EPOCH + Duration::from_micros(stored.start_unix_us),
         length: Duration::from_nanos(stored.length_ns),
-        sending: match state {
-            Some(_) => interval_state::sending_time(stored),
-            None => estimate_sending(stored, report),
-        },
-        state,
+        sending: interval_state::sending_time(stored),
+        state: interval_state::from_counts(&stored.counters),
         series: series.collect(),
         workflows: Vec::new(),
         counters: parse_counters(&stored.counters),
@@ -248,33 +257,10 @@ fn interval(
         .iter()
         .any(|phase| phase.is_bulk() && phase.name == stored.phase)
     {
-        let is_busy = !interval_state::has_stopped_sending(stored) || interval.in_flight > 0;
-        interval_state::set_bulk_arrivals(&mut interval, is_busy);
+        interval_state::set_bulk_arrivals(&mut interval, !is_drained(stored));
     }
     interval.workflows = workflows.advance(stored, &interval);
     interval
-}
-
-/// Derives [`Interval::sending`] from the arrival period of the phase, for a report of an earlier release.
-fn estimate_sending(stored: &report::Interval, report: &Report) -> Option<Duration> {
-    let phase = report
-        .phases
-        .iter()
-        .rfind(|phase| phase.name == stored.phase && phase.start_unix_us <= stored.start_unix_us)?;
-    let period = Duration::try_from_secs_f64(phase.metric(metric::ARRIVAL_PERIOD)?).ok()?;
-    let rate: f64 = phase.setting("rate")?.parse().ok()?;
-    let end = if rate == 0.0 {
-        // The period of a closed loop is an estimate that includes a part of the drain period.
-        let duration = Duration::from_nanos(phase.setting("duration_ns")?.parse().ok()?);
-        (duration <= period).then_some(duration)?
-    } else if phase.setting("stages").is_none() && phase.setting("arrivals") != Some("poisson") {
-        // The period of a uniform schedule includes the gap after its last arrival.
-        period.saturating_sub(Duration::try_from_secs_f64(rate.recip()).ok()?)
-    } else {
-        period
-    };
-    let start = Duration::from_micros(stored.start_unix_us - phase.start_unix_us);
-    Some(end.saturating_sub(start))
 }
 
 /// The windows of a rate need only these two statistics.

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     report_builder,
+    stored_report::migration::revision_1::intervals as interval_migration,
     threshold::{ApiCall, Scope},
 };
 
@@ -60,7 +61,7 @@ enum Loop {
     Closed,
 }
 
-/// Adds the state that the engine reports. Without it, intervals are those of an earlier release.
+/// Adds the state that the engine reports.
 fn with_state(mut load: Vec<Interval>, kind: Loop) -> Vec<Interval> {
     let mut first_iterations = BTreeMap::new();
     for interval in &mut load {
@@ -122,10 +123,21 @@ fn kind_of(name: &str) -> SeriesKind {
     }
 }
 
+/// Gives each phase without a state the state that the migration of stored reports estimates.
+fn with_estimated_state(mut load: Vec<Interval>) -> Vec<Interval> {
+    for phase in load.chunk_by_mut(|a, b| a.phase == b.phase) {
+        if phase.iter().all(|interval| interval.state.is_none()) {
+            interval_migration::estimate_states(phase, SECOND / 10);
+        }
+    }
+    load
+}
+
 /// Returns the report, and the second after which the load was aborted.
 fn run(expression: &str, parts: &[Vec<Interval>]) -> (Report, Option<usize>) {
     let mut monitor = Monitor::new(&[ThresholdSpec::parse(expression).unwrap()], SECOND);
-    let mut intervals = parts.iter().flatten();
+    let load = with_estimated_state(parts.concat());
+    let mut intervals = load.iter();
     let aborted = intervals.position(|interval| monitor.observe(interval, &kind_of, true));
     let ended = aborted.map_or(EndState::Completed, |_| EndState::Interrupted);
     let mut report = Report {

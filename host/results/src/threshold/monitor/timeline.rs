@@ -8,7 +8,6 @@ use std::{
 use kperf_engine::phase_result::{Counters, Interval, LoadState, counter};
 
 use super::{
-    estimated_state::EstimatedState,
     failing_iterations::FailingIterations,
     in_flight::{InFlight, Waiting},
     target::finished,
@@ -61,8 +60,6 @@ struct PhaseState {
     name: Option<String>,
     /// Arrivals per second in the last interval before the phase stopped sending.
     rate: Option<f64>,
-    /// Used for the intervals that have no state of their own.
-    estimated_state: EstimatedState,
     has_backlog: bool,
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
@@ -127,10 +124,11 @@ impl Timeline {
         let arrivals = count(counter::SCHEDULED).max(started) as f64;
 
         let tolerance = self.interval / 10;
-        let (state, follows_backlog) = match &interval.state {
-            Some(state) => (state.clone(), phase.has_backlog),
-            None => phase.estimated_state.advance(interval, tolerance),
-        };
+        let state = interval.state.clone().unwrap_or_else(|| LoadState {
+            is_sending: true,
+            ..LoadState::default()
+        });
+        let follows_backlog = phase.has_backlog;
         phase.has_backlog = state.backlog > 0;
         let (sending, span) = if state.is_sending {
             phase.rate = Some(arrivals / interval.length.as_secs_f64());

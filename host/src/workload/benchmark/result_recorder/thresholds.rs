@@ -36,11 +36,10 @@ impl Recorder {
             }
         };
         let mut state = self.state.lock();
-        // The report finds a subject by the message of its finding, so thresholds must not share a message.
-        let is_taken = state
-            .subjects
-            .get(&message)
-            .is_some_and(|other| *other != subject);
+        // The document `finding-subjects` is keyed by message, so thresholds must not share a message.
+        let is_taken = state.results.findings.iter().any(|other| {
+            other.message == message && other.subject.as_ref().is_some_and(|own| *own != subject)
+        });
         let message = match is_taken || message.is_empty() {
             true => format!("{subject}: {message}"),
             false => message,

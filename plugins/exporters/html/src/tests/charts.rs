@@ -216,18 +216,7 @@ fn step_results(report: &Report) -> Vec<(f64, Status)> {
 #[test]
 fn search_marks_each_step_and_the_highest_passing_rate() {
     let mut report = released_report("2026-12-26", "search");
-    // This release has no metric for each step.
-    let [pass, fail] = [(11.3, Status::Pass), (16.0, Status::Fail)];
-    let expected = [(8.0, Status::Pass), pass, pass, pass, fail, fail, fail];
-    assert_eq!(step_results(&report), expected);
-
-    // An interrupted step has no result.
-    let mut interrupted = report.clone();
-    interrupted
-        .metrics
-        .retain(|metric| metric.name != "lowest_rate_missed");
-    assert_eq!(step_results(&interrupted), expected[..4]);
-
+    let pass = (11.3, Status::Pass);
     let step = |name, result, reason| {
         let labels = [("step", name), ("result", result), ("reason", reason)];
         metric("search_step", 11.3, "requests-per-second", &labels)

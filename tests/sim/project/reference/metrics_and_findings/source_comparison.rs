@@ -268,7 +268,9 @@ fn results_crate_names_no_metric_of_a_plugin() {
     assert!(names.contains(&"incident_recovery"), "{names:?}");
     let sources = SOURCES
         .iter()
-        .filter(|(path, _)| path.starts_with("host/results/"));
+        .filter(|(path, _)| path.starts_with("host/results/"))
+        // The migration repairs what particular plugins have stored.
+        .filter(|(path, _)| !path.contains("/stored_report/migration/"));
     let mut problems = Vec::new();
     for (path, code) in sources {
         let words =

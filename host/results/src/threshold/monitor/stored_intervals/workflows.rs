@@ -1,8 +1,9 @@
 //! Restores what ends a ramp-up from stored intervals: the first successful iteration, and the failed iterations before it.
 //!
-//! The intervals of an earlier build do not count iterations. Their first success is estimated, and their failures are bounded.
+//! A phase can have more failed iterations than its intervals count, for example if a merge has omitted intervals. The time of
+//! these failures is unknown, so a window is evaluated for both extremes.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use kperf_engine::phase_result::{Interval, Series};
 use kperf_report::{self as report, Report};
@@ -32,7 +33,6 @@ pub(super) struct StoredWorkflows<'a> {
 struct WorkflowProgress {
     /// The counts of the whole phase.
     totals: Workflow,
-    has_counted_successes: bool,
     /// The failures that [`UncountedFailures::Earliest`] has not assigned to an interval yet.
     assumed_failures: u64,
 }
@@ -70,10 +70,7 @@ impl<'a> StoredWorkflows<'a> {
             if self.assumption == UncountedFailures::Earliest {
                 failed = failed.saturating_add(workflow.take_assumed_failures(interval));
             }
-            let succeeded = match workflow.has_counted_successes {
-                true => iteration_counters::count(stored, &workflow.totals.name, SUCCEEDED),
-                false => may_have_succeeded(&workflow.totals, stored, phase, report).into(),
-            };
+            let succeeded = iteration_counters::count(stored, &workflow.totals.name, SUCCEEDED);
             workflows.push(Series {
                 succeeded: succeeded.min(MAX_COUNT),
                 failed: failed.min(MAX_COUNT),
@@ -86,17 +83,9 @@ impl<'a> StoredWorkflows<'a> {
 
 impl WorkflowProgress {
     fn new(totals: Workflow, phase: &report::Phase, report: &Report) -> Self {
-        let counted = |counter| {
-            report
-                .intervals
-                .iter()
-                .filter(|stored| stored.phase == phase.name)
-                .map(|stored| iteration_counters::count(stored, &totals.name, counter))
-                .fold(0, u64::saturating_add)
-        };
-        let uncounted_failures = totals.failed().saturating_sub(counted(FAILED));
+        let counted = iteration_counters::total(report, &phase.name, &totals.name, FAILED);
+        let uncounted_failures = totals.failed().saturating_sub(counted);
         Self {
-            has_counted_successes: counted(SUCCEEDED) > 0,
             // Failures of half of the iterations can end the ramp-up if they occur late. Early failures have to cover all.
             assumed_failures: uncounted_failures.saturating_mul(2),
             totals,
@@ -115,28 +104,4 @@ impl WorkflowProgress {
         self.assumed_failures -= failed;
         failed
     }
-}
-
-/// True if the last step succeeded in the interval, and the fastest iteration of the workflow would have ended by then.
-fn may_have_succeeded(
-    workflow: &Workflow,
-    stored: &report::Interval,
-    phase: &report::Phase,
-    report: &Report,
-) -> bool {
-    let elapsed = Duration::from_micros(stored.start_unix_us.saturating_sub(phase.start_unix_us))
-        + Duration::from_nanos(stored.length_ns);
-    let is_due = workflow
-        .latency(report)
-        .is_none_or(|latency| elapsed >= Duration::from_nanos(latency.min_ns));
-    // The latency is that of the whole run, and another phase may have a faster workflow with the same name.
-    let last_step = phase
-        .series
-        .iter()
-        .rfind(|series| series.sent > 0 && is_step_of(&series.name, &workflow.name));
-    let has_last_step = last_step.is_some_and(|last_step| {
-        let mut steps = stored.series.iter();
-        steps.any(|step| step.name == last_step.name && step.succeeded > 0)
-    });
-    workflow.succeeded > 0 && is_due && has_last_step
 }

@@ -9,7 +9,7 @@ fn run_concurrently(expression: &str, loads: &[(&str, u64, Vec<Interval>)]) -> T
     for (name, start_ms, intervals) in loads {
         let id = monitor.start_load();
         let mut start = UNIX_EPOCH + Duration::from_millis(*start_ms);
-        for (index, interval) in intervals.iter().enumerate() {
+        for (index, interval) in with_estimated_state(intervals.clone()).iter().enumerate() {
             let jitter = Duration::from_millis(index as u64 % 2 * *start_ms / 100);
             let interval = Interval {
                 phase: (*name).to_owned(),

@@ -317,7 +317,7 @@ fn note_counts_the_skipped_windows() {
 }
 
 #[test]
-fn counts_of_an_earlier_release_show_that_a_window_is_not_idle() {
+fn estimated_backlog_shows_that_a_window_is_not_idle() {
     for (thinking, passes) in [(100, false), (0, true)] {
         let mut load = [healthy(2), idle(2), healthy(2)].concat();
         (load[3].in_flight, load[4].in_flight) = (thinking, 100);

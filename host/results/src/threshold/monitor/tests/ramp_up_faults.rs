@@ -198,6 +198,12 @@ fn result_is_conclusive_far_from_the_limit() {
 }
 
 pub(super) fn stored_report(load: &[Interval]) -> Report {
+    let mut report = unmigrated_report(load);
+    interval_migration::migrate(&mut report);
+    report
+}
+
+fn unmigrated_report(load: &[Interval]) -> Report {
     let mut total = load[0].clone();
     for interval in &load[1..] {
         for (sum, workflow) in total.workflows.iter_mut().zip(&interval.workflows) {
@@ -221,13 +227,13 @@ pub(super) fn stored_report(load: &[Interval]) -> Report {
     }
 }
 
-/// The report of an earlier build, whose intervals have no state and do not count iterations.
+/// A migrated report whose stored intervals had no state and did not count iterations.
 pub(super) fn report_without_iteration_counters(load: &[Interval]) -> Report {
     let without_state = load.iter().map(|interval| Interval {
         state: None,
         ..interval.clone()
     });
-    let mut report = stored_report(&Vec::from_iter(without_state));
+    let mut report = unmigrated_report(&Vec::from_iter(without_state));
     for step in report
         .intervals
         .iter_mut()
@@ -236,6 +242,7 @@ pub(super) fn report_without_iteration_counters(load: &[Interval]) -> Report {
         step.counters
             .retain(|name, _| !name.contains("_iterations:"));
     }
+    interval_migration::migrate(&mut report);
     report
 }
 

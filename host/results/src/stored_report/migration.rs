@@ -1,0 +1,18 @@
+//! Migrates a stored report to the current revision. Only this module knows what earlier releases wrote.
+//!
+//! To add a revision, increment [`REVISION`] and append its step to [`STEPS`].
+
+pub(crate) mod revision_1;
+
+use kperf_report::{REVISION, Report};
+
+/// The step at index N migrates a report from revision N to revision N + 1.
+const STEPS: [fn(&mut Report); REVISION as usize] = [revision_1::migrate];
+
+/// The report must not have a later revision than [`REVISION`].
+pub(super) fn migrate(report: &mut Report) {
+    for step in STEPS.iter().skip(report.revision as usize) {
+        step(report);
+        report.revision += 1;
+    }
+}
