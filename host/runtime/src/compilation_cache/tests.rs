@@ -202,7 +202,7 @@ fn eviction_ignores_unrelated_files() {
     );
 }
 
-/// A released version used this name format and these magic bytes, so both must still be recognised.
+/// Users' caches have entries with this name format and these magic bytes, which would otherwise never be evicted.
 #[test]
 fn evicts_entries_written_by_older_versions() {
     let fixture = Fixture::with_entry();

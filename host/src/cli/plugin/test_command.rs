@@ -164,7 +164,6 @@ fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
             rate_per_sec: 0.0,
             path: format!("{flag}, document {number}"),
             is_literal: false,
-            has_variables_in_schemas: false,
             ready: None,
         }))
     });

@@ -5,7 +5,6 @@ use std::time::Duration;
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_results::threshold::ThresholdSpec;
-use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     ContentType, CountOrAuto, LoadSpec, MAX_CLIENTS, MAX_CONNS, ParsedProfile, PhaseOrder, Profile,
@@ -14,8 +13,9 @@ use super::{
 use crate::input::{
     common_keys::{COMMON_KEYS, CommonKeys, THRESHOLD_KEYS},
     document::{Document, FieldReader, ProfileError, get_non_null, source_map},
-    keys::{Key, keys},
+    keys::{Key, key_names, keys},
     variables::ResolvedVariables,
+    yaml_value::{Mapping, Yaml},
 };
 
 /// Each load has its own threads.
@@ -91,7 +91,7 @@ pub(super) fn from_document(
         ),
         _ => Default::default(),
     };
-    let mut common = CommonKeys::read(&mut reader, variables, Some);
+    let mut common = CommonKeys::read(&mut reader, variables, &key_names(COMMON_KEYS));
     common.thresholds.extend(reader.load_thresholds(&specs));
     let FieldReader {
         problems, warnings, ..
