@@ -38,7 +38,10 @@ fn parse(pattern: &str) -> anyhow::Result<Pattern> {
         !pattern.contains(['{', '}']),
         "braces are not supported; write one pattern for each alternative"
     );
-    Ok(Pattern::new(&pattern.replace("[^", "[!"))?)
+    // Context names are no paths, so `**` means the same as `*`.
+    let mut characters = Vec::from_iter(pattern.replace("[^", "[!").chars());
+    characters.dedup_by(|next, previous| [*previous, *next] == ['*', '*']);
+    Ok(Pattern::new(&String::from_iter(characters))?)
 }
 
 #[cfg(test)]
@@ -50,6 +53,7 @@ mod tests {
         let arn = "arn:aws:eks:eu-west-1:123456789012:cluster/prod-eu";
         for (patterns, context, expected) in [
             ("prod-*", "prod-eu-1", true),
+            ("prod-**", "prod-eu-1", true),
             ("prod-*", "preprod-eu-1", false),
             ("prod", "prod-eu-1", false),
             ("*prod*", arn, true),
@@ -73,7 +77,7 @@ mod tests {
 
     #[test]
     fn rejects_malformed_patterns() {
-        for patterns in ["prod-[0-9", "{prod,live}-*", "prod-**"] {
+        for patterns in ["prod-[0-9", "{prod,live}-*"] {
             assert!(first_match(patterns, "dev").is_err(), "{patterns}");
         }
     }

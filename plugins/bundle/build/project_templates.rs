@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use glob::Pattern;
 use serde_json::Value;
 
 use crate::{Result, read};
@@ -57,13 +58,11 @@ fn collect(path: &Path, name: &str, files: &mut Files) -> Result<()> {
         return Ok(());
     }
     let ignored = fs::read_to_string(path.join(".gitignore")).unwrap_or_default();
-    let is_ignored = |name: &str| {
-        let mut patterns = ignored.lines().map(|line| line.trim_matches('/'));
-        patterns.any(|pattern| match pattern.split_once('*') {
-            Some((prefix, suffix)) => name.starts_with(prefix) && name.ends_with(suffix),
-            None => name == pattern,
-        })
-    };
+    let patterns = ignored
+        .lines()
+        .map(|line| Pattern::new(line.trim_matches('/')))
+        .collect::<std::result::Result<Vec<_>, _>>()?;
+    let is_ignored = |name: &str| patterns.iter().any(|pattern| pattern.matches(name));
     let entries = fs::read_dir(path).map_err(|error| format!("{}: {error}", path.display()))?;
     for entry in entries {
         let entry = entry?;

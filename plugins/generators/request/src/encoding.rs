@@ -1,5 +1,7 @@
 //! Escapes text for the part of a request in which it is placed.
 
+use percent_encoding::percent_encode_byte;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Encoding {
     Verbatim,
@@ -49,8 +51,7 @@ impl Encoding {
                     {
                         out.push(byte);
                     } else {
-                        out.push(b'%');
-                        out.extend_from_slice(&to_hex(byte));
+                        out.extend_from_slice(percent_encode_byte(byte).as_bytes());
                     }
                 }
             }
@@ -70,18 +71,8 @@ fn write_json_escaped(text: &[u8], out: &mut Vec<u8>) {
         match byte {
             b'"' | b'\\' => out.extend_from_slice(&[b'\\', byte]),
             b'\n' => out.extend_from_slice(b"\\n"),
-            0..0x20 => {
-                out.extend_from_slice(b"\\u00");
-                out.extend_from_slice(&to_hex(byte));
-            }
+            0..0x20 => out.extend_from_slice(format!("\\u{byte:04X}").as_bytes()),
             _ => out.push(byte),
         }
     }
-}
-
-fn to_hex(byte: u8) -> [u8; 2] {
-    [byte >> 4, byte & 15].map(|digit| match digit {
-        0..10 => b'0' + digit,
-        _ => b'A' + (digit - 10),
-    })
 }

@@ -14,7 +14,9 @@ type Buckets = &'static [(&'static str, u32)];
 /// A Prometheus with one histogram of 150 GET requests. It supports `le` matchers that list their values.
 fn prometheus(buckets: Buckets) -> String {
     serve(move |request| {
-        let query = decode(request.body.split('&').next().unwrap());
+        let (_, query) = form_urlencoded::parse(request.body.as_bytes())
+            .next()
+            .unwrap();
         let call = json!({"resource": "configmaps", "verb": "GET", "scope": "resource"});
         let sample =
             |labels: &Value, value: f64| json!({"metric": labels, "value": [1, value.to_string()]});
@@ -47,16 +49,6 @@ fn prometheus(buckets: Buckets) -> String {
         let response =
             json!({"status": "success", "data": {"resultType": "vector", "result": result}});
         Action::Respond(200, response.to_string())
-    })
-}
-
-fn decode(form: &str) -> String {
-    let form = form.replace('+', " ");
-    let mut parts = form.split('%');
-    let first = parts.next().unwrap().to_owned();
-    parts.fold(first, |text, part| {
-        let character = char::from(u8::from_str_radix(&part[..2], 16).unwrap());
-        format!("{text}{character}{}", &part[2..])
     })
 }
 

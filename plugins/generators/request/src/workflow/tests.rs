@@ -203,13 +203,8 @@ fn set_changes_only_the_given_fields() {
 }
 
 fn percent_decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap().as_bytes().to_vec();
-    for part in parts {
-        bytes.push(u8::from_str_radix(&part[..2], 16).unwrap());
-        bytes.extend(part[2..].bytes());
-    }
-    String::from_utf8(bytes).unwrap()
+    let decoded = percent_encoding::percent_decode_str(text).decode_utf8();
+    decoded.unwrap().into_owned()
 }
 
 #[test]
