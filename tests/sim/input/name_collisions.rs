@@ -69,6 +69,11 @@ fn single_value_cannot_mean_a_list_or_a_mapping() {
         write_operator_file(&kperf, name, &json!({"count": 3}));
         let values = variable_and_count(&kperf, name, &format!("--set {name}=2"));
         assert_eq!(values, ["2", "3"], "{name}");
+        for value in ["null", "[]"] {
+            run(&kperf, &format!("validate test.yaml --set {name}={value}"))
+                .assert_exit_code(2)
+                .assert_stderr_contains(&[AMBIGUOUS]);
+        }
     }
 }
 

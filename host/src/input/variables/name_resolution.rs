@@ -41,8 +41,9 @@ impl Format<'_> {
         }
         let key_uses_variable =
             kperf_variables::used_in(&file[name].to_string(), variables).contains(name);
-        let sets_scalar = !is_nested && !is_collection(&item.value(file, self.schema));
-        let fits_key = sets_scalar == field_types::accepts_scalar(self.schema, file, name);
+        let value = item.value(file, self.schema);
+        let is_single_value = !is_nested && !is_collection(&value) && !value.is_null();
+        let fits_key = !is_single_value || field_types::accepts_scalar(self.schema, file, name);
         if key_uses_variable || !fits_key || FILE_METADATA.contains(&name) && self.schema.is_null()
         {
             return Ok(false);
