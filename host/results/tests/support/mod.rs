@@ -180,6 +180,7 @@ pub(crate) fn document(run: &Run<'_>) -> Value {
     });
     json!({
         "schema": "kperf-host/report/v1",
+        "revision": kperf_report::REVISION,
         "run_id": run.id,
         "host_version": "0.1.0",
         "description": "a test",

@@ -22,9 +22,6 @@ use crate::{
     overall_result::{self, ConclusionInputs},
 };
 
-/// Outputs recognise a step by its labels. The name `search_step` would also change which metrics `compare` selects.
-const STEP_RESULT: &str = "step_result";
-
 pub(super) fn migrate(report: &mut Report) {
     add_finding_subjects(report);
     mark_simulator(report);
@@ -117,7 +114,8 @@ fn add_search_steps(report: &mut Report) {
         let result = if passed.is_some() { "pass" } else { "fail" };
         Some(Metric {
             labels: labels([("step", phase.name.as_str()), ("result", result)]),
-            ..Metric::new(STEP_RESULT, value, &bound.unit)
+            // Outputs recognise a step by its labels. The name `search_step` would also change the rows of `compare`.
+            ..Metric::new(metric::STEP_RESULT, value, &bound.unit)
         })
     }));
     report.metrics.extend(steps);
