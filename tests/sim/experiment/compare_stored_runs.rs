@@ -166,7 +166,7 @@ fn conclusion_and_rows_lead_with_the_measured_latency() {
                 "{}",
                 output.stdout
             );
-            // The released order of a report's rows starts with the regressions.
+            // A report's rows start with the regressions.
             assert_eq!(kperf.json("out.json")["thresholds"][0]["passed"], code == 0);
             let before_etcd = text.split("server: etcd").next().unwrap();
             assert!(before_etcd.contains("overall latency"), "{}", output.stdout);

@@ -1,4 +1,4 @@
-//! The released differences between kinds of run, each with its reason. The relations allow no others.
+//! The deliberate differences between kinds of run, each with its reason. The relations allow no others.
 
 use kperf_host::process::exit_code::Exit;
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Violations, binary, check_rows, execution::items, stored_reports};
 
 const PERCENTILES: [&str; 2] = ["p50", "p99"];
-/// No flag sets a significance level, but the released levels are equal for these numbers of rows and columns. For each
+/// No flag sets a significance level, but the two levels are equal for these numbers of rows and columns. For each
 /// side of a test, the rows of `compare` share 0.2%, and the columns of a table after the first share 0.75%.
 const COMPARED_ROWS: usize = 4;
 const TABLE_COLUMNS: usize = 16;

@@ -1,4 +1,4 @@
-//! Runs ClusterLoader2 test configs, or a built-in workload if no test config is given. The benchmark's released name
+//! Runs ClusterLoader2 test configs, or a built-in workload if no test config is given. The benchmark's name
 //! is `pod_startup_latency`.
 //!
 //! The input is a [`Config`]. The benchmark reports these results:

@@ -229,7 +229,7 @@ fn range(schema: &Value) -> String {
 
 fn default_value(schema: &Value) -> String {
     let default = &schema["default"];
-    // The released schemas of perfscale workloads give durations as `{"ns": N}`.
+    // The schemas of perfscale workloads give durations as `{"ns": N}`.
     if let Some(ns) = default["ns"].as_u64() {
         return code(go_duration::format(ns));
     }

@@ -46,20 +46,6 @@ fn pop_sent(sums: &mut IntervalSums, awaited: &[u32]) -> Option<u64> {
     }
 }
 
-/// Runners of an earlier release do not send the fields `sending` and `state`.
-#[test]
-fn interval_without_its_sending_period_is_accepted() {
-    let mut json = serde_json::to_value(interval(0, 7).event).unwrap();
-    let fields = json["Interval"].as_object_mut().unwrap();
-    fields.remove("sending").unwrap();
-    fields.remove("state").unwrap();
-    let PhaseEvent::Interval(received) = serde_json::from_value(json).unwrap() else {
-        panic!("the event is not an interval");
-    };
-    assert_eq!((received.sending, received.series[0].sent), (None, 7));
-    assert_eq!(received.state, None);
-}
-
 #[test]
 fn states_of_runners_are_transmitted_and_summed() {
     let state = |is_sending, backlog, is_first| kperf_engine::phase_result::LoadState {

@@ -142,7 +142,7 @@ impl NetworkPolicyLatency {
             let message = format!(
                 "{NAME}: {missing} of {total} policies had connections that were still blocked at the end of the job; increase jobPause"
             );
-            // The colon is part of the released test case name.
+            // The subject is the name of the JUnit case, by which CI systems track its history.
             workload::warn_not_measured(&format!("{NAME}:"), &message);
         }
         let mut results = Vec::new();

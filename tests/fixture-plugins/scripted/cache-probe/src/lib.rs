@@ -31,7 +31,7 @@ impl Benchmark for CacheProbe {
         run::report_metric("backlog", config.backlog, "", &[]);
         run::report_metric("probes", 200.0, "count", &[]);
         run::report_metric("shard_size", 64.0, "count", &[]);
-        // A released benchmark has a result of this name.
+        // A built-in benchmark has a result of this name.
         run::report_metric("timer", 1.0, "seconds", &[]);
         Ok(Verdict::passed("the probes have ended"))
     }
