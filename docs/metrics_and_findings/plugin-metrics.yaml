@@ -15,7 +15,11 @@
     - {name: highest_count, unit: count, meaning: "With `--grow`: highest count that passed."}
     - {name: lowest_count_missed, unit: count, meaning: "With `--grow`: lowest count that failed."}
     - {name: search_step, labels: [step, result, reason, inconclusive], meaning: "Rate or count of a step, in the unit of `highest_rate` or `highest_count`. `result` is `pass` or `fail`. An inconclusive step has `fail`, and `inconclusive` is `true`."}
-    - {name: step_result, by: [host], labels: [step, result], meaning: "As `search_step`, in the [migrated report](report.md#revisions) of a search that stored no steps."}
+
+- title: Migrated searches
+  by: [host]
+  metrics:
+    - {name: step_result, labels: [step, result], meaning: "As `search_step`, in the [migrated report](report.md#revisions) of a search that stored no steps."}
 
 - title: Incidents
   reported_in: incidents

@@ -14,7 +14,6 @@ use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    input::yaml_value,
     plugins::{ResolvedComponent, installed, is_reference, oci_registry::Reference, strip_digest},
     process::atomic_file,
     terminal,
@@ -168,7 +167,7 @@ impl Lock {
     /// Writes the lock file. A symbolic link is replaced by a regular file, because a link in an untrusted repository
     /// could point to any of the user's files.
     pub fn write(&self) -> anyhow::Result<()> {
-        let plugins = yaml_value::to_string(&self.plugins.clone().unwrap_or_default())?;
+        let plugins = serde_saphyr::to_string(&self.plugins.clone().unwrap_or_default())?;
         let path = self.path.display();
         if let Ok(link_target) = fs::read_link(&self.path) {
             let link_target = link_target.display();

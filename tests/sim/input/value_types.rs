@@ -140,7 +140,7 @@ fn name_of_a_field_alone_does_not_determine_its_type() {
     };
     let custom = |fields| body("example.com/v1", "Widget", fields);
     let revision = |fields| body("apps/v1", "ControllerRevision", fields);
-    let (number, string) = (": 1.3\n", ": '1.30'\n");
+    let (number, string) = (": 1.3\n", ": \"1.30\"\n");
     for (entry, expected) in [
         (revision("data: {replicas: $v}"), number),
         (revision("data: {labels: {a: $v}}"), number),
@@ -190,18 +190,18 @@ fn patches_and_built_in_generators_have_typed_fields() {
         patch("v1").replace("{data: {a: $v}}", &format!("{body}, patchType: json"))
     };
     for (entry, expected) in [
-        (patch("v1"), "a: '1.30'\n"),
+        (patch("v1"), "a: \"1.30\"\n"),
         (patch("example.com/v1"), "a: 1.3\n"),
-        (json_patch("/metadata/labels/a"), "value: '1.30'\n"),
+        (json_patch("/metadata/labels/a"), "value: \"1.30\"\n"),
         (json_patch("/spec/ratio"), "value: 1.3\n"),
         (
             "{shares: 1, plugin: stale_get, config: {version: v1, resource: nodes, name: $v}}"
                 .to_owned(),
-            "name: '1.30'\n",
+            "name: \"1.30\"\n",
         ),
         (
             "{shares: 1, plugin: request, config: {path: /version, query: {a: $v}}}".to_owned(),
-            "a: '1.30'\n",
+            "a: \"1.30\"\n",
         ),
     ] {
         let keys = format!("variables: {{v: 1.30}}\nspecs: [{{requests: [{entry}]}}]");

@@ -316,13 +316,13 @@ specs:
     for line in [
         "total: 7",
         "limit: 7",
-        "name: '1.10'",
-        "selector: '1.10'",
-        "a: '1.10'",
-        "b: '1.20'",
+        "name: \"1.10\"",
+        "selector: \"1.10\"",
+        "a: \"1.10\"",
+        "b: \"1.20\"",
         "c: $n",
         "n: 1.40\n",
-        "description: '1.50'",
+        "description: \"1.50\"",
     ] {
         assert!(output.stdout.contains(line), "{line}: {output:?}");
     }
@@ -347,7 +347,7 @@ specs:
             spec: {ratio: $ratio, port: $port}
 ";
     let output = show(keys, "--set ratio=0.50 --set port=8080").assert_exit_code(0);
-    for line in ["label: '0.50'", "ratio: 0.5\n", "port: '8080'"] {
+    for line in ["label: \"0.50\"", "ratio: 0.5\n", "port: \"8080\""] {
         assert!(output.stdout.contains(line), "{line}: {output:?}");
     }
 }
