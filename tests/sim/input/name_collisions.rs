@@ -91,9 +91,12 @@ loadProfile:
     run(&kperf, "validate group.yaml --set count=2")
         .assert_exit_code(2)
         .assert_stderr_contains(&[AMBIGUOUS]);
-    let (_, profile) = file.split_once("loadProfile:\n").unwrap();
-    let variables = "  variables: {count: 1, version: 1}\n";
-    kperf.write("load.yaml", &format!("{variables}{profile}"));
+    let profile = "
+variables: {count: 1, version: 1}
+version: 1
+specs: [{total: $count, requests: [{request: {path: /version?v=$version}}]}]
+";
+    kperf.write("load.yaml", profile);
     let command = "validate load.yaml --set version=7 --set count=2 --show";
     let shown = run(&kperf, command).assert_exit_code(0).stdout;
     assert!(shown.contains("/version?v=7"), "{shown}");

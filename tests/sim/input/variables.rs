@@ -321,7 +321,7 @@ specs:
         "a: \"1.10\"",
         "b: \"1.20\"",
         "c: $n",
-        "n: 1.40\n",
+        "\"n\": 1.40\n",
         "description: \"1.50\"",
     ] {
         assert!(output.stdout.contains(line), "{line}: {output:?}");
