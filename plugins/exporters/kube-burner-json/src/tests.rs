@@ -65,7 +65,7 @@ fn report() -> Report {
         documents: vec![report::Document {
             name: "podLatencyMeasurement".to_owned(),
             labels: labels([("job", "kubelet/density")]),
-            text: json!([{"podName": "p-1"}]).to_string(),
+            text: json!([{"jobName": "kubelet/density", "podName": "p-1"}]).to_string(),
         }],
         ..Report::default()
     }

@@ -89,7 +89,7 @@ fn dry_run_prints_manifests_without_private_keys() {
         "image: registry.example/tools:1",
         "image: registry.example/host:1",
         "key: gpu",
-        "cpu: '2'",
+        "cpu: \"2\"",
         "name: http-",
     ] {
         assert!(manifests.contains(fragment), "{fragment}: {manifests}");
