@@ -25,7 +25,7 @@ pub struct Report {
     pub schema: String,
     /// Revision of the contents within the format. The host migrates a stored report with a lower revision when it
     /// loads the report, and rejects a higher revision. A report without this field has revision 0.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_first_revision")]
     pub revision: u32,
     /// Unique identifier of the run.
     pub run_id: String,
@@ -226,6 +226,15 @@ pub struct Plugin {
     pub sha256: String,
     /// The WIT world in which the plugin was used, for example `generator`.
     pub world: String,
+}
+
+/// Keeps `revision` optional in the schema, which also describes the reports without it.
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_first_revision(revision: &u32) -> bool {
+    *revision == 0
 }
 
 impl Answer {
