@@ -136,8 +136,8 @@
       fix: "Check the server's watch cache and any proxy in front of the server."
     - code: run/timeout
       severity: [error]
-      meaning: "The load reached `--timeout`."
-      fix: "For a planned end, use `--duration`."
+      meaning: "The load or benchmark reached `--timeout`."
+      fix: "Raise `--timeout`. For a planned end of a load, use `--duration`."
     - code: output/failed
       severity: [error]
       meaning: "Another output of the command could not be written. The result of the measurement is unaffected."
@@ -158,10 +158,6 @@
     - code: threshold/not-evaluated
       severity: [warning]
       meaning: "A benchmark ended before it evaluated a threshold of its own file, for example after an abort, a signal or a timeout. Or the bounds of the value, such as those of a pause of kperf-host, lie on both sides of the limit."
-    - code: threshold/bucket
-      severity: [warning]
-      meaning: "The limit lies inside the histogram bucket of a quantile, so the result depends on the interpolation."
-      fix: "Use the mean, a client-side latency, or a limit with `<=` at a boundary of a bucket."
     - code: threshold/window
       severity: [info]
       meaning: "Names the worst window of a threshold that did not fail, unless all windows had the same value, or notes that the run was shorter than the window."
@@ -351,7 +347,7 @@
       fix: "Check the plugin for a slow or endless loop."
     - code: plugin/timeout
       severity: [error]
-      meaning: "A benchmark reached `--timeout`."
+      meaning: "Only in stored reports of earlier releases: a benchmark reached `--timeout`."
       fix: "Raise `--timeout`."
     - code: plugin/no-free-client
       severity: [error]
@@ -622,10 +618,6 @@
       severity: [error]
       meaning: "A tolerance has no samples."
       fix: "Check that both paths were measured."
-    - code: network/tolerance-uncertain
-      severity: [warning]
-      meaning: "The result of a tolerance is not significant."
-      fix: "Take more samples."
     - code: network/CLASS
       severity: [error]
       meaning: "A measurement failed with this error class, such as `timed_out` or `connection_refused`."

@@ -158,7 +158,7 @@ impl<'a> Experiment<'a> {
             columns: spec.columns,
             baseline: spec.baseline,
             tolerances: spec.tolerances,
-            fail_on_inconclusive: false,
+            ..TableOptions::default()
         });
         let commands = spec.before.iter().chain(&spec.after);
         Ok(Some(Self {

@@ -11,8 +11,8 @@ fuzz_target!(|bytes: &[u8]| {
     let Ok(file) = ResultsFile::parse(bytes) else {
         return;
     };
-    let criteria =
-        PassCriteria::new(&[], Vec::new()).expect("an empty list of thresholds should be valid");
+    let criteria = PassCriteria::new(&[], Vec::new(), true)
+        .expect("an empty list of thresholds should be valid");
     let facts = run_facts("run".to_owned(), SystemTime::UNIX_EPOCH, None, "a file");
     let _ = (
         conclude(&facts, &file.to_run(), &criteria, false),

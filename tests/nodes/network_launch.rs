@@ -133,6 +133,7 @@ fn measures_pod_service_and_host_paths(cluster: &Cluster) {
         "--orch-image",
         images::KPERF_HOST,
         "--tolerance=pod within 95% of host",
+        "--fail-on-inconclusive=false",
         "-vvv",
     ];
     let output = launch.start(&IPERF3, &args).wait().assert_exit_code(0);

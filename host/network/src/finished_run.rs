@@ -34,6 +34,8 @@ pub struct NetworkRun {
 pub struct StoredCriteria {
     pub thresholds: Vec<String>,
     pub tolerances: Vec<Tolerance>,
+    /// Whether a tolerance passes only if the samples rule out a larger difference.
+    pub fail_on_inconclusive: bool,
 }
 
 impl StoredCriteria {

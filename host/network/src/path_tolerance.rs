@@ -157,6 +157,21 @@ impl ToleranceCheck {
         )
     }
 
+    /// Returns whether the mean is within the tolerance, but the samples do not rule out a larger difference.
+    pub fn is_inconclusive(&self) -> bool {
+        match &self.outcome {
+            ToleranceOutcome::Compared {
+                difference, passed, ..
+            } => {
+                *passed
+                    && difference
+                        .ci95
+                        .is_none_or(|margin| margin > difference.value.abs())
+            }
+            ToleranceOutcome::NotMeasured { .. } => false,
+        }
+    }
+
     /// Returns the ratio of the evaluated path's mean to the reference mean.
     pub fn measured_ratio(&self) -> Option<f64> {
         match &self.outcome {

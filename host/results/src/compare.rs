@@ -33,7 +33,7 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use kperf_formats::missing_samples;
-use kperf_report::{Finding, Metric, Outcome, Report};
+use kperf_report::{Finding, Metric, Report};
 use run_result::{ThresholdStatus, experiment::Bound};
 
 pub use self::{
@@ -48,10 +48,12 @@ pub use self::{
 };
 pub(crate) use self::{
     formatting::stored_result_reason,
-    tolerances::{tolerance, tolerates_failures, unused_tolerance_findings},
+    tolerances::{
+        describe_ruled_out, pass_margin, tolerance, tolerates_failures, unused_tolerance_findings,
+    },
 };
 use self::{
-    inconclusive::MissingResults,
+    inconclusive::{Evidence, MissingResults, is_success},
     metric_samples::{MetricSamples, collect_samples, overall_latency},
     samples::is_quorum,
     significance::Sampling,
@@ -89,8 +91,10 @@ pub struct Row {
     /// before the change.
     pub critical_value: f64,
     pub verdict: Verdict,
-    /// True for an inconclusive primary metric whose 95 % interval extends beyond the tolerance, on the worse side.
-    /// An error ratio must also have risen materially.
+    /// The regression that a pass has to rule out, with the meaning of a tolerance. `None` if the metric fails only
+    /// when it is significantly worse.
+    pub pass_margin: Option<f64>,
+    /// True for an inconclusive metric whose runs do not rule out a regression beyond `pass_margin`.
     pub may_hide_regression: bool,
     /// Set if the value of some runs is not exact.
     pub bound: Option<Bound>,
@@ -110,8 +114,7 @@ pub struct Comparison {
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
-    /// Set if the comparison would pass, but the runs after the change lack results.
-    missing_results: Option<MissingResults>,
+    evidence: Evidence,
     /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
 }
@@ -119,7 +122,11 @@ pub struct Comparison {
 /// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
 /// lag affects only the metrics that it could have changed.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
-    compare_as_one_of(1, before, after, tolerances)
+    let mut comparison = compare_as_one_of(1, before, after, tolerances);
+    // The variants of a table differ on purpose.
+    let runs = [before, after].map(run_selection::valid).concat();
+    comparison.evidence.has_different_loads = comparability::have_different_loads(&runs);
+    comparison
 }
 
 /// Drops the large parts of a report that a comparison does not read.
@@ -169,13 +176,9 @@ pub(crate) fn compare_as_one_of(
         let finding = breakdown::one_sided_finding(&before, &after);
         comparison.findings.extend(finding);
     }
-    if comparison.outcome() == Outcome::Passed {
-        comparison.missing_results = MissingResults::detect(input.0, input.1, tolerances);
-        let finding = comparison
-            .missing_results
-            .as_ref()
-            .map(MissingResults::finding)
-            .or_else(|| inconclusive::unconfirmed_finding(comparison.rows.iter()));
+    if is_success(comparison.outcome()) {
+        let missing = MissingResults::detect(input.0, input.1, tolerances);
+        let finding = (comparison.evidence).check_signs(missing, comparison.rows.iter());
         comparison.findings.extend(finding);
     }
     let mut warnings = RunWarnings::default();
@@ -273,7 +276,10 @@ fn compare_runs(
         runs,
         rows,
         breakdown: Vec::new(),
-        missing_results: None,
+        evidence: Evidence {
+            has_tolerance: !tolerances.is_empty(),
+            ..Evidence::default()
+        },
         findings,
     }
 }
@@ -338,10 +344,10 @@ impl Comparison {
         is_quorum(self.runs.0, self.input_runs.0) && is_quorum(self.runs.1, self.input_runs.1)
     }
 
-    /// Makes a passed comparison inconclusive if a primary metric may hide a regression.
+    /// Makes a comparison without a regression inconclusive, unless its runs rule one out.
     pub fn fail_on_inconclusive(&mut self) {
-        if self.outcome() == Outcome::Passed {
-            let finding = inconclusive::unresolved_finding(self.rows.iter());
+        if is_success(self.outcome()) {
+            let finding = self.evidence.require_proof(self.rows.iter());
             self.findings.extend(finding);
         }
     }

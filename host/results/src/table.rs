@@ -25,7 +25,7 @@ use self::{
     columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor, round_trip::RoundTrips,
 };
 use crate::compare::{
-    Measure, Tolerance, effect::Effect, metric_extraction::measures, run_selection,
+    Measure, Tolerance, effect::Effect, metric_extraction::measures, pass_margin, run_selection,
     samples::is_quorum, tolerance, tolerates_failures, trim, unused_tolerance_findings,
 };
 
@@ -311,6 +311,7 @@ impl TableBuilder {
             let is_result = column.is_result() && !repeats_errors && !follows_plan;
             let is_gated = !self.tolerances.is_empty()
                 && (is_chosen || is_result && !measure.is_informational(&self.tolerances));
+            let is_usage = matches!(measure, Measure::Cpu | Measure::Memory | Measure::Requests);
             let share = match index {
                 0 => FIRST_COLUMN_SHARE,
                 _ => (1.0 - FIRST_COLUMN_SHARE) / (self.columns.len() - 1) as f64,
@@ -324,6 +325,8 @@ impl TableBuilder {
                     / comparisons.max(1) as f64,
                 is_gated,
                 tolerance: tolerance(&self.tolerances, measure).filter(|_| is_gated),
+                pass_margin: pass_margin(&self.tolerances, measure, is_chosen || !is_usage)
+                    .filter(|_| is_gated),
                 tolerates_failures: has_error_ratio && tolerates_failures(&self.tolerances),
             };
             let (column_effects, samples) = test.add_cells(&mut table.rows, &readings);
@@ -391,7 +394,8 @@ impl TableBuilder {
         let headline = table.conclusions.first().cloned();
         // Both notes would recommend more runs.
         let comparison_note = gate.comparison_note.filter(|_| gate.noise_note.is_none());
-        let notes = [gate.noise_note, headline, comparison_note];
+        let ruled_out = gate.ruled_out.filter(|_| !is_noisy);
+        let notes = [gate.noise_note, headline, comparison_note, ruled_out];
         let mut parts = match problem {
             Some(problem) => vec![problem],
             None => notes.into_iter().flatten().collect(),

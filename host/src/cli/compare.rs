@@ -40,7 +40,7 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let outputs = args.prepare_outputs()?;
     let (before, after) = inputs::read_sides(before, after)?;
     let mut comparison = compare(&before, &after, &args.tolerances);
-    if args.fail_on_inconclusive {
+    if args.fails_on_inconclusive() {
         comparison.fail_on_inconclusive();
     }
     let (runs_before, runs_after) = comparison.runs;
@@ -66,7 +66,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let outputs = args.prepare_outputs()?;
     let runs = inputs::read_history(&args.before)?;
     let mut history = history(&runs, &args.tolerances);
-    if args.fail_on_inconclusive {
+    if args.fails_on_inconclusive() {
         history.fail_on_inconclusive();
     }
     let outcome = history.outcome();
@@ -79,7 +79,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
             .markdown
             .then(|| history_table::render_markdown(&history)),
         write_table: &|out| history_table::write(&history, out),
-        conclusion: history.summary(),
+        conclusion: history.conclusion(),
         findings: &history.findings,
         outcome,
         is_simulated,
@@ -198,11 +198,12 @@ fn finish(
     after_long_help = "\
 Each run is one sample: use five runs per side, interleaved.
 
-The exit code is 3 if a metric has a significant regression that exceeds its tolerance, or if the result is \
-inconclusive: BEFORE or AFTER has fewer than two valid runs, or fewer than half of the runs are valid. A comparison \
-of two single reports therefore prints their differences, but always exits with 3. With --history, the exit code is \
-3 if a metric has not recovered from a regression or is no longer reported. Inconclusive metrics change the exit \
-code only with --fail-on-inconclusive.
+With a tolerance, the comparison passes only if its runs rule out a regression beyond the tolerance. Without a \
+tolerance, it exits with 0 unless it finds a regression, and prints what it could have missed.
+
+The exit code is also 3 if BEFORE or AFTER has fewer than two valid runs, or fewer than half of the runs are valid. A \
+comparison of two single reports therefore prints their differences, but always exits with 3. With --history, the exit \
+code is 3 if a metric has not recovered from a regression, is no longer reported, or has regressed in the newest run.
 
 Examples:
   # Record five runs per side; the change lowers the latency from 30 to 20 ms
@@ -211,7 +212,7 @@ Examples:
     --results-dir runs/
   kperf-host compare runs/*30ms.json -- runs/*20ms.json
   # Tolerate a small regression, and write the results for a pull request
-  kperf-host compare runs/*30ms.json --tolerance 'p99 10%' --markdown \\
+  kperf-host compare runs/*30ms.json --tolerance 10% --markdown \\
     --output junit=compare.xml -- runs/*20ms.json
   # Find change points in a series of runs, such as nightly runs
   kperf-host compare --history runs/*20ms.json"
@@ -237,18 +238,17 @@ pub struct CompareArgs {
     /// Without a measure, the tolerance applies to every measure except `failed`. The measures are together (overall
     /// latency), p50, p99, mean, failed, rate, cpu, memory, throughput and requests, and cost and score for the
     /// metrics of a benchmark. For `failed` the tolerance is absolute: 'failed 1%' allows one more failure per 100
-    /// requests. Other percentiles such as p90, min, max, and the informational measures cores, etcd-cpu, size and value
+    /// requests, which is the default in a gate. Other percentiles such as p90, min, max, and the informational measures cores, etcd-cpu, size and value
     /// affect the result only if a tolerance names them. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT")]
     pub tolerances: Vec<Tolerance>,
-    /// Exit with code 3 if a regression cannot be ruled out.
+    /// Exit with code 3 if a regression cannot be ruled out [default: true with a tolerance].
     ///
-    /// Applies if an overall metric of a load or a distribution is inconclusive, and its 95% confidence interval
-    /// includes a regression beyond the tolerance, or beyond 5% if there is none. The error ratio counts only if it
-    /// rose by more than 1 percentage point, or by more than a smaller tolerance for `failed`. The metrics of single
-    /// request types and of the server do not count.
-    #[arg(long)]
-    pub fail_on_inconclusive: bool,
+    /// Applies if the 95% confidence interval of a main metric includes a regression beyond the tolerance, or beyond
+    /// 5% if there is none. For p90 and higher percentiles, it must include a doubling, unless a tolerance names them.
+    /// With `=false`, runs that are too few or too noisy pass.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", hide_possible_values = true)]
+    pub fail_on_inconclusive: Option<bool>,
     /// Print the table as Markdown, for example for a pull request.
     #[arg(long)]
     pub markdown: bool,
@@ -257,6 +257,11 @@ pub struct CompareArgs {
 }
 
 impl CompareArgs {
+    fn fails_on_inconclusive(&self) -> bool {
+        self.fail_on_inconclusive
+            .unwrap_or(!self.tolerances.is_empty())
+    }
+
     fn prepare_outputs(&self) -> Result<Vec<ExportTarget>, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
         let outputs = output_flags::prepare(&self.output, &mut plugins)?;

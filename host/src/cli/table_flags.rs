@@ -15,7 +15,7 @@ pub struct TableArgs {
     /// Value that the other variants are compared with.
     #[arg(long, value_name = "NAME=VALUE", hide_short_help = true)]
     pub baseline: Option<String>,
-    /// Fail if a column regresses by more, such as 5%.
+    /// Pass only if the runs rule out a larger regression, such as 5%.
     ///
     /// The measures are those of `compare`, as in 'p99 10%'. Repeatable.
     #[arg(
@@ -24,9 +24,9 @@ pub struct TableArgs {
         hide_short_help = true
     )]
     pub tolerances: Vec<String>,
-    /// Exit with code 3 if a regression cannot be ruled out.
-    #[arg(long, hide_short_help = true)]
-    pub fail_on_inconclusive: bool,
+    /// Exit with code 3 if a regression cannot be ruled out [default: true].
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", hide_possible_values = true, hide_short_help = true)]
+    pub fail_on_inconclusive: Option<bool>,
 }
 
 impl TableArgs {

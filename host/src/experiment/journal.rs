@@ -61,19 +61,23 @@ pub struct TableOptions {
     /// `NAME=VALUE`.
     pub baseline: Option<String>,
     pub tolerances: Vec<String>,
-    pub fail_on_inconclusive: bool,
+    /// `None` means true.
+    pub fail_on_inconclusive: Option<bool>,
 }
 
 impl TableOptions {
-    /// Takes each unset option from `defaults`.
+    /// Takes each unset option from `defaults`. New tolerances define a new gate, which does not inherit an opt-out.
     #[must_use]
     pub fn or(self, defaults: Self) -> Self {
         let list = |own: Vec<String>, default| if own.is_empty() { default } else { own };
+        let inherited = defaults
+            .fail_on_inconclusive
+            .filter(|_| self.tolerances.is_empty());
         Self {
             columns: list(self.columns, defaults.columns),
             baseline: self.baseline.or(defaults.baseline),
             tolerances: list(self.tolerances, defaults.tolerances),
-            fail_on_inconclusive: self.fail_on_inconclusive || defaults.fail_on_inconclusive,
+            fail_on_inconclusive: self.fail_on_inconclusive.or(inherited),
         }
     }
 }

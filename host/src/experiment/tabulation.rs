@@ -76,7 +76,7 @@ fn level_source(has_names: bool) -> LevelSource {
 }
 
 fn parse(options: &TableOptions) -> anyhow::Result<(Vec<ColumnSpec>, Vec<Tolerance>)> {
-    if options.fail_on_inconclusive && options.tolerances.is_empty() {
+    if options.fail_on_inconclusive == Some(true) && options.tolerances.is_empty() {
         bail!("--fail-on-inconclusive needs a tolerance, such as --tolerance 5%");
     }
     let columns = options.columns.iter().map(|text| ColumnSpec::parse(text));
@@ -372,9 +372,11 @@ impl Reader {
         }
         findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
-        let (mut table, mut answer, mut labels) =
-            self.builder
-                .finish(resolved, baseline, options.fail_on_inconclusive);
+        let (mut table, mut answer, mut labels) = self.builder.finish(
+            resolved,
+            baseline,
+            options.fail_on_inconclusive != Some(false),
+        );
         findings.splice(..0, self.metric_names.empty_column_findings(&table));
         if !cause.is_empty() && answer.outcome() != Some(Outcome::Failed) {
             answer = Answer::new(Outcome::Inconclusive, "not every report is readable");

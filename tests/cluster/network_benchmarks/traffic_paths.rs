@@ -22,6 +22,8 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
         "results.json",
         "--output",
         "json=r.json",
+        // Two samples on a busy machine rule out nothing.
+        "--fail-on-inconclusive=false",
         "--tolerance",
         "loopback6 within 99.9% of loopback",
     ];
@@ -64,6 +66,7 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
             "results.json",
             "--output",
             "json=later.json",
+            "--fail-on-inconclusive=false",
             "--tolerance",
             "loopback6 within 0% of loopback",
             "--tolerance",

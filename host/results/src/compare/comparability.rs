@@ -156,6 +156,21 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
     findings
 }
 
+/// True if the runs offered a load at different intensities, unless an experiment has varied that setting.
+pub(super) fn have_different_loads(runs: &[&Report]) -> bool {
+    let mut first_intensities = BTreeMap::new();
+    runs.iter().any(|report| {
+        loads(report).any(|(name, load)| {
+            let setting = |key, label| load.setting(key).filter(|_| report.label(label).is_none());
+            // The clients determine the intensity only in a closed loop.
+            let clients =
+                setting("clients", "client").filter(|_| setting("rate", "rate") == Some("0"));
+            let intensity = [setting("rate", "rate"), load.setting("stages"), clients];
+            *first_intensities.entry(name).or_insert(intensity) != intensity
+        })
+    })
+}
+
 /// Returns the variables, the settings and the server version of a run.
 pub fn chosen_settings(report: &Report) -> kperf_report::Labels {
     let mut settings = kperf_report::labels(benchmark_settings(report));

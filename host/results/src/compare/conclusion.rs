@@ -4,7 +4,10 @@ use kperf_report::Outcome;
 use kperf_text::count;
 use run_result::comparison::RowKind;
 
-use super::{Cause, Measure, Row, Verdict, metric_extraction::is_capacity};
+use super::{
+    Cause, Measure, Row, Verdict, describe_ruled_out, metric_extraction::is_capacity,
+    tolerances::format_margin,
+};
 
 /// Ordered from most to least relevant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,6 +19,14 @@ pub(super) enum Relevance {
     /// Latencies within a server or a controller, such as those of etcd operations.
     SideEffect,
     Informational,
+}
+
+pub(super) fn is_main(is_primary: bool, measure: Measure) -> bool {
+    is_primary
+        || matches!(
+            measure,
+            Measure::Throughput | Measure::Cost | Measure::Score
+        )
 }
 
 impl Row {
@@ -30,11 +41,7 @@ impl Row {
 
     /// True for the metrics that the test itself measures.
     pub fn is_main(&self) -> bool {
-        self.is_primary
-            || matches!(
-                self.measure,
-                Measure::Throughput | Measure::Cost | Measure::Score
-            )
+        is_main(self.is_primary, self.measure)
     }
 
     /// Names the row in the result line, which must be short and must not quote reports.
@@ -124,6 +131,32 @@ impl<'a> Conclusion<'a> {
         parts.join("; ")
     }
 
+    /// States what runs without a regression have ruled out, or else the largest regression that they could have missed.
+    pub(super) fn describe_sensitivity(&self) -> Option<String> {
+        let undecided = self.0.iter().filter(|row| row.may_hide_regression);
+        let missed = undecided.filter_map(|row| {
+            let (low, high) = row.interval?;
+            Some((row, if row.measure.sign() < 0.0 { -low } else { high }))
+        });
+        if let Some((row, size)) = missed.max_by(|a, b| a.1.total_cmp(&b.1)) {
+            let size = match size.is_finite() {
+                true => format!(
+                    "up to {}",
+                    format_margin((size * 100.0).ceil() / 100.0, row.measure)
+                ),
+                false => "any size".to_owned(),
+            };
+            return Some(format!(
+                "the runs could have missed a regression of {size} in {}",
+                row.title()
+            ));
+        }
+        let rows = self.0.iter();
+        describe_ruled_out(
+            rows.filter_map(|row| Some((row.pass_margin?, row.measure, row.quantity()))),
+        )
+    }
+
     /// The reason in the result line: `overall latency 32× lower, but 1 regression`.
     pub(super) fn result_reason(&self, outcome: Outcome, has_enough_runs: bool) -> String {
         if !has_enough_runs {
@@ -152,10 +185,8 @@ impl<'a> Conclusion<'a> {
 
     fn inconclusive_suffix(&self) -> Option<String> {
         let mut causes = self.0.iter().filter_map(|row| row.verdict.cause());
-        if let Some(cause) =
-            causes.find(|cause| matches!(cause, Cause::Outliers | Cause::NewestRun))
-        {
-            return Some(format!(", but {cause}"));
+        if causes.any(|cause| cause == Cause::Outliers) {
+            return Some(format!(", but {}", Cause::Outliers));
         }
         let inconclusive = self.0.iter().filter(|row| row.is_inconclusive()).count();
         let total = count(self.0.len(), "metric");

@@ -6,14 +6,13 @@ use super::{Measure, samples::Samples};
 use crate::{statistics::sampling_error::SamplingError, threshold::MissingKind};
 
 /// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
-const EQUIVALENCE_MARGIN: f64 = 0.05;
+pub(super) const EQUIVALENCE_MARGIN: f64 = 0.05;
 /// Smaller relative changes are ignored, even if they are significant.
 const MIN_EFFECT: f64 = 0.01;
 /// The resident memory of identical processes differs by up to this fraction. The runs of one side usually read the same
 /// process, so their variance does not show that.
 const MEMORY_VARIATION: f64 = 0.1;
-/// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
-/// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
+/// A smaller share of failed or missing work does not distort the other metrics.
 pub(super) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
 /// A run had an outage if its error ratio exceeds that of every run of the baseline by more than this difference.
 const OUTAGE_ERROR_INCREASE: f64 = 0.5;
@@ -41,8 +40,13 @@ pub(crate) struct Criteria {
     pub(crate) equivalence_margin: f64,
     min_effect: f64,
     has_tolerance: bool,
-    /// A smaller increase cannot hide a regression, however wide its interval is.
-    material_increase: f64,
+    /// The regression that a pass has to rule out. `None` if the metric fails only when it is significantly worse.
+    pass_margin: Option<f64>,
+    /// The one-sided significance level at which a regression is ruled out. A pass needs all of these tests, so their
+    /// number needs no correction (intersection-union test).
+    pub(crate) pass_alpha: f64,
+    /// The value that relative changes refer to, if the values have no logarithm.
+    linear_reference: Option<f64>,
     /// True if neither direction is better, so that every change counts against the tolerance.
     pub(crate) is_two_sided: bool,
     /// True if the error ratio has a tolerance, so that failures do not block the gate of a latency.
@@ -63,10 +67,9 @@ impl Criteria {
             equivalence_margin,
             min_effect: measure.scaled_margin(MIN_EFFECT).min(equivalence_margin),
             has_tolerance: tolerance.is_some(),
-            material_increase: match measure {
-                Measure::ErrorRatio => MATERIAL_ERROR_INCREASE.min(scaled.unwrap_or(1.0)),
-                _ => f64::NEG_INFINITY,
-            },
+            pass_margin: None,
+            pass_alpha: ALPHA_PER_TAIL,
+            linear_reference: None,
             is_two_sided: false,
             tolerates_failures: false,
         }
@@ -80,7 +83,35 @@ impl Criteria {
             tolerance: tolerance.unwrap_or(0.0) * mean.abs(),
             equivalence_margin: margin * mean.abs(),
             min_effect: MIN_EFFECT.min(margin) * mean.abs(),
+            linear_reference: Some(mean.abs()),
             ..Self::new(measure, alpha, tolerance)
+        }
+    }
+
+    /// `fraction` has the meaning of a tolerance.
+    pub(crate) fn with_pass_margin(self, fraction: Option<f64>) -> Self {
+        let pass_margin = fraction.map(|fraction| match self.linear_reference {
+            Some(reference) => fraction * reference,
+            None => self.measure.scaled_regression(fraction),
+        });
+        Self {
+            pass_margin,
+            ..self
+        }
+    }
+
+    /// The regression that a pass has to rule out, with the meaning of a tolerance.
+    pub(crate) fn pass_fraction(&self) -> Option<f64> {
+        Some(self.to_fraction(self.pass_margin?))
+    }
+
+    /// Converts a regression on the scale of the samples to a tolerance.
+    fn to_fraction(self, regression: f64) -> f64 {
+        match self.linear_reference {
+            Some(reference) => regression / reference.max(f64::MIN_POSITIVE),
+            None => (self.measure)
+                .relative_change(self.measure.sign() * regression)
+                .abs(),
         }
     }
 
@@ -101,6 +132,9 @@ impl Criteria {
             self.equivalence_margin = self.min_effect;
         }
         self.min_effect = before.mean_of(|run| run.min_effect).max(self.min_effect);
+        // No number of runs can rule out a change below the resolution.
+        let resolution = before.mean_of(|run| run.min_effect);
+        self.pass_margin = self.pass_margin.map(|margin| margin.max(resolution));
         self
     }
 
@@ -194,6 +228,8 @@ pub(crate) struct Effect {
     /// The runs whose variance hides a regression. Several outliers may be noise, so they do not block a gate.
     pub(crate) outliers: Vec<usize>,
     has_outage: bool,
+    /// True if all runs have the same value, or if no run after the change has an error.
+    is_noiseless: bool,
     /// How the kinds of bounds differ between the runs, if they do.
     mismatch: Option<BoundMismatch>,
     pub(crate) error: SamplingError,
@@ -272,9 +308,13 @@ impl Effect {
             let low = difference - after[0] - before[1] - below + shift.min(0.0);
             [low, difference + after[1] + above + before[0]]
         };
+        let mut values = before.0.iter().chain(&after.0).map(|run| run.value);
+        let first = values.next();
+        let has_no_errors = criteria.measure == Measure::ErrorRatio && after.mean() == 0.0;
         Self {
             criteria,
             difference,
+            is_noiseless: has_no_errors || values.all(|value| Some(value) == first),
             range: range(
                 Samples::error_bounds,
                 below + before_missing,
@@ -346,8 +386,8 @@ impl Effect {
     /// True if the 95 % interval lies within the equivalence margin.
     pub(crate) fn is_equivalent(&self) -> bool {
         let headroom = self.criteria.equivalence_margin - self.largest_within_bounds();
-        self.error.is_significant(headroom, ALPHA_PER_TAIL)
-            || self.largest_change(ALPHA_PER_TAIL) == 0.0
+        let alpha = self.criteria.pass_alpha;
+        self.error.is_significant(headroom, alpha) || self.largest_change(alpha) == 0.0
     }
 
     /// True if the bounds alone leave room for a change beyond the equivalence margin, and more runs do not help.
@@ -388,11 +428,15 @@ impl Effect {
         }
     }
 
-    /// True if the 95 % interval includes a regression beyond the equivalence margin.
+    /// True if a pass has to rule out a regression, and the runs do not.
     pub(crate) fn may_hide_regression(&self) -> bool {
         let [_, worst] = self.criteria.severity(self.untolerated_range);
-        worst > self.criteria.material_increase
-            && worst + self.error.margin(ALPHA_PER_TAIL) > self.criteria.equivalence_margin
+        self.criteria.pass_margin.is_some_and(|margin| {
+            let headroom = margin - worst;
+            let is_ruled_out = self.is_noiseless && headroom >= -f64::EPSILON.sqrt()
+                || (self.error).is_significant(headroom, self.criteria.pass_alpha);
+            !is_ruled_out
+        })
     }
 
     /// The confidence interval of the difference, with the probability `alpha` in each tail.
@@ -415,6 +459,7 @@ impl Effect {
 
     /// The number of additional runs per side that would decide the test, if the means and the variances stayed the same.
     pub(crate) fn additional_runs(&self) -> Option<usize> {
+        let may_hide_regression = self.may_hide_regression();
         (1..=MAX_RECOMMENDED_RUNS.saturating_sub(self.runs)).find(|added| {
             let projected = Self {
                 error: self.error.projected(self.runs.max(2), self.runs + added),
@@ -423,7 +468,8 @@ impl Effect {
             let headroom = self.criteria.equivalence_margin - self.largest_within_bounds();
             projected.exceeds_tolerance()
                 || projected.is_better()
-                || projected.error.is_significant(headroom, ALPHA_PER_TAIL)
+                || may_hide_regression && !projected.may_hide_regression()
+                || (projected.error).is_significant(headroom, self.criteria.pass_alpha)
         })
     }
 }

@@ -7,9 +7,7 @@ use kperf_text::Amount;
 use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
 
 use super::{
-    Comparison, Row, Verdict, breakdown,
-    conclusion::Conclusion,
-    inconclusive::{self, has_unresolved_metrics},
+    Comparison, Row, Verdict, breakdown, conclusion::Conclusion, inconclusive::is_success,
 };
 use crate::{
     lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL, PARTIAL},
@@ -24,20 +22,12 @@ const DOCUMENT: &str = "comparison";
 
 impl Comparison {
     pub fn outcome(&self) -> Outcome {
-        if !self.has_enough_runs() || has_unresolved_metrics(&self.findings) {
-            Outcome::Inconclusive
-        } else if self.has_regression() {
-            Outcome::Failed
-        } else {
-            Outcome::Passed
-        }
+        (self.evidence).outcome(self.has_enough_runs(), self.has_regression())
     }
 
     /// Why the comparison cannot pass although it has enough runs, with a remedy.
     pub(crate) fn inconclusive_reason(&self) -> Option<&str> {
-        let mut findings = self.findings.iter();
-        let finding = findings.find(|finding| finding.code == code::COMPARE_INCONCLUSIVE)?;
-        Some(&finding.message)
+        self.evidence.inconclusive_reason.as_deref()
     }
 
     /// A one-line summary: `regression: load p99 +12% and 2 more (5 runs before, 5 after)`. If runs were excluded,
@@ -67,22 +57,20 @@ impl Comparison {
     }
 
     fn describe_changes(&self) -> String {
-        if let Some(missing) = &self.missing_results {
-            return format!("inconclusive: {missing}");
-        }
-        if has_unresolved_metrics(&self.findings) {
-            return inconclusive::summary(self.rows.iter());
-        }
-        Conclusion::from_rows(&self.rows).describe(|_| None)
+        (self.evidence.summary(self.rows.iter()))
+            .unwrap_or_else(|| Conclusion::from_rows(&self.rows).describe(|_| None))
     }
 
-    /// The summary, followed by the breakdown of the load whose mean latency grew most.
+    /// The summary, followed by what the runs have ruled out, or by the breakdown of the load whose mean latency grew most.
     pub fn conclusion(&self) -> String {
         let report = self.breakdown_report();
-        match Breakdown::from_report(&report).first() {
-            Some(largest) => format!("{}; {}", self.summary(), breakdown::describe(largest)),
-            None => self.summary(),
-        }
+        let detail = match is_success(self.outcome()) {
+            true => Conclusion::from_rows(&self.rows).describe_sensitivity(),
+            false => Breakdown::from_report(&report)
+                .first()
+                .map(breakdown::describe),
+        };
+        Vec::from_iter([self.summary()].into_iter().chain(detail)).join("; ")
     }
 
     /// Returns a report that has only the latency breakdown, for the functions that render breakdowns.

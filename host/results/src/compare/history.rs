@@ -4,22 +4,22 @@
 //! reports → one series per metric → candidate change points → significance test → trends
 //! ```
 //!
-//! If only the newest run is significantly worse, by more than 25%, a warning asks for one more run. A short, noisy
-//! baseline can hide a drift.
+//! If only the newest run is significantly beyond the tolerance, or by more than 25% without one, the history is
+//! inconclusive. A short, noisy baseline can hide a drift.
 
 mod formatting;
 mod series;
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use kperf_report::{Finding, Outcome, Report};
+use kperf_report::{Finding, Report};
 
 use self::series::{MetricSeries, collect_series, skipped_runs, trends};
 use super::{
-    Cause, Measure, Row, Tolerance,
+    Measure, Row, Tolerance,
     change_points::MIN_SEGMENT_LEN,
     comparability,
-    inconclusive::{self, MissingResults},
+    inconclusive::{self, Evidence, MissingResults, is_success},
     list_if_any,
     run_selection::{self, run_name},
     unused_tolerance_findings,
@@ -39,8 +39,7 @@ pub struct History {
     /// Regressions come first, and informational rows last. Each group starts with the overall latency, followed by the
     /// most recent change. Reports have this order.
     pub trends: Vec<Trend>,
-    /// Set if the history would pass, but the most recent runs lack results.
-    missing_results: Option<MissingResults>,
+    evidence: Evidence,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
 }
@@ -100,14 +99,6 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         &skipped_runs(&included),
     ));
     findings.extend(outlier_finding(&series, &included));
-    let is_newest_worse = trends
-        .iter()
-        .any(|trend| trend.last.verdict.cause() == Some(Cause::NewestRun));
-    let newest = included.last().copied().filter(|_| is_newest_worse);
-    findings.extend(inconclusive::outlier_finding(
-        Cause::NewestRun,
-        newest.into_iter(),
-    ));
     findings.extend(condition_changes(&included, &trends));
     findings.extend(discontinued_metrics_finding(&series, included.len()));
     let measures = Vec::from_iter(trends.iter().map(|trend| trend.last.measure));
@@ -121,20 +112,20 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         input_runs: reports.len(),
         runs: included.iter().map(|run| Run::from_report(run)).collect(),
         trends,
-        missing_results: None,
+        evidence: Evidence {
+            has_tolerance: !tolerances.is_empty(),
+            has_different_loads: comparability::have_different_loads(&included),
+            ..Evidence::default()
+        },
         findings,
     };
     if !history.has_enough_runs() {
         inconclusive::withhold_passes(history.trends.iter_mut().map(|trend| &mut trend.last));
     }
-    if history.outcome() == Outcome::Passed {
+    if is_success(history.outcome()) {
         let rows = history.trends.iter().map(|trend| &trend.last);
-        history.missing_results = MissingResults::in_history(reports, &included, tolerances);
-        let finding = history
-            .missing_results
-            .as_ref()
-            .map(MissingResults::finding)
-            .or_else(|| inconclusive::unconfirmed_finding(rows));
+        let missing = MissingResults::in_history(reports, &included, tolerances);
+        let finding = history.evidence.check_signs(missing, rows);
         history.findings.extend(finding);
     }
     history

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Outcome, Report};
 
 use super::{
     Cause, Measure, Row, Tolerance, Verdict,
@@ -51,7 +51,7 @@ pub(super) fn withhold_improvements_after_failures(rows: &mut [Row]) {
 }
 
 /// Returns a finding that names the rows with signs of a regression that the runs cannot confirm, if there are any.
-pub(super) fn unconfirmed_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
+fn unconfirmed_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
     let rows = Vec::from_iter(rows.filter(|row| row.prevents_pass()));
     // Bounds are ordered before noise.
     let advice = match rows.iter().map(|row| row.verdict).min()? {
@@ -82,7 +82,7 @@ fn titles(rows: &[&Row]) -> Option<String> {
 }
 
 /// Returns a finding that names the rows that may hide a regression, if there are any.
-pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
+fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
     let rows: Vec<&Row> = rows.filter(|row| row.may_hide_regression).collect();
     let is_error_ratio = |row: &&Row| row.measure == Measure::ErrorRatio;
     // The general tolerance does not apply to the error ratio.
@@ -115,6 +115,80 @@ pub(super) enum MissingResults {
     Metrics(String),
     /// The newest run of a history was excluded, or had no successful request. It is the subject of the gate.
     NewestRun,
+    /// The runs had different loads. A lighter load can hide any regression.
+    SameLoad,
+}
+
+/// The facts that decide the outcome of a comparison or a history, apart from its regressions.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Evidence {
+    /// Only a comparison with a tolerance can pass.
+    pub(super) has_tolerance: bool,
+    pub(super) has_different_loads: bool,
+    /// Set if the runs show no regression, but lack results.
+    pub(super) missing_results: Option<MissingResults>,
+    /// Set if the runs show no regression, but cannot pass: the reason, with a remedy.
+    pub(super) inconclusive_reason: Option<String>,
+}
+
+impl Evidence {
+    pub(super) fn outcome(&self, has_enough_runs: bool, has_regression: bool) -> Outcome {
+        if !has_enough_runs || self.inconclusive_reason.is_some() {
+            Outcome::Inconclusive
+        } else if has_regression {
+            Outcome::Failed
+        } else if self.has_tolerance {
+            Outcome::Passed
+        } else {
+            Outcome::Completed
+        }
+    }
+
+    /// Makes the outcome inconclusive if results are missing, or if a row shows signs of a regression.
+    pub(super) fn check_signs<'a>(
+        &mut self,
+        missing: Option<MissingResults>,
+        rows: impl Iterator<Item = &'a Row>,
+    ) -> Option<Finding> {
+        self.record(missing, unconfirmed_finding(rows))
+    }
+
+    /// Makes the outcome inconclusive unless the runs rule out a regression.
+    pub(super) fn require_proof<'a>(
+        &mut self,
+        rows: impl Iterator<Item = &'a Row>,
+    ) -> Option<Finding> {
+        let missing = self.has_different_loads.then_some(MissingResults::SameLoad);
+        self.record(missing, unresolved_finding(rows))
+    }
+
+    fn record(
+        &mut self,
+        missing: Option<MissingResults>,
+        of_rows: Option<Finding>,
+    ) -> Option<Finding> {
+        let finding = missing.as_ref().map(MissingResults::finding).or(of_rows)?;
+        self.missing_results = missing;
+        self.inconclusive_reason = Some(finding.message.clone());
+        Some(finding)
+    }
+
+    /// `None` unless the runs were found inconclusive.
+    pub(super) fn summary<'a>(
+        &self,
+        rows: impl Iterator<Item = &'a Row> + Clone,
+    ) -> Option<String> {
+        self.inconclusive_reason.as_ref()?;
+        Some(match &self.missing_results {
+            Some(missing) => format!("inconclusive: {missing}"),
+            None => summary(rows),
+        })
+    }
+}
+
+/// True for the outcomes with the exit code 0.
+pub(super) fn is_success(outcome: Outcome) -> bool {
+    matches!(outcome, Outcome::Passed | Outcome::Completed)
 }
 
 impl MissingResults {
@@ -208,7 +282,7 @@ impl MissingResults {
         list_if_any(lost).map(Self::Metrics)
     }
 
-    pub(super) fn finding(&self) -> Finding {
+    fn finding(&self) -> Finding {
         let message =
             format!("{self}; fix the cause, and replace these reports with those of new runs");
         Finding::warning(code::COMPARE_INCONCLUSIVE, message)
@@ -241,13 +315,16 @@ impl fmt::Display for MissingResults {
             }
             Self::Metrics(titles) => write!(f, "runs after the change lack {titles}"),
             Self::NewestRun => f.write_str("the newest run is invalid"),
+            Self::SameLoad => {
+                f.write_str("the runs differ in their rate or clients, so they rule out nothing")
+            }
         }
     }
 }
 
 /// The conclusion if there is an [`unconfirmed_finding`] or an [`unresolved_finding`], which names the metrics and the
 /// next step.
-pub(super) fn summary<'a>(rows: impl Iterator<Item = &'a Row> + Clone) -> String {
+fn summary<'a>(rows: impl Iterator<Item = &'a Row> + Clone) -> String {
     let is_unconfirmed = rows.clone().any(Row::prevents_pass);
     let causes = rows
         .filter(|row| row.prevents_pass() || !is_unconfirmed && row.may_hide_regression)
@@ -259,11 +336,4 @@ pub(super) fn summary<'a>(rows: impl Iterator<Item = &'a Row> + Clone) -> String
         Some(cause) => return format!("inconclusive: {cause}"),
     };
     format!("inconclusive: {reason} to rule out a regression")
-}
-
-/// Returns true if one of the findings of this module is among `findings`.
-pub(super) fn has_unresolved_metrics(findings: &[Finding]) -> bool {
-    findings
-        .iter()
-        .any(|finding| finding.code == code::COMPARE_INCONCLUSIVE)
 }

@@ -5,9 +5,10 @@ use run_result::experiment::Bound;
 
 use super::{
     Cause, Measure, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
-    effect::Criteria,
+    conclusion::is_main,
+    effect::{Criteria, EQUIVALENCE_MARGIN},
     metric_extraction::{Observation, Role, is_capacity, observations},
-    repetition,
+    pass_margin, repetition,
     samples::{Sample, Samples, is_quorum},
     significance::{self, Sampling},
     tolerance, tolerates_failures,
@@ -88,10 +89,28 @@ impl MetricSamples {
         }
     }
 
+    /// A comparison without a tolerance states whether it could have missed a regression beyond the equivalence margin.
+    fn pass_margin(&self, tolerances: &[Tolerance]) -> Option<f64> {
+        let default = [Tolerance {
+            fraction: EQUIVALENCE_MARGIN,
+            ..Tolerance::default()
+        }];
+        let margins = if tolerances.is_empty() {
+            &default[..]
+        } else {
+            tolerances
+        };
+        // The parts of the overall latency have their own margins.
+        let is_main =
+            is_main(self.is_primary, self.measure) && self.measure != Measure::OverallLatency;
+        pass_margin(margins, self.measure, is_main).filter(|_| !self.is_informational(tolerances))
+    }
+
     pub(super) fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
         let measure = self.measure;
         let is_informational = self.is_informational(tolerances);
-        let mut criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure));
+        let mut criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
+            .with_pass_margin(self.pass_margin(tolerances));
         criteria.tolerates_failures = tolerates_failures(tolerances);
         let result = significance::test(&self.before, &self.after, sampling, criteria);
         let [before, after] = [&self.before, &self.after].map(|side| {
@@ -116,7 +135,8 @@ impl MetricSamples {
                 verdict => verdict,
             },
             is_informational,
-            may_hide_regression: self.is_primary && result.may_hide_regression,
+            pass_margin: result.pass_margin,
+            may_hide_regression: result.may_hide_regression,
             bound: self.bound,
             outliers: result.outliers,
         }
@@ -124,7 +144,7 @@ impl MetricSamples {
 
     /// Names the cause of the bounds, which only this metric knows.
     fn explain_bounds(&self, verdict: Verdict) -> Verdict {
-        // Like noise, the resolution is present in every run, so it does not block a gate.
+        // Like noise, the resolution is present in every run, so it is no sign of a regression.
         if self.has_whole_seconds && verdict.cause() == Some(Cause::SendLag) {
             return Verdict::Widened(Cause::WholeSeconds);
         }

@@ -2,7 +2,7 @@
 
 use super::{
     ALPHA, Cause, Verdict,
-    effect::{ALPHA_PER_TAIL, Criteria, Effect, InconclusiveReason},
+    effect::{Criteria, Effect, InconclusiveReason},
     samples::Samples,
 };
 
@@ -14,7 +14,9 @@ pub(super) struct TestResult {
     pub(super) verdict: Verdict,
     pub(super) interval: Option<(f64, f64)>,
     pub(super) critical_value: f64,
-    /// True if the test is inconclusive, and the 95 % interval includes a regression beyond the equivalence margin.
+    /// See [`Row::pass_margin`](super::Row::pass_margin).
+    pub(super) pass_margin: Option<f64>,
+    /// True if the test is inconclusive, and does not rule out a regression beyond `pass_margin`.
     pub(super) may_hide_regression: bool,
     pub(super) outliers: Vec<usize>,
 }
@@ -40,7 +42,9 @@ pub(super) fn test(
         verdict,
         interval: None,
         critical_value: before.mean(),
-        may_hide_regression: matches!(verdict, Verdict::Inconclusive(_)),
+        pass_margin: criteria.pass_fraction(),
+        may_hide_regression: criteria.pass_fraction().is_some()
+            && matches!(verdict, Verdict::Inconclusive(_)),
         outliers: Vec::new(),
     };
     let Some(first) = after.0.first() else {
@@ -91,7 +95,7 @@ pub(super) fn test(
     };
     // The interval is the one on which the verdict is based.
     let alpha = match verdict {
-        Verdict::Equivalent => ALPHA_PER_TAIL,
+        Verdict::Equivalent => criteria.pass_alpha,
         _ => criteria.alpha,
     };
     let interval = effect
@@ -101,6 +105,7 @@ pub(super) fn test(
         verdict,
         interval: Some(interval.into()),
         critical_value: before.mean() + effect.critical_difference(),
+        pass_margin: effect.criteria.pass_fraction(),
         may_hide_regression: verdict.is_inconclusive() && effect.may_hide_regression(),
         outliers: effect.outliers,
     }

@@ -7,6 +7,13 @@ use kperf_report::Finding;
 use super::{Measure, abbreviate_list};
 use crate::names::code;
 
+/// The tolerance of the error ratio in a gate, unless a tolerance names it: one percentage point.
+const DEFAULT_ERROR_TOLERANCE: f64 = 0.01;
+/// Percentiles from this quantile upwards vary too much between runs for a general tolerance.
+const MIN_TAIL_QUANTILE: f64 = 0.9;
+/// A pass has to rule out only a doubling of a tail percentile, unless a tolerance names it.
+const TAIL_MARGIN: f64 = 1.0;
+
 /// The largest regression that is accepted.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Tolerance {
@@ -87,14 +94,65 @@ pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f6
             .rev()
             .find(|tolerance| tolerance.measure == key)
     };
-    let general = || last(None).filter(|_| measure != Measure::ErrorRatio);
-    let inherited = || last(Some(measure.parent()?));
-    let tolerance = last(Some(measure)).or_else(inherited).or_else(general)?;
-    Some(tolerance.fraction)
+    let own = last(Some(measure)).or_else(|| last(Some(measure.parent()?)));
+    match own {
+        None if measure == Measure::ErrorRatio => {
+            (!tolerances.is_empty()).then_some(DEFAULT_ERROR_TOLERANCE)
+        }
+        _ => Some(own.or_else(|| last(None))?.fraction),
+    }
+}
+
+/// Returns the regression that a pass has to rule out, or `None` if the metric fails only when it is significantly
+/// worse. A tolerance that names a resource, such as `cpu`, makes it a main measure.
+pub(crate) fn pass_margin(
+    tolerances: &[Tolerance],
+    measure: Measure,
+    is_main: bool,
+) -> Option<f64> {
+    let is_named = is_named(tolerances, measure);
+    let has_main_rows = measure.quantile().is_some() || measure == Measure::ErrorRatio;
+    let fraction =
+        tolerance(tolerances, measure).filter(|_| is_main || is_named && !has_main_rows)?;
+    Some(
+        match !is_named && measure.quantile() >= Some(MIN_TAIL_QUANTILE) {
+            true => fraction.max(TAIL_MARGIN),
+            false => fraction,
+        },
+    )
+}
+
+fn is_named(tolerances: &[Tolerance], measure: Measure) -> bool {
+    let mut measures = tolerances.iter().map(|tolerance| tolerance.measure);
+    measures.any(|named| named == Some(measure))
 }
 
 pub(crate) fn tolerates_failures(tolerances: &[Tolerance]) -> bool {
-    tolerance(tolerances, Measure::ErrorRatio).is_some_and(|fraction| fraction > 0.0)
+    is_named(tolerances, Measure::ErrorRatio)
+        && tolerance(tolerances, Measure::ErrorRatio) > Some(0.0)
+}
+
+/// Returns `ruled out a regression above 10% in p50, throughput, above 100% in p99`. Each item has a margin, and the
+/// measure and name of a metric.
+pub(crate) fn describe_ruled_out<'a>(
+    margins: impl Iterator<Item = (f64, Measure, &'a str)>,
+) -> Option<String> {
+    let groups = run_result::group_by(margins, |(fraction, measure, _)| {
+        Some(format_margin(*fraction, *measure))
+    });
+    let parts = Vec::from_iter(groups.into_iter().map(|(margin, metrics)| {
+        let names = BTreeSet::from_iter(metrics.iter().map(|(.., name)| (*name).to_owned()));
+        format!("{margin} in {}", abbreviate_list(Vec::from_iter(names)))
+    }));
+    (!parts.is_empty()).then(|| format!("ruled out a regression above {}", parts.join(", above ")))
+}
+
+pub(super) fn format_margin(fraction: f64, measure: Measure) -> String {
+    let percent = (fraction * 1e4).round() / 100.0;
+    match measure {
+        Measure::ErrorRatio => format!("{percent} pp"),
+        _ => format!("{percent}%"),
+    }
 }
 
 /// Returns a warning for each tolerance that is probably a mistake, or applies to none of the `measures`. `titles` are the

@@ -143,7 +143,7 @@ impl fmt::Display for Cause {
         f.write_str(match self {
             Self::Outage => "most of the work failed in some runs",
             Self::Outliers => "outliers hide a likely regression",
-            Self::NewestRun => "the newest run is much worse",
+            Self::NewestRun => "the newest run is significantly worse",
             Self::SendLag => "the send lag is too high",
             Self::StreamWait => "requests waited for an HTTP/2 stream",
             Self::MissingSamples => "failed or unfinished work has no latency",

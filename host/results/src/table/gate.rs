@@ -7,7 +7,7 @@ use run_result::experiment::{Row, RunStatus, Table};
 
 use super::{noise::Advisor, slopes};
 use crate::compare::{
-    Cause, Measure, Tolerance, abbreviate_list, compare_as_one_of,
+    Cause, Measure, Tolerance, abbreviate_list, compare_as_one_of, describe_ruled_out,
     effect::{Effect, InconclusiveReason},
     samples::is_quorum,
 };
@@ -18,8 +18,10 @@ pub(super) struct Gate {
     pub(super) regression: Option<String>,
     /// The reason why the gate cannot pass, with a remedy.
     pub(super) inconclusive_reason: Option<String>,
-    /// Noise or resolution that could hide a regression. It matters only with `--fail-on-inconclusive`.
+    /// Noise or resolution that could hide a regression. `--fail-on-inconclusive=false` accepts it.
     pub(super) noise_note: Option<String>,
+    /// The regressions that a pass has to rule out in the columns.
+    pub(super) ruled_out: Option<String>,
     /// The number of changes that could hide a regression.
     pub(super) undecided: usize,
     /// Like `noise_note`, for the primary metrics of `compare`.
@@ -69,6 +71,11 @@ impl Gate {
                 .noise_note
                 .or_else(|| noise_note(table, index, effects, advisor));
         }
+        let margins = zip(&table.columns, effects).filter_map(|(column, effects)| {
+            let criteria = effects.iter().flatten().next()?.criteria;
+            Some((criteria.pass_fraction()?, criteria.measure, &*column.title))
+        });
+        gate.ruled_out = describe_ruled_out(margins);
         gate
     }
 

@@ -34,6 +34,8 @@ pub(super) struct ColumnTest {
     pub(super) is_gated: bool,
     /// `None` unless the column is gated, and the user has set a tolerance for its measure.
     pub(super) tolerance: Option<f64>,
+    /// The regression that a pass has to rule out.
+    pub(super) pass_margin: Option<f64>,
     /// True if the table has an error ratio with a tolerance.
     pub(super) tolerates_failures: bool,
 }
@@ -167,7 +169,7 @@ impl ColumnTest {
         criteria.is_two_sided = self.measure == Measure::Value;
         criteria.missing_work_alpha = self.missing_work_alpha.max(self.alpha);
         criteria.tolerates_failures = self.tolerates_failures;
-        criteria
+        criteria.with_pass_margin(self.pass_margin)
     }
 
     fn change(&self, means: [f64; 2], effect: Option<&Effect>) -> Change {
@@ -183,8 +185,7 @@ impl ColumnTest {
         };
         let ends = effect.interval(self.alpha);
         Change {
-            interval: interval(ends.map(f64::exp_m1))
-                .filter(|_| self.is_logarithmic && ends[0].is_finite()),
+            interval: change_interval(ends).filter(|_| self.is_logarithmic),
             verdict: match effect.is_worse() {
                 _ if effect.inconclusive_reason() == Some(InconclusiveReason::Bounds) => {
                     Verdict::NotTested
@@ -206,6 +207,14 @@ impl ColumnTest {
 /// JSON cannot represent infinity.
 pub(super) fn interval([low, high]: [f64; 2]) -> Option<Interval> {
     (high - low).is_finite().then_some(Interval { low, high })
+}
+
+/// Converts the ends of a difference of logarithms. If bounds leave one end open, the other end still limits the size of
+/// a significant change.
+fn change_interval([low, high]: [f64; 2]) -> Option<Interval> {
+    let is_informative = (high - low).is_finite() || low > 0.0 || high < 0.0;
+    let ends = [low.exp_m1(), high.exp_m1().clamp(-1.0, f64::MAX)];
+    interval(ends).filter(|_| is_informative)
 }
 
 fn pools(groups: &[Samples]) -> Pools {

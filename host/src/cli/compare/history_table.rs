@@ -51,7 +51,7 @@ fn last_change(history: &History, trend: &Trend) -> Option<String> {
 
 pub(super) fn render_markdown(history: &History) -> String {
     let mut text = TextBuilder::default();
-    writeln!(text, "**{}**", kperf_text::markdown(&history.summary()));
+    writeln!(text, "**{}**", kperf_text::markdown(&history.conclusion()));
     writeln!(text);
     writeln!(text, "| {} |", COLUMNS.join(" | "));
     writeln!(text, "| --- | --- | --- | ---: | ---: | ---: | --- |");

@@ -24,8 +24,8 @@ pub const TOLERANCES_HELP: &str = "Tolerances between paths:
   The mean of the first path may be at most N % worse than the mean of the second, for each pair and each set of \
 parameters. Higher is better for bandwidths and rates, lower for latencies, counts and ratios. METRIC defaults to the \
 tool's main metric. If no worker has both paths (pod and host), pairs on the same two nodes are compared. A missing \
-measurement fails any tolerance. If higher is better, N must be below 100. The exit code is 3 if a tolerance is \
-exceeded.
+measurement fails any tolerance. If higher is better, N must be below 100. The exit code is 3 unless the 95 % \
+confidence interval lies within the tolerance, which needs at least two samples.
 ";
 
 /// Measurement flags.
@@ -119,6 +119,9 @@ pub struct ThresholdArgs {
     /// For example, `pod within 10% of host`. Repeatable.
     #[arg(long = "tolerance", value_name = "EXPRESSION")]
     pub tolerances: Vec<Tolerance>,
+    /// Exit with code 3 if the samples cannot rule out a difference beyond a tolerance [default: true].
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", hide_possible_values = true, hide_short_help = true)]
+    pub fail_on_inconclusive: Option<bool>,
 }
 
 impl MeasureArgs {
@@ -140,6 +143,7 @@ impl MeasureArgs {
                 + u64::from(self.task_limit.subsec_nanos() > 0),
             pairs: self.pairs.to_selection(),
             tolerances: self.limits.tolerances.clone(),
+            fail_on_inconclusive: self.limits.fail_on_inconclusive,
             thresholds: self.limits.thresholds.clone(),
             allow: self.allow.clone(),
         })

@@ -36,19 +36,24 @@ pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
     }
     if !args.limits.tolerances.is_empty() {
         criteria.tolerances.clone_from(&args.limits.tolerances);
+        criteria.fail_on_inconclusive = true;
     }
-    let thresholds =
-        PassCriteria::new(&criteria.thresholds, criteria.tolerances).or_exit(Exit::Usage)?;
+    let fail_on_inconclusive = args
+        .limits
+        .fail_on_inconclusive
+        .unwrap_or(criteria.fail_on_inconclusive);
+    let thresholds = PassCriteria::new(
+        &criteria.thresholds,
+        criteria.tolerances,
+        fail_on_inconclusive,
+    )
+    .or_exit(Exit::Usage)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     output_flags::protect_inputs(&outputs, slice::from_ref(&args.results))?;
     let start = start_time(&run).unwrap_or_else(SystemTime::now);
     let run_id = run_id::new(start, run_id::random_seed());
     let reporter = RunReporter::new(outputs, run_id, start, tool.as_deref(), "a results file")?;
-    Ok(match reporter.finish(&run, &thresholds) {
-        // The recorded run was interrupted, not this command.
-        Exit::Interrupted => Exit::Failure,
-        exit => exit,
-    })
+    Ok(reporter.finish(&run, &thresholds))
 }
 
 /// Reads the run from the results file, and loads the tool if `--benchmark` is set.

@@ -50,7 +50,11 @@ pub fn conclude(
     let main_metric = ("main_metric".to_owned(), run.main_metric.clone());
     summary.environment.extend([main_metric]);
     summary.thresholds = threshold::evaluate(&summary, &criteria.thresholds);
-    summary.thresholds.extend(checks.iter().map(to_threshold));
+    summary.thresholds.extend(
+        checks
+            .iter()
+            .map(|check| to_threshold(check, criteria.fail_on_inconclusive)),
+    );
     let failed = run.tasks.is_empty()
         || run
             .tasks
@@ -165,35 +169,28 @@ fn describe_outcome(check: &net::ToleranceCheck) -> String {
     }
 }
 
-fn to_threshold(check: &net::ToleranceCheck) -> report::Threshold {
+fn to_threshold(check: &net::ToleranceCheck, fail_on_inconclusive: bool) -> report::Threshold {
+    let is_inconclusive = fail_on_inconclusive && check.is_inconclusive();
     report::Threshold {
         expression: title(check),
-        measured: check.measured_ratio(),
+        measured: check.measured_ratio().filter(|_| !is_inconclusive),
         limit: check.threshold,
         unit: "ratio".to_owned(),
-        passed: check.passed(),
-        reason: String::new(),
+        passed: check.passed() && !is_inconclusive,
+        reason: if is_inconclusive {
+            describe_outcome(check)
+        } else {
+            String::new()
+        },
     }
 }
 
-/// Returns a finding if a tolerance was not measured or its result is not statistically significant.
+/// Returns a finding if a tolerance was not measured.
 fn to_finding(check: &net::ToleranceCheck) -> Option<report::Finding> {
-    let (severity, code) = match &check.outcome {
-        net::ToleranceOutcome::NotMeasured { .. } => {
-            (Severity::Error, code::NETWORK_TOLERANCE_NOT_MEASURED)
-        }
-        net::ToleranceOutcome::Compared { difference, .. }
-            if difference.is_significant() == Some(false) =>
-        {
-            (Severity::Warning, code::NETWORK_TOLERANCE_UNCERTAIN)
-        }
-        net::ToleranceOutcome::Compared { .. } => return None,
-    };
-    Some(report::Finding::with_severity(
-        severity,
-        code,
-        format!("{}: {}", title(check), describe_outcome(check)),
-    ))
+    matches!(check.outcome, net::ToleranceOutcome::NotMeasured { .. }).then(|| {
+        let message = format!("{}: {}", title(check), describe_outcome(check));
+        report::Finding::error(code::NETWORK_TOLERANCE_NOT_MEASURED, message)
+    })
 }
 
 /// The time from the start of the run to the end of its last task.

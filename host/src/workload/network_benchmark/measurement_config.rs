@@ -51,6 +51,9 @@ pub struct Measurement {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub tolerances: Vec<Tolerance>,
+    /// Whether a tolerance passes only if the samples rule out a larger difference. The default is true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fail_on_inconclusive: Option<bool>,
     /// Thresholds on the results, as in profiles: `network_bandwidth_bits_per_second >= 1000000000`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub thresholds: Vec<String>,
@@ -91,10 +94,15 @@ pub struct PassCriteria {
     pub thresholds: Vec<ThresholdSpec>,
     /// Tolerances between paths.
     pub tolerances: Vec<Tolerance>,
+    pub fail_on_inconclusive: bool,
 }
 
 impl PassCriteria {
-    pub fn new(thresholds: &[String], tolerances: Vec<Tolerance>) -> anyhow::Result<Self> {
+    pub fn new(
+        thresholds: &[String],
+        tolerances: Vec<Tolerance>,
+        fail_on_inconclusive: bool,
+    ) -> anyhow::Result<Self> {
         let thresholds = thresholds
             .iter()
             .map(|text| {
@@ -108,6 +116,7 @@ impl PassCriteria {
         Ok(Self {
             thresholds,
             tolerances,
+            fail_on_inconclusive,
         })
     }
 }
@@ -201,13 +210,21 @@ impl Measurement {
             samples: self.samples,
             task_limit: Duration::from_secs(self.task_limit_seconds),
             selection: self.pairs.clone(),
-            criteria: PassCriteria::new(&self.thresholds, self.tolerances.clone())
-                .or_exit(Exit::Usage)?,
+            criteria: PassCriteria::new(
+                &self.thresholds,
+                self.tolerances.clone(),
+                self.fails_on_inconclusive(),
+            )
+            .or_exit(Exit::Usage)?,
             allow,
         })
     }
 
-    /// A tolerance on a path that is not measured could never pass, so reject it before the run.
+    fn fails_on_inconclusive(&self) -> bool {
+        self.fail_on_inconclusive != Some(false)
+    }
+
+    /// A tolerance on a path that is not measured, or with a single sample, could never pass, so reject it before the run.
     fn check_tolerances(&self) -> anyhow::Result<()> {
         let paths = &self.pairs.paths;
         for tolerance in &self.tolerances {
@@ -222,6 +239,10 @@ impl Measurement {
                 );
             }
         }
+        ensure!(
+            self.tolerances.is_empty() || self.samples > 1 || !self.fails_on_inconclusive(),
+            "a single sample cannot rule out a difference beyond the tolerance; add --samples 5"
+        );
         Ok(())
     }
 
@@ -290,6 +311,7 @@ impl PreparedMeasurement {
                     .map(|spec| spec.expression().to_owned())
                     .collect(),
                 tolerances: self.criteria.tolerances.clone(),
+                fail_on_inconclusive: self.criteria.fail_on_inconclusive,
             },
             workers,
             samples: self.samples,

@@ -14,6 +14,7 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         interval: Some((0.0, f64::INFINITY)),
         critical_value: 1.0,
         verdict: Verdict::Masked(crate::compare::Cause::SendLag),
+        pass_margin: Some(0.1),
         may_hide_regression: true,
         is_informational: false,
         bound: None,

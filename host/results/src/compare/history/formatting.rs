@@ -10,7 +10,7 @@ use crate::{
         Measure, Row,
         conclusion::Conclusion,
         formatting::{report_from_rows, result},
-        inconclusive::{self, has_unresolved_metrics, unresolved_finding},
+        inconclusive::is_success,
     },
     names::metric,
 };
@@ -22,22 +22,24 @@ impl History {
         valid >= 2 * MIN_SEGMENT_LEN && 2 * valid >= self.input_runs
     }
 
-    /// Makes a passed history inconclusive if the most recent runs of a primary metric may hide a regression.
+    /// Makes a history without a regression inconclusive, unless its most recent runs rule one out.
     pub fn fail_on_inconclusive(&mut self) {
-        if self.outcome() == Outcome::Passed {
-            let finding = unresolved_finding(self.trends.iter().map(|trend| &trend.last));
-            self.findings.extend(finding);
+        if is_success(self.outcome()) {
+            let rows = self.trends.iter().map(|trend| &trend.last);
+            self.findings.extend(self.evidence.require_proof(rows));
         }
     }
 
     pub fn outcome(&self) -> Outcome {
-        if !self.has_enough_runs() || has_unresolved_metrics(&self.findings) {
-            Outcome::Inconclusive
-        } else if self.trends.iter().any(Trend::is_regression) {
-            Outcome::Failed
-        } else {
-            Outcome::Passed
-        }
+        let has_regression = self.trends.iter().any(Trend::is_regression);
+        self.evidence
+            .outcome(self.has_enough_runs(), has_regression)
+    }
+
+    /// The summary, followed by what the runs have ruled out.
+    pub fn conclusion(&self) -> String {
+        let detail = (self.changes().describe_sensitivity()).filter(|_| is_success(self.outcome()));
+        Vec::from_iter([self.summary()].into_iter().chain(detail)).join("; ")
     }
 
     /// A one-line summary: `regression since 2026-12-20/1: load p99 +12% and 2 more (45 runs)`.
@@ -48,12 +50,11 @@ impl History {
         } else {
             format!("{valid} of {}", kperf_text::count(total, "run"))
         };
-        if let Some(missing) = &self.missing_results {
-            return format!("inconclusive: {missing} ({runs})");
-        }
-        if has_unresolved_metrics(&self.findings) {
-            let rows = self.trends.iter().map(|trend| &trend.last);
-            return format!("{} ({runs})", inconclusive::summary(rows));
+        if let Some(summary) = self
+            .evidence
+            .summary(self.trends.iter().map(|trend| &trend.last))
+        {
+            return format!("{summary} ({runs})");
         }
         match self.outcome() {
             Outcome::Inconclusive if valid < 2 * MIN_SEGMENT_LEN => format!(
@@ -100,7 +101,7 @@ impl History {
         report
             .metrics
             .extend(notable.flat_map(|trend| self.trend(trend)));
-        report.answer = result(self.outcome(), &self.summary(), &self.findings);
+        report.answer = result(self.outcome(), &self.conclusion(), &self.findings);
         report.description = self.summary();
         report
     }

@@ -187,7 +187,7 @@ impl MetricSeries {
         let (trend, is_masked) = detect(&tested)?;
         let is_noisy = matches!(
             trend.last.verdict,
-            Verdict::Inconclusive(_) | Verdict::Widened(_)
+            Verdict::Inconclusive(_) | Verdict::Widened(_) | Verdict::Masked(Cause::NewestRun)
         );
         let (trend, is_masked) = match tested.drift_as_step(alpha).filter(|_| is_noisy) {
             Some(stepped) => detect(&stepped)?,
@@ -368,14 +368,14 @@ impl MetricSeries {
         let mut newest = split_row(last_segment_start, count - 1, count);
         let (run, measure) = (self.values.last()?.run, self.metric.measure);
         let difference = measure.scaled(newest.after) - measure.scaled(newest.before);
-        let is_far = difference.abs() > measure.scaled_margin(MIN_OUTLIER_CHANGE);
+        let is_far =
+            tolerance.is_some() || difference.abs() > measure.scaled_margin(MIN_OUTLIER_CHANGE);
         // The test of counts cannot tell one outage from the variation between runs.
         let has_more_errors = measure == Measure::ErrorRatio
             && difference > tolerance.unwrap_or(0.0).max(MIN_OUTLIER_CHANGE);
         let is_newest_worse = is_far && (newest.is_regression() || has_more_errors);
         if is_newest_worse && !is_worse(&last) && run + 1 == values.len() {
-            newest.verdict = Verdict::Widened(Cause::NewestRun);
-            newest.may_hide_regression = last.may_hide_regression;
+            newest.verdict = Verdict::Masked(Cause::NewestRun);
             last = newest.clone();
             changes.push(Change { run, row: newest });
         }

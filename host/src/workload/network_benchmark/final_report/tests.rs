@@ -63,6 +63,7 @@ fn conclude_with(run: &NetworkRun, tolerance: &str) -> Conclusion {
     let criteria = PassCriteria {
         thresholds: Vec::new(),
         tolerances: vec![tolerance.parse().unwrap()],
+        fail_on_inconclusive: true,
     };
     conclude(&facts, run, &criteria, false)
 }
@@ -107,7 +108,7 @@ fn summary_lists_pairs_if_matrix_is_too_wide() {
 
 #[test]
 fn tolerance_is_evaluated_as_threshold_and_sets_exit_code() {
-    let run = run(&[("pod", 0.000_12), ("host", 0.000_1)]);
+    let run = run(&[("pod", 0.000_12), ("host", 0.000_1)].repeat(2));
     let passed = conclude_with(&run, "pod within 25% of host");
     assert_eq!(passed.exit, Exit::Success);
     assert_eq!(passed.summary.length_ns, 4_000_000_000);
@@ -133,7 +134,7 @@ fn tolerance_is_evaluated_as_threshold_and_sets_exit_code() {
 }
 
 #[test]
-fn warns_when_confidence_interval_spans_tolerance() {
+fn tolerance_inside_the_confidence_interval_is_inconclusive() {
     let run = run(&[
         ("pod", 1.0),
         ("pod", 1.2),
@@ -141,12 +142,17 @@ fn warns_when_confidence_interval_spans_tolerance() {
         ("host", 1.0),
         ("host", 1.1),
     ]);
-    let conclusion = conclude_with(&run, "pod within 10% of host");
+    let conclusion = conclude_with(&run, "pod within 20% of host");
     let text = summary_text(&conclusion);
     assert_eq!(text.matches("uncertain").count(), 1, "{text}");
-    let finding = &conclusion.summary.findings[0];
-    assert_eq!(finding.code, "network/tolerance-uncertain");
-    assert_eq!(finding.severity, "warning");
+    assert_eq!(
+        conclusion.summary.answer.outcome(),
+        Some(report::Outcome::Inconclusive)
+    );
+    assert_eq!(
+        conclude_with(&run, "pod within 200% of host").exit,
+        Exit::Success
+    );
 }
 
 #[test]
