@@ -17,19 +17,24 @@
 //! The host migrates a stored report to its own [`REVISION`] when it loads the report, so an exporter needs no
 //! fallbacks for earlier revisions.
 
+mod facts;
 mod histogram;
 mod report;
 mod status;
 
 use std::collections::BTreeMap;
 
+pub use facts::{BenchmarkThreshold, Condition, Facts, SelfCheck};
 pub use histogram::{Histogram, Quantile, Quantiles};
 pub use report::{
     Answer, Distribution, Document, Finding, Metric, Milestone, ObjectTable, Plugin, REVISION,
     Report, SCHEMA, SIMULATOR_KEY, Threshold, more_is_better,
 };
 use serde::{Deserialize, Serialize};
-pub use status::{EndState, LoadGeneratorStatus, Outcome, Severity};
+pub use status::{
+    Check, ConditionKind, CriterionStatus, EndState, LoadGeneratorStatus, Outcome, Severity,
+    ThresholdCause,
+};
 
 /// A map from names to string values, sorted by name.
 pub type Labels = BTreeMap<String, String>;
@@ -198,6 +203,18 @@ impl Phase {
     #[must_use]
     pub fn is_bulk(&self) -> bool {
         self.setting("kind") == Some("bulk")
+    }
+
+    /// Returns `true` if the phase was configured without a limit on its rate.
+    #[must_use]
+    pub fn has_unlimited_rate(&self) -> bool {
+        self.setting("rate") == Some("0")
+    }
+
+    /// Returns `true` if the phase was configured with a target rate.
+    #[must_use]
+    pub fn has_target_rate(&self) -> bool {
+        self.setting("rate").is_some() && !self.has_unlimited_rate()
     }
 
     /// Returns the value of a metric, such as `achieved_rate`.

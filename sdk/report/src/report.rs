@@ -3,7 +3,8 @@
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::{
-    EndState, Histogram, Interval, Labels, LoadGeneratorStatus, Outcome, Phase, Series, Severity,
+    Check, EndState, Facts, Histogram, Interval, Labels, LoadGeneratorStatus, Outcome, Phase,
+    Series, Severity, ThresholdCause,
 };
 
 /// The name and version of the report format, which is the value of [`Report::schema`].
@@ -51,6 +52,9 @@ pub struct Report {
     /// revision 0 can lack it.
     #[serde(default, skip_serializing_if = "Answer::is_empty")]
     pub answer: Answer,
+    /// What happened during the run, as far as results depend on it. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Facts::is_empty")]
+    pub facts: Facts,
     /// Messages for the user, such as the reasons for `verdict`, plugin errors and warnings.
     pub findings: Vec<Finding>,
     /// The server under test: scheme, host and port, and the path prefix if there is one.
@@ -181,6 +185,11 @@ pub struct Threshold {
     /// Why the threshold did not pass, if `measured` alone does not explain it. Otherwise empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// Why the status does not follow from `measured`. With `generator-saturated`, `generator-failed` or
+    /// `missing-samples`, the threshold has a value but was not evaluated. With `no-success`, it failed without a value.
+    /// Otherwise omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
 }
 
 /// The overall result of a run.
@@ -318,6 +327,14 @@ impl Finding {
     }
 }
 
+impl Threshold {
+    /// Returns the cause of the status, or `None` if `cause` is absent or has an unknown value.
+    #[must_use]
+    pub fn cause(&self) -> Option<ThresholdCause> {
+        ThresholdCause::parse(self.cause.as_deref()?)
+    }
+}
+
 impl Metric {
     /// Creates a metric without labels.
     #[must_use]
@@ -383,14 +400,10 @@ impl Report {
     /// succeed. The reported latencies are then too low, but the load generator was not the bottleneck.
     #[must_use]
     pub fn is_server_behind(&self) -> bool {
-        let errors = self.findings.iter().filter(|finding| finding.is_error());
-        let codes: Vec<&str> = errors
-            .map(|finding| finding.code.as_str())
-            .filter(|code| code.starts_with("self-check/"))
-            .collect();
-        let is_caused_by_server =
-            |code: &&str| matches!(*code, "self-check/dropped" | "self-check/no-success");
-        !codes.is_empty() && codes.iter().all(is_caused_by_server)
+        let saturating = self.facts.checks_with(LoadGeneratorStatus::Saturated);
+        let mut checks = saturating.map(|result| result.check()).peekable();
+        checks.peek().is_some()
+            && checks.all(|check| matches!(check, Some(Check::Dropped | Check::NoSuccess)))
     }
 
     /// Returns the value of a run-level metric, such as `achieved_rate`. If several metrics have this name, returns the

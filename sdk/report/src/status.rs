@@ -108,6 +108,103 @@ status_enum! {
     }
 }
 
+status_enum! {
+    /// The result of a benchmark, or of one of its own thresholds. Ordered from best to worst.
+    #[derive(PartialOrd, Ord)]
+    CriterionStatus {
+        /// The criterion held.
+        Passed = "passed",
+        /// The run does not show whether the criterion held.
+        Inconclusive = "inconclusive",
+        /// The criterion did not hold.
+        Failed = "failed",
+    }
+}
+
+status_enum! {
+    /// Why the status of a threshold does not follow from its value: the field `cause`.
+    ThresholdCause {
+        /// The load generator was saturated or late, so the threshold was not evaluated.
+        GeneratorSaturated = "generator-saturated",
+        /// A generator plugin failed, so the threshold was not evaluated.
+        GeneratorFailed = "generator-failed",
+        /// Work without a sample could change the result, so the threshold was not evaluated.
+        MissingSamples = "missing-samples",
+        /// No work succeeded, so a latency threshold failed although it has no value.
+        NoSuccess = "no-success",
+    }
+}
+
+status_enum! {
+    /// A check of the load generator: the field `check` of a self-check.
+    Check {
+        /// Actions of a bulk operation waited for its in-flight limit.
+        BulkLate = "bulk-late",
+        /// The load generator lowered the rate of a bulk operation.
+        BulkRate = "bulk-rate",
+        /// Requests waited for a DNS lookup or a reconnect.
+        ConnectionWait = "connection-wait",
+        /// Requests waited for renewed credentials.
+        CredentialWait = "credential-wait",
+        /// Scheduled requests were never sent.
+        Dropped = "dropped",
+        /// A generator plugin did not supply requests in time.
+        FeedStarved = "feed-starved",
+        /// No request of a phase succeeded.
+        NoSuccess = "no-success",
+        /// The achieved rate was below the target rate.
+        RateMissed = "rate-missed",
+        /// Requests were sent late, or the process was paused.
+        SendLag = "send-lag",
+        /// A thread of the load generator lacked CPU time.
+        ShardCpu = "shard-cpu",
+        /// The machine ran out of sockets or ports.
+        SocketLimit = "socket-limit",
+        /// Requests waited for an HTTP/2 stream.
+        StreamWait = "stream-wait",
+        /// The load generator did not keep up with the watch events of tracked objects.
+        TrackerCpu = "tracker-cpu",
+        /// The count of dropped requests is only a lower bound.
+        UncountedDrops = "uncounted-drops",
+    }
+}
+
+status_enum! {
+    /// A condition of a run or a phase: the field `kind` of a condition.
+    ConditionKind {
+        /// A load had no schedule: each client sent its next request after its last response.
+        ClosedLoop = "closed-loop",
+        /// An open loop sent requests faster than they completed.
+        Backlog = "backlog",
+        /// A load did not hold all its watches.
+        WatchesNotHeld = "watches-not-held",
+        /// Reports or intervals of a load's runners are missing.
+        MissingRunners = "missing-runners",
+        /// The cluster denied every operation of a check.
+        AllDenied = "all-denied",
+        /// A threshold aborted the run.
+        Aborted = "aborted",
+        /// `--timeout` ended the run.
+        TimedOut = "timed-out",
+        /// The server was unreachable for longer than `--max-outage`.
+        ServerUnreachable = "server-unreachable",
+        /// A plugin ended with an error.
+        PluginFailed = "plugin-failed",
+        /// The error of a plugin was a timeout.
+        PluginTimedOut = "plugin-timed-out",
+        /// A benchmark rejected its configuration.
+        InvalidConfig = "invalid-config",
+        /// An API server restarted between two scrapes.
+        ServerRestarted = "server-restarted",
+        /// The scraped metrics also cover other runner groups.
+        ScrapesCoverOtherGroups = "scrapes-cover-other-groups",
+        /// The scraped metrics also cover unmeasured work, such as a warm-up.
+        ScrapesCoverUnmeasuredWork = "scrapes-cover-unmeasured-work",
+        /// Each threshold of a merged report has the worst result of its own runs.
+        SeparateThresholds = "separate-thresholds",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
