@@ -6,7 +6,7 @@
 #
 # The comparison table goes to the job summary, and compare.xml to the working directory.
 name: kperf-host gate
-description: Fails if the second API server is significantly slower, or if a large regression cannot be ruled out.
+description: Fails unless the runs rule out that the second API server is more than 10% slower.
 inputs:
   profile:
     description: The load profile to pass to kperf-host run.

@@ -35,7 +35,10 @@ use std::{
 };
 
 use kperf_report::Outcome;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{
+    compare::{MAX_REPETITIONS, MIN_REPETITIONS},
+    threshold::ThresholdSpec,
+};
 use kperf_variables::used_in;
 use serde_json::{Map, Value};
 
@@ -108,6 +111,7 @@ pub struct Experiment<'a> {
     variants: Vec<Variant>,
     /// The programs of all commands.
     programs: BTreeSet<String>,
+    /// The initial number, if the gate repeats until it has decided.
     repeat: usize,
     command_timeout: Duration,
     table: TableOptions,
@@ -154,12 +158,19 @@ impl<'a> Experiment<'a> {
             &spec.tolerances,
             &options.table.tolerances,
         ));
-        let table = options.table.clone().or(TableOptions {
+        let mut table = options.table.clone().or(TableOptions {
             columns: spec.columns,
             baseline: spec.baseline,
             tolerances: spec.tolerances,
             ..TableOptions::default()
         });
+        table.is_sequential =
+            spec.repeat.is_none() && !table.tolerances.is_empty() && variants.len() > 1;
+        let default_repeat = if table.is_sequential {
+            MIN_REPETITIONS
+        } else {
+            1
+        };
         let commands = spec.before.iter().chain(&spec.after);
         Ok(Some(Self {
             columns: tabulation::validate(&table, &factors)?,
@@ -178,7 +189,7 @@ impl<'a> Experiment<'a> {
             written_levels: serde_json::to_string(&file.written[experiment::KEY]["vary"])
                 .unwrap_or_default(),
             factor_specs: spec.factors,
-            repeat: spec.repeat.unwrap_or(1),
+            repeat: spec.repeat.unwrap_or(default_repeat),
             command_timeout: spec.command_timeout.unwrap_or(DEFAULT_COMMAND_TIMEOUT),
             invocation,
             base,
@@ -194,6 +205,14 @@ impl<'a> Experiment<'a> {
     /// Such as `6 variants, 5 repetitions, 30 runs`.
     pub fn describe(&self) -> String {
         let variants = self.variants.len();
+        if self.table.is_sequential {
+            let [min, max] = [self.repeat, MAX_REPETITIONS];
+            return format!(
+                "{variants} variants, {min} to {max} repetitions, {} to {} runs",
+                variants * min,
+                variants * max
+            );
+        }
         let counts = [
             (variants, "variant"),
             (self.repeat, "repetition"),

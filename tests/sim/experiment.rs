@@ -9,6 +9,8 @@ mod experiment_runs;
 mod gate_agreement;
 mod gate_evidence;
 mod gate_failed_runs;
+mod gate_proof;
+mod gate_repetitions;
 mod gated_metrics;
 mod report_tables;
 mod run_variation;

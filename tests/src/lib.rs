@@ -26,6 +26,7 @@ pub mod rbac;
 pub mod report_assertions;
 pub mod runner_group_fixtures;
 pub mod service_proxy;
+pub mod synthetic_gates;
 pub mod tenant_isolation_checks;
 pub mod widget_controller;
 

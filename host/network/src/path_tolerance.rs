@@ -157,17 +157,12 @@ impl ToleranceCheck {
         )
     }
 
-    /// Returns whether the mean is within the tolerance, but the samples do not rule out a larger difference.
+    /// Returns whether the samples allow a difference on either side of the limit.
     pub fn is_inconclusive(&self) -> bool {
         match &self.outcome {
-            ToleranceOutcome::Compared {
-                difference, passed, ..
-            } => {
-                *passed
-                    && difference
-                        .ci95
-                        .is_none_or(|margin| margin > difference.value.abs())
-            }
+            ToleranceOutcome::Compared { difference, .. } => difference
+                .ci95
+                .is_none_or(|margin| margin > difference.value.abs()),
             ToleranceOutcome::NotMeasured { .. } => false,
         }
     }

@@ -19,6 +19,7 @@ pub(crate) mod effect;
 mod formatting;
 mod history;
 mod inconclusive;
+mod looks;
 mod measure;
 pub(crate) mod metric_extraction;
 mod metric_samples;
@@ -36,21 +37,25 @@ use kperf_formats::missing_samples;
 use kperf_report::{Finding, Metric, Report};
 use run_result::{ThresholdStatus, experiment::Bound};
 
+pub(crate) use self::{
+    comparability::LoadIntensities,
+    formatting::stored_result_reason,
+    inconclusive::Obstacle,
+    tolerances::{
+        describe_ruled_out, pass_margin, tolerance, tolerates_failures, unused_tolerance,
+        unused_tolerance_findings,
+    },
+};
 pub use self::{
     comparability::{
         FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY, chosen_settings,
     },
     history::{Change, History, Run, Trend, history},
+    looks::{MAX_REPETITIONS, MIN_REPETITIONS, Stopping, next_look},
     measure::Measure,
     metric_extraction::benchmark_results::has_described_results,
     tolerances::Tolerance,
     verdict::{Cause, Verdict},
-};
-pub(crate) use self::{
-    formatting::stored_result_reason,
-    tolerances::{
-        describe_ruled_out, pass_margin, tolerance, tolerates_failures, unused_tolerance_findings,
-    },
 };
 use self::{
     inconclusive::{Evidence, MissingResults, is_success},
@@ -96,6 +101,10 @@ pub struct Row {
     pub pass_margin: Option<f64>,
     /// True for an inconclusive metric whose runs do not rule out a regression beyond `pass_margin`.
     pub may_hide_regression: bool,
+    /// Set if the runs may hide a regression, and have a variance.
+    pub(crate) forecast: Option<effect::Forecast>,
+    /// The value of each run that has the metric, with the index of the run.
+    pub(crate) values: Vec<(usize, f64)>,
     /// Set if the value of some runs is not exact.
     pub bound: Option<Bound>,
     /// True if the row does not affect the result of the comparison.
@@ -114,6 +123,8 @@ pub struct Comparison {
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
+    /// The IDs of the compared runs, by their index.
+    pub(crate) run_ids: Vec<String>,
     evidence: Evidence,
     /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
@@ -122,10 +133,13 @@ pub struct Comparison {
 /// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
 /// lag affects only the metrics that it could have changed.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
-    let mut comparison = compare_as_one_of(1, before, after, tolerances);
-    // The variants of a table differ on purpose.
+    let mut comparison = compare_as_one_of(1, Stopping::Fixed, before, after, tolerances);
+    // A table checks the loads and the tolerances itself, because its variants may differ on purpose.
     let runs = [before, after].map(run_selection::valid).concat();
-    comparison.evidence.has_different_loads = comparability::have_different_loads(&runs);
+    let measures = Vec::from_iter(comparison.rows.iter().map(|row| row.measure));
+    comparison.evidence.obstacle = LoadIntensities::from_iter(runs)
+        .obstacle()
+        .or_else(|| unused_tolerance(tolerances, &measures));
     comparison
 }
 
@@ -145,9 +159,10 @@ pub fn trim(report: &mut Report) {
     }
 }
 
-/// Like [`compare`], but shares the significance level among this many `comparisons`.
+/// Like [`compare`], but shares the significance level among this many `comparisons`, and among the looks at each.
 pub(crate) fn compare_as_one_of(
     comparisons: usize,
+    stopping: Stopping,
     before: &[Report],
     after: &[Report],
     tolerances: &[Tolerance],
@@ -161,7 +176,7 @@ pub(crate) fn compare_as_one_of(
     for runs in [&mut before, &mut after] {
         runs.sort_by_key(|run| repetition(run));
     }
-    let mut comparison = compare_runs(&before, &after, tolerances, comparisons);
+    let mut comparison = compare_runs(&before, &after, tolerances, comparisons, stopping);
     let mut findings = run_selection::exclusion_findings(input.0, &before, "before");
     findings.extend(run_selection::exclusion_findings(input.1, &after, "after"));
     findings.append(&mut comparison.findings);
@@ -204,6 +219,7 @@ fn compare_runs(
     after: &[&Report],
     tolerances: &[Tolerance],
     comparisons: usize,
+    stopping: Stopping,
 ) -> Comparison {
     let runs = (before.len(), after.len());
     let mut findings = comparability::differences(before, after);
@@ -254,8 +270,8 @@ fn compare_runs(
         .chain(individual)
         .map(|(metric, alpha)| {
             metric.row(
-                Sampling::Independent,
-                alpha / comparisons as f64,
+                Sampling::Independent(stopping),
+                alpha / comparisons as f64 / stopping.looks(),
                 tolerances,
             )
         })
@@ -276,6 +292,7 @@ fn compare_runs(
         runs,
         rows,
         breakdown: Vec::new(),
+        run_ids: Vec::from_iter(all_runs.iter().map(|run| run.run_id.clone())),
         evidence: Evidence {
             has_tolerance: !tolerances.is_empty(),
             ..Evidence::default()

@@ -1,6 +1,7 @@
 //! Tabulates runs: one row for each variant, and one column for each metric.
 
 mod columns;
+mod compared_columns;
 mod conclusion;
 mod duration;
 pub mod factors;
@@ -11,7 +12,7 @@ mod noise;
 mod round_trip;
 mod slopes;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use kperf_report::{Answer, Finding, Labels, Outcome, Report};
 use run_result::{
@@ -25,8 +26,9 @@ use self::{
     columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor, round_trip::RoundTrips,
 };
 use crate::compare::{
-    Measure, Tolerance, effect::Effect, metric_extraction::measures, pass_margin, run_selection,
-    samples::is_quorum, tolerance, tolerates_failures, trim, unused_tolerance_findings,
+    LoadIntensities, Measure, Stopping, Tolerance, effect::Effect, metric_extraction::measures,
+    pass_margin, run_selection, samples::is_quorum, tolerance, tolerates_failures, trim,
+    unused_tolerance, unused_tolerance_findings,
 };
 
 /// The probability of any false difference or slope in a table (weighted Bonferroni correction).
@@ -42,6 +44,16 @@ pub(crate) const MEASURE_LABEL: &str = "measure";
 /// A run, and its reading for each column that was known when the run was added.
 type Record = (Run, Vec<Option<Reading>>);
 
+/// A table and its result.
+pub struct FinishedTable {
+    pub table: Table,
+    pub answer: Answer,
+    /// The labels of the table's document.
+    pub labels: Labels,
+    /// True if the table is a gate that has not decided, and more repetitions can change that.
+    pub needs_more_runs: bool,
+}
+
 #[derive(Default)]
 pub struct TableBuilder {
     columns: Vec<ColumnSpec>,
@@ -51,15 +63,17 @@ pub struct TableBuilder {
     variants: BTreeMap<Vec<String>, Vec<Record>>,
     /// The trimmed reports of each variant. Empty unless the table is a gate with default columns.
     compared: BTreeMap<Vec<String>, Vec<Report>>,
-    /// The file names of the readable reports.
-    reports: BTreeSet<String>,
     round_trips: RoundTrips,
+    loads: LoadIntensities,
     has_thresholds: bool,
     /// Includes the thresholds that a benchmark evaluates itself.
     has_any_thresholds: bool,
     /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
     has_outage: bool,
     is_resumable: bool,
+    stopping: Stopping,
+    /// The ID of the run in each readable report, by file name.
+    run_ids: BTreeMap<String, String>,
 }
 
 impl TableBuilder {
@@ -77,13 +91,23 @@ impl TableBuilder {
         self.is_resumable = is_resumable;
     }
 
+    pub fn set_stopping(&mut self, stopping: Stopping) {
+        self.stopping = stopping;
+    }
+
+    /// A gate cannot pass unless all reports that are passed to this function have the same load.
+    pub fn expect_same_load(&mut self, report: &Report) {
+        self.loads.add(report);
+    }
+
     /// Adds a run. Its report, if there is one, determines its status.
     pub fn add(&mut self, levels: Vec<String>, mut run: Run, report: Option<&Report>) {
         let readings = report.and_then(|report| self.measure(&mut run, report));
         if let Some(report) = report.filter(|_| readings.is_some()) {
             self.round_trips.add(&levels, report);
         }
-        self.reports.extend(report.map(|_| run.report.clone()));
+        self.run_ids
+            .extend(report.map(|report| (run.report.clone(), report.run_id.clone())));
         if let Some(report) = report.filter(|_| self.chosen == 0 && !self.tolerances.is_empty()) {
             let mut report = report.clone();
             trim(&mut report);
@@ -168,13 +192,19 @@ impl TableBuilder {
 
     /// Returns a warning for each tolerance that applies to no metric.
     pub fn unused_tolerance_findings(&self) -> Vec<Finding> {
+        let (measures, titles) = self.measured();
+        unused_tolerance_findings(&self.tolerances, &measures, &titles)
+    }
+
+    /// Returns the measures that have values and, if the user chose the columns, their titles.
+    fn measured(&self) -> (Vec<Measure>, Vec<&str>) {
         let mut columns = Vec::new();
         for (index, column) in self.columns.iter().enumerate() {
             let mut records = self.variants.values().flatten();
             match records.find_map(|(_, readings)| readings.get(index)?.as_ref()) {
                 Some(reading) => columns.push((column.measure(&reading.unit), &*column.title)),
                 // Without a value, the measure of the user's column is unknown.
-                None if index < self.chosen => return Vec::new(),
+                None if index < self.chosen => return (Vec::new(), Vec::new()),
                 None => {}
             }
         }
@@ -182,16 +212,16 @@ impl TableBuilder {
         let first_runs = self.compared.values().filter_map(|runs| runs.first());
         gated.extend(first_runs.flat_map(|run| measures(run, &self.tolerances)));
         titles.retain(|_| self.chosen > 0);
-        unused_tolerance_findings(&self.tolerances, &gated, &titles)
+        (gated, titles)
     }
 
-    /// `baseline` is the result of [`factors::baseline`]. The labels are those of the table's document.
+    /// `baseline` is the result of [`factors::baseline`].
     pub fn finish(
         mut self,
         factors: Vec<Factor>,
         baseline: (usize, usize),
         fail_on_inconclusive: bool,
-    ) -> (Table, Answer, Labels) {
+    ) -> FinishedTable {
         for records in self.variants.values_mut() {
             records.sort_by_key(|(run, _)| run.repetition);
         }
@@ -201,7 +231,8 @@ impl TableBuilder {
                 .extend(ColumnSpec::parse(columns::RUN_DURATION));
         }
         let mut table = self.lay_out(factors, baseline);
-        let effects = self.add_columns(&mut table);
+        let (effects, measures): (Vec<_>, Vec<_>) =
+            self.add_columns(&mut table).into_iter().unzip();
         let advisor = Advisor {
             is_resumable: self.is_resumable,
             rows: &table.rows,
@@ -212,7 +243,8 @@ impl TableBuilder {
         let mut gate = Gate::evaluate(&table, &effects, advisor);
         let explanations = round_trips.into_iter().map(|change| change.statement);
         table.conclusions.splice(..0, explanations);
-        gate.add_comparisons(&table, &self.compared, &self.tolerances);
+        let comparisons =
+            gate.add_comparisons(&table, &self.compared, &self.tolerances, self.stopping);
         let mut labels = Labels::new();
         if gate.undecided > 0 {
             labels.insert(INCONCLUSIVE_LABEL.to_owned(), gate.undecided.to_string());
@@ -220,8 +252,26 @@ impl TableBuilder {
         if let Some(measure) = gate.regressed_measure.or(gate.undecided_measure) {
             labels.insert(MEASURE_LABEL.to_owned(), measure.to_string());
         }
-        let answer = self.result(&table, gate, advisor, fail_on_inconclusive);
-        (table, answer, labels)
+        let (answer, needs_more_runs) = self.result(&table, gate, advisor, fail_on_inconclusive);
+        let rows = table.rows.clone();
+        let run_id = |row: usize, run: usize| {
+            self.run_ids
+                .get(&rows[row].runs[run].report)
+                .map(String::as_str)
+        };
+        compared_columns::add(
+            &mut table,
+            &measures,
+            &comparisons,
+            &self.tolerances,
+            run_id,
+        );
+        FinishedTable {
+            table,
+            answer,
+            labels,
+            needs_more_runs,
+        }
     }
 
     fn lay_out(&self, factors: Vec<Factor>, (factor, level): (usize, usize)) -> Table {
@@ -255,11 +305,12 @@ impl TableBuilder {
         }
     }
 
-    /// Adds the columns with their cells and slopes. Returns the effect of each cell, by column.
-    fn add_columns(&self, table: &mut Table) -> Vec<Vec<Option<Effect>>> {
+    /// Adds the columns with their cells and slopes. Returns the effects of the cells and the measure of each column.
+    fn add_columns(&self, table: &mut Table) -> Vec<(Vec<Option<Effect>>, Measure)> {
         let lines = slopes::lines(table);
         let comparisons =
             table.rows.iter().filter_map(|row| row.baseline_row).count() + lines.len();
+        let tests = comparisons.max(1) as f64 * self.stopping.looks();
         let has_error_ratio = self
             .columns
             .iter()
@@ -320,9 +371,9 @@ impl TableBuilder {
                 measure,
                 is_logarithmic: measure != Measure::ErrorRatio
                     && values.iter().all(|reading| reading.estimate.value > 0.0),
-                alpha: ALPHA / 2.0 * share / comparisons.max(1) as f64,
-                missing_work_alpha: crate::compare::OVERALL_LATENCY_ALPHA
-                    / comparisons.max(1) as f64,
+                alpha: ALPHA / 2.0 * share / tests,
+                missing_work_alpha: crate::compare::OVERALL_LATENCY_ALPHA / tests,
+                stopping: self.stopping,
                 is_gated,
                 tolerance: tolerance(&self.tolerances, measure).filter(|_| is_gated),
                 pass_margin: pass_margin(&self.tolerances, measure, is_chosen || !is_usage)
@@ -330,7 +381,7 @@ impl TableBuilder {
                 tolerates_failures: has_error_ratio && tolerates_failures(&self.tolerances),
             };
             let (column_effects, samples) = test.add_cells(&mut table.rows, &readings);
-            effects.push(column_effects);
+            effects.push((column_effects, measure));
             let slopes = lines
                 .iter()
                 .filter_map(|line| line.slope(table, table.columns.len(), &samples, test.alpha));
@@ -347,7 +398,14 @@ impl TableBuilder {
         effects
     }
 
-    fn result(&self, table: &Table, gate: Gate, advisor: Advisor<'_>, is_strict: bool) -> Answer {
+    /// Also returns [`FinishedTable::needs_more_runs`].
+    fn result(
+        &self,
+        table: &Table,
+        gate: Gate,
+        advisor: Advisor<'_>,
+        is_strict: bool,
+    ) -> (Answer, bool) {
         let runs = table.rows.iter().flat_map(|row| &row.runs);
         let describe_runs = |predicate: &dyn Fn(&Run) -> bool, problem: &str| {
             let count = runs.clone().filter(|run| predicate(run)).count();
@@ -355,11 +413,14 @@ impl TableBuilder {
             (count > 0).then(|| format!("{count} of {total} {problem}"))
         };
         let is_gate = !self.tolerances.is_empty();
+        let needs_more_runs = gate.needs_more_runs();
+        let decidable = (gate.describe_decidable_tolerances())
+            .filter(|_| self.stopping == Stopping::Sequential);
         if let Some(message) = gate
             .regression
             .or_else(|| describe_runs(&|run| run.status == RunStatus::Failed, "failed"))
         {
-            return Answer::new(Outcome::Failed, message);
+            return (Answer::new(Outcome::Failed, message), false);
         }
         let has_criteria = is_gate || self.has_thresholds;
         // Other repetitions can stand in for an invalid or inconclusive run, but not for an outage.
@@ -380,11 +441,17 @@ impl TableBuilder {
             .map(|problem| {
                 let stored = runs
                     .clone()
-                    .filter(|run| run.reason.is_some() && self.reports.contains(&run.report));
+                    .filter(|run| run.reason.is_some() && self.run_ids.contains_key(&run.report));
                 let remedy = advisor.repeat_runs(stored.map(|run| run.report.clone()).collect());
                 format!("{problem}; fix the cause in the footnotes, then {remedy}")
-            })
-            .or(gate.inconclusive_reason);
+            });
+        let obstacle = (self.loads.obstacle())
+            .or_else(|| unused_tolerance(&self.tolerances, &self.measured().0))
+            .filter(|_| is_gate && is_strict);
+        let problem = problem.or(obstacle.map(|obstacle| obstacle.with_remedy()));
+        // More repetitions solve neither kind of problem.
+        let needs_more_runs = needs_more_runs && problem.is_none();
+        let problem = problem.or(gate.inconclusive_reason);
         let is_noisy = gate.noise_note.is_some() || gate.comparison_note.is_some();
         let outcome = match has_criteria || self.has_any_thresholds {
             _ if problem.is_some() || is_strict && is_noisy => Outcome::Inconclusive,
@@ -402,8 +469,9 @@ impl TableBuilder {
         };
         // The note on the noise of the first column may be the headline.
         parts.dedup();
+        parts.extend(decidable);
         parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
-        Answer::new(outcome, parts.join("; "))
+        (Answer::new(outcome, parts.join("; ")), needs_more_runs)
     }
 }
 

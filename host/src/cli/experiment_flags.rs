@@ -35,7 +35,8 @@ pub struct ExperimentArgs {
     pub vary: Vec<FactorSpec>,
     /// Runs of each variant, interleaved in a random order.
     ///
-    /// --seed determines the order. Confidence intervals need at least two runs; five are a good start.
+    /// --seed determines the order. Confidence intervals need at least two runs; five are a good start. The
+    /// default is 1. With a tolerance, the default is to repeat until the gate has decided, at most 20 times.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=MAX_RUNS as i64))]
     pub repeat: Option<u32>,
     /// File with only the key `experiment`, for an input that cannot have this key, such as a kube-burner configuration.

@@ -36,6 +36,7 @@ impl TableArgs {
             baseline: self.baseline.clone(),
             tolerances: self.tolerances.clone(),
             fail_on_inconclusive: self.fail_on_inconclusive,
+            is_sequential: false,
         }
     }
 }

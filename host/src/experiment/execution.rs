@@ -11,6 +11,7 @@ use std::{
 use anyhow::anyhow;
 use kperf_cluster::access::cleanup_scope::CleanupScope;
 use kperf_engine::request::redaction::redact_output;
+use kperf_results::compare::next_look;
 use parking_lot::Mutex;
 use run_result::RunResult;
 
@@ -23,7 +24,7 @@ use super::{
     leftovers::{self, Verification, cleanup_failed},
     readiness,
     results_directory::ResultsDirectory,
-    tabulation::read_run,
+    tabulation::{needs_more_runs, read_run},
     validation::Validated,
     variants::{REPETITION_LABEL, Variant},
 };
@@ -106,12 +107,12 @@ impl<'a> Execution<'a> {
         self.directory.states.lock().iter().any(is_unfinished)
     }
 
-    /// Executes each run that has no complete report. An error ends the experiment.
+    /// Executes each run that has no complete report, and the repetitions that a gate needs. An error ends the experiment.
     pub(super) fn run_all(&mut self) -> Result<(), ExitError> {
         signals::new_stop();
         signals::forbid_early_exit();
         let directory = Arc::clone(&self.directory);
-        let total = directory.runs.len();
+        let total = directory.planned_runs();
         self.live.print_message(&format!(
             "experiment: {}, seed {}; saving the reports in {}",
             self.experiment.describe(),
@@ -121,6 +122,28 @@ impl<'a> Execution<'a> {
         (0..total).try_for_each(|index| self.recover(index))?;
         self.check_reports();
         (0..total).try_for_each(|index| self.retry_export(index))?;
+        self.run_pending()?;
+        let Experiment {
+            table, variants, ..
+        } = self.experiment;
+        let repetitions = || directory.planned_runs() / variants.len();
+        while table.is_sequential
+            && let Some(next) = next_look(repetitions())
+            && needs_more_runs(&directory.path, table)
+        {
+            self.live.print_message(&format!(
+                "the gate is undecided after {} repetitions; continuing to {next}",
+                repetitions()
+            ));
+            directory.extend(self.experiment, next);
+            self.run_pending()?;
+        }
+        check_interrupt()
+    }
+
+    fn run_pending(&mut self) -> Result<(), ExitError> {
+        let directory = Arc::clone(&self.directory);
+        let total = directory.planned_runs();
         let pending: Vec<usize> = (0..total)
             .filter(|&index| !directory.state(index).has_report())
             .collect();

@@ -46,12 +46,15 @@ pub struct Factor {
     pub has_names: bool,
 }
 
-/// The repetitions that `--resume` added to the plan.
+/// The repetitions that `--resume` or an undecided gate added to the plan.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Extension {
     /// Replaces the command of the header.
     pub command: String,
     pub added_runs: Vec<PlannedRun>,
+    /// See [`TableOptions::is_sequential`].
+    #[serde(default)]
+    pub is_sequential: bool,
 }
 
 /// The settings of a table, as written.
@@ -63,6 +66,9 @@ pub struct TableOptions {
     pub tolerances: Vec<String>,
     /// `None` means true.
     pub fail_on_inconclusive: Option<bool>,
+    /// True if the gate repeats until it has decided. Every later table of its runs needs the same correction.
+    #[serde(default)]
+    pub is_sequential: bool,
 }
 
 impl TableOptions {
@@ -78,6 +84,7 @@ impl TableOptions {
             baseline: self.baseline.or(defaults.baseline),
             tolerances: list(self.tolerances, defaults.tolerances),
             fail_on_inconclusive: self.fail_on_inconclusive.or(inherited),
+            is_sequential: self.is_sequential || defaults.is_sequential,
         }
     }
 }
@@ -195,6 +202,7 @@ impl Progress {
             if line.starts_with(b"{") {
                 let extension: Extension = serde_json::from_slice(line)?;
                 header.command = extension.command;
+                header.table.is_sequential |= extension.is_sequential;
                 header.runs.extend(extension.added_runs);
                 states.resize(header.runs.len(), RunState::default());
                 continue;

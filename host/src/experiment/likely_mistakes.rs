@@ -38,9 +38,8 @@ impl Experiment<'_> {
         warnings.extend(self.inexact_baseline());
         let commands = self.variants.iter().flat_map(Variant::commands);
         warnings.extend(BTreeSet::from_iter(commands.filter_map(missing_shell)));
-        if self.repeat == 1 && !self.table.tolerances.is_empty() {
-            let message =
-                "a tolerance cannot be tested with one run of each variant; add --repeat 5";
+        if self.repeat == 1 && self.variants.len() > 1 && !self.table.tolerances.is_empty() {
+            let message = "a tolerance cannot be tested with one run of each variant; remove --repeat, so that the gate repeats until it has decided";
             warnings.push(message.to_owned());
         }
         if self.variants.len() == 1 && !self.table.tolerances.is_empty() {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use anyhow::ensure;
+use kperf_results::compare::MAX_REPETITIONS;
 use parking_lot::Mutex;
 
 use super::{
@@ -33,9 +34,11 @@ pub(super) struct ResultsDirectory {
     pub(super) seed: u64,
     /// The index of each run's variant.
     pub(super) order: Vec<usize>,
+    /// Includes the runs that an undecided gate may add.
     pub(super) runs: Vec<PlannedRun>,
+    /// One state for each planned run.
     pub(super) states: Mutex<Vec<RunState>>,
-    /// The runs that `--resume` adds. They are saved when the first run starts, so a rejected command changes nothing.
+    /// The runs that `--resume` or an undecided gate adds. They are saved when the first run starts, so a rejected command changes nothing.
     extension: Mutex<Option<Extension>>,
     /// The targets when a resumed experiment stopped.
     pub(super) recorded_targets: Option<String>,
@@ -63,7 +66,19 @@ impl ResultsDirectory {
             Some(progress) => progress.header.seed,
             None => experiment.base.seed.unwrap_or_else(run_id::random_seed),
         };
-        let order = schedule::order(experiment.variants.len(), experiment.repeat, seed);
+        let recorded_runs = progress
+            .as_ref()
+            .map_or(0, |progress| progress.states.len());
+        let variants = experiment.variants.len();
+        let (repeat, max_repeat) = match experiment.table.is_sequential {
+            true => {
+                let repeat = experiment.repeat.max(recorded_runs.div_ceil(variants));
+                (repeat, repeat.max(MAX_REPETITIONS))
+            }
+            false => (experiment.repeat, experiment.repeat),
+        };
+        let planned = variants * repeat;
+        let order = schedule::order(variants, max_repeat, seed);
         let mut runs = plan_runs(&experiment.variants, &order);
         let mut extension = None;
         let (states, recorded_targets) = if let Some(mut progress) = progress {
@@ -80,17 +95,13 @@ impl ResultsDirectory {
             );
             let repetitions = recorded.last().map_or(0, |run| run.repetition);
             ensure!(
-                recorded.len() <= runs.len(),
+                recorded.len() <= planned,
                 "the experiment in {name} has {repetitions} repetitions; resume it with --repeat {repetitions} or more"
             );
-            let added_runs = runs.split_off(recorded.len());
             // The stored reports keep their names, although more runs may have longer numbers.
-            runs = [recorded, added_runs.clone()].concat();
-            extension = (!added_runs.is_empty()).then(|| Extension {
-                command: experiment.redactor.command_line(),
-                added_runs,
-            });
-            progress.states.resize(runs.len(), RunState::default());
+            runs.splice(..recorded_runs, recorded);
+            extension = extension_by(experiment, &runs[recorded_runs..planned]);
+            progress.states.resize(planned, RunState::default());
             (progress.states, progress.targets)
         } else {
             let file = match &options.file {
@@ -106,10 +117,10 @@ impl ResultsDirectory {
                 file_name: file.map(|path| path.display().to_string()),
                 file_text: experiment.redactor.file_text(),
                 inputs: inputs.digests.clone(),
-                runs: runs.clone(),
+                runs: runs[..planned].to_vec(),
             })?;
             journal.sync()?;
-            (vec![RunState::default(); runs.len()], None)
+            (vec![RunState::default(); planned], None)
         };
         Ok(Self {
             path,
@@ -121,6 +132,18 @@ impl ResultsDirectory {
             extension: Mutex::new(extension),
             recorded_targets,
         })
+    }
+
+    pub(super) fn planned_runs(&self) -> usize {
+        self.states.lock().len()
+    }
+
+    /// Extends the plan to this total number of repetitions. All planned runs must have ended.
+    pub(super) fn extend(&self, experiment: &Experiment<'_>, repetitions: usize) {
+        let mut states = self.states.lock();
+        let planned = experiment.variants.len() * repetitions;
+        *self.extension.lock() = extension_by(experiment, &self.runs[states.len()..planned]);
+        states.resize(planned, RunState::default());
     }
 
     pub(super) fn check_exists(&self) -> anyhow::Result<()> {
@@ -159,6 +182,14 @@ impl ResultsDirectory {
         }
         self.journal.append(&(index, state)).or_exit(Exit::Output)
     }
+}
+
+fn extension_by(experiment: &Experiment<'_>, added_runs: &[PlannedRun]) -> Option<Extension> {
+    (!added_runs.is_empty()).then(|| Extension {
+        command: experiment.redactor.command_line(),
+        added_runs: added_runs.to_vec(),
+        is_sequential: experiment.table.is_sequential,
+    })
 }
 
 /// Returns `kperf-results/NAME-N` with the highest existing number to resume, or else with the next number.

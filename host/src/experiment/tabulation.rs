@@ -10,13 +10,13 @@ use std::{
 use anyhow::{anyhow, bail, ensure};
 use kperf_report::{Answer, Document, Finding, Labels, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
-    compare::{Tolerance, VERSION_KEY, chosen_settings},
+    compare::{Stopping, Tolerance, VARIABLE_PREFIX, VERSION_KEY, chosen_settings},
     names::code,
     report_builder::{self, ExtraResults, RunMetadata},
     run_warnings::RunWarnings,
     stored_report::SavedResults,
     table::{
-        ColumnSpec, TableBuilder,
+        ColumnSpec, FinishedTable, TableBuilder,
         factors::{self, LevelSource},
     },
     terminal_summary::UNOPTIMISED_KEY,
@@ -92,6 +92,21 @@ pub fn tabulate(
     by: &[String],
     options: &TableOptions,
 ) -> Result<Report, ExitError> {
+    Ok(evaluate(paths, by, options)?.0)
+}
+
+/// True if the gate of the experiment in `directory` has not decided, and more repetitions can change that.
+pub(super) fn needs_more_runs(directory: &Path, options: &TableOptions) -> bool {
+    // The final table reports any error.
+    evaluate(&[directory.to_owned()], &[], options)
+        .is_ok_and(|(_, needs_more_runs)| needs_more_runs)
+}
+
+fn evaluate(
+    paths: &[PathBuf],
+    by: &[String],
+    options: &TableOptions,
+) -> Result<(Report, bool), ExitError> {
     let journals: Result<Vec<_>, _> = paths.iter().map(|path| Progress::read(path)).collect();
     let journals = journals.or_exit(Exit::Usage)?;
     let header = journals.iter().flatten().next().map(|first| &first.header);
@@ -119,6 +134,9 @@ pub fn tabulate(
     };
     let (columns, tolerances) = parse(&options).or_exit(Exit::Usage)?;
     let mut builder = TableBuilder::new(columns, tolerances);
+    if options.is_sequential && !options.tolerances.is_empty() {
+        builder.set_stopping(Stopping::Sequential);
+    }
     // With other factors, a row does not have one run of each repetition.
     builder.set_resumable(
         matches!(&journals[..], [Some(only)] if only.header.factors.len() == by.len()),
@@ -260,6 +278,9 @@ impl Reader {
             let pairs = self.by.iter().zip(&levels);
             let variant = Vec::from_iter(pairs.map(|(name, level)| format!("{name}={level}")));
             self.warnings.add(&variant.join(" "), report);
+            if !self.may_vary_load(report) {
+                self.builder.expect_same_load(report);
+            }
             self.record_versions(report);
             self.hardware.add(report);
             self.metric_names.add(report);
@@ -285,6 +306,16 @@ impl Reader {
             self.mixed_settings.extend(settings.into_keys());
         }
         self.builder.add(levels, run, report);
+    }
+
+    /// True if the variants may differ in their rate or clients on purpose.
+    fn may_vary_load(&self, report: &Report) -> bool {
+        let may_set_load = |name: &String| {
+            let variable = format!("{VARIABLE_PREFIX}{name}");
+            matches!(normalise(name).as_str(), "rate" | "stage" | "client")
+                || report.environment.contains_key(&variable)
+        };
+        self.is_interleaved || self.by.iter().any(may_set_load)
     }
 
     fn record_versions(&mut self, report: &Report) {
@@ -331,7 +362,11 @@ impl Reader {
         })
     }
 
-    fn finish(self, header: Option<&Header>, options: &TableOptions) -> anyhow::Result<Report> {
+    fn finish(
+        self,
+        header: Option<&Header>,
+        options: &TableOptions,
+    ) -> anyhow::Result<(Report, bool)> {
         let cause = self.unreadable.first().map_or("", |first| &first.message);
         ensure!(
             header.is_some() || !self.runs.is_empty(),
@@ -372,7 +407,12 @@ impl Reader {
         }
         findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
-        let (mut table, mut answer, mut labels) = self.builder.finish(
+        let FinishedTable {
+            mut table,
+            mut answer,
+            mut labels,
+            needs_more_runs,
+        } = self.builder.finish(
             resolved,
             baseline,
             options.fail_on_inconclusive != Some(false),
@@ -416,11 +456,12 @@ impl Reader {
         });
         let subjects = report_builder::subjects_document(&findings);
         results.documents.extend(subjects);
-        Ok(Report {
+        let report = Report {
             answer,
             findings,
             ..report_builder::build(&metadata, &[], results)
-        })
+        };
+        Ok((report, needs_more_runs))
     }
 }
 

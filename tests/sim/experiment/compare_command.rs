@@ -217,7 +217,7 @@ fn example_ci_gate_fails_on_regression() {
     let profile = "version: 1\nspec: {total: 20, requests: [{shares: 1, staleGet: {version: v1, resource: nodes, name: node-1}}]}\n";
     let (code, stdout) = gate.run(profile, ["0ms", "100ms"]);
     assert_eq!(code, Some(3), "{stdout}");
-    assert!(stdout.contains("(5 runs before, 5 after)"), "{stdout}");
+    assert!(stdout.contains("| response p50 |"), "{stdout}");
 }
 
 /// Simulates a busy machine: the load generator runs for only a third of the time.

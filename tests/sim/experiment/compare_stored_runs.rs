@@ -1,8 +1,6 @@
 //! `compare` with modified copies of a stored report: background traffic, the latency breakdown, and inconclusive
 //! results.
 
-use std::{fs::Permissions, os::unix::fs::PermissionsExt as _, process::Command};
-
 use kperf_tests::{Kperf, ProcessOutput, kperf, repo_root, report_assertions::metric};
 use serde_json::{Value, json};
 
@@ -133,7 +131,7 @@ fn conclusion_and_rows_lead_with_the_measured_latency() {
             1.0,
             0,
             "overall latency 32× lower and 2 more; no regression",
-            "PASS (overall latency 32× lower)",
+            "COMPLETED (overall latency 32× lower)",
         ),
         (
             1.0 / 32.0,
@@ -154,7 +152,7 @@ fn conclusion_and_rows_lead_with_the_measured_latency() {
             0.6,
             0,
             "overall latency +0.2% (equivalent); improvement",
-            "PASS (no significant regression)",
+            "COMPLETED (no significant regression)",
         ),
     ] {
         let kperf = write_changes(latency, etcd);
@@ -321,7 +319,7 @@ fn baseline_of_an_older_release_has_no_breakdown() {
 }
 
 #[test]
-fn fail_on_inconclusive_requires_ruling_out_a_regression() {
+fn gate_passes_only_if_it_rules_out_a_regression() {
     let write_noisy_runs = |change: f64| {
         write_runs(|report, is_after, deviation| {
             let factor = (if is_after { change } else { 1.0 }) * (0.2 * deviation).exp();
@@ -330,11 +328,19 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
     };
     let (slower, faster) = (write_noisy_runs(1.52), write_noisy_runs(0.6));
     for mode in [&[][..], &["--history"]] {
-        let _ = compare(&slower, mode).assert_exit_code(0);
-        let strict = [mode, &["--fail-on-inconclusive"]].concat();
+        let text = compare(&slower, mode).assert_exit_code(0).text();
+        for expected in [
+            "could have missed a regression of up to",
+            "RESULT: COMPLETED",
+        ] {
+            assert!(text.contains(expected), "{text}");
+        }
+        let strict = [mode, &["--tolerance=5%"]].concat();
+        let lenient = [&strict[..], &["--fail-on-inconclusive=false"]].concat();
+        let _ = compare(&slower, &lenient).assert_exit_code(0);
         let output = compare(&slower, &strict).assert_exit_code(3);
         for expected in [
-            "a regression cannot be ruled out in `overall latency`, `load p50`, `load p99`.",
+            "a regression cannot be ruled out in `load p50`, `load p99`.",
             "inconclusive: the runs vary too much to rule out a regression",
             "RESULT: INCONCLUSIVE (a regression cannot be ruled out, exit code 3)",
         ] {
@@ -351,8 +357,9 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
             rendered.text().contains("PASS load error ratio"),
             "{rendered:?}"
         );
-        let tolerant = [&strict[..], &["--tolerance", "200%"]].concat();
-        let _ = compare(&slower, &tolerant).assert_exit_code(0);
+        let tolerant = [mode, &["--tolerance", "200%"]].concat();
+        let text = compare(&slower, &tolerant).assert_exit_code(0).text();
+        assert!(text.contains("ruled out a regression above"), "{text}");
         // It is unclear whether these runs are faster, but they are not slower.
         let output = compare(&faster, &strict).assert_exit_code(0);
         assert!(output.stdout.contains("inconclusive"), "{}", output.stdout);
@@ -360,7 +367,35 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
 }
 
 #[test]
-fn error_ratio_is_inconclusive_only_after_a_material_increase() {
+fn noisy_tail_must_exclude_only_a_doubling_unless_a_tolerance_names_it() {
+    for (change, noise, tolerance, code) in [
+        (1.0, 0.1, "10%", 0),
+        (1.0, 0.1, "p99 10%", 3),
+        (1.0, 0.5, "10%", 3),
+        (1.4, 0.005, "10%", 3),
+    ] {
+        let kperf = write_runs(|report, is_after, deviation| {
+            let change = if is_after { change } else { 1.0 };
+            set_latency(report, 1.0, change * f64::exp(noise * deviation));
+        });
+        let _ = compare(&kperf, &["--tolerance", tolerance]).assert_exit_code(code);
+    }
+}
+
+#[test]
+fn lighter_load_rules_out_nothing() {
+    for (rate, code) in [("100", 0), ("10", 3)] {
+        let kperf = write_runs(|report, is_after, _| {
+            report["phases"][0]["settings"]["rate"] = json!(if is_after { rate } else { "100" });
+        });
+        for flags in [&["--tolerance=50%"][..], &["--tolerance=50%", "--history"]] {
+            let _ = compare(&kperf, flags).assert_exit_code(code);
+        }
+    }
+}
+
+#[test]
+fn gate_rules_out_one_percentage_point_of_errors() {
     // Each side has 400 requests. All failures are in one run.
     let write_failures = |before: u64, after: u64| {
         write_runs(|report, is_after, deviation| {
@@ -372,7 +407,7 @@ fn error_ratio_is_inconclusive_only_after_a_material_increase() {
             overall["errors"] = json!({"http/429": failed});
         })
     };
-    let strict = ["--fail-on-inconclusive", "--tolerance", "20%"];
+    let strict = ["--tolerance", "20%"];
     for (before, after) in [(0, 1), (1, 0), (16, 0)] {
         let _ = compare(&write_failures(before, after), &strict).assert_exit_code(0);
     }
@@ -380,41 +415,6 @@ fn error_ratio_is_inconclusive_only_after_a_material_increase() {
     let output = compare(&kperf, &strict).assert_exit_code(3);
     let expected = "in `load error ratio`. Add runs, make them longer, or raise the tolerance with `--tolerance 'failed N%'`";
     assert!(output.text().contains(expected), "{}", output.stdout);
-    let tolerant = ["--fail-on-inconclusive", "--tolerance", "failed 20%"];
+    let tolerant = ["--tolerance", "failed 20%"];
     let _ = compare(&kperf, &tolerant).assert_exit_code(0);
-}
-
-/// Replaces `kperf-host run PROFILE --kubeconfig DIRECTORY --output json=FILE` with a copy of a run from `DIRECTORY`.
-const COPY_STORED_RUN: &str = r#"[ "$1" = run ] || exec "$BINARY" "$@"
-file=${6#json=}
-mkdir -p "$(dirname "$file")"
-cp "$4/$(($(basename "$file" .json) - 1)).json" "$file"
-"#;
-
-#[test]
-fn ci_gate_fails_on_a_significant_or_possibly_large_regression() {
-    for (p99_change, noise, code, conclusion) in [
-        (1.0, 0.005, 0, "**no regression"),
-        (1.4, 0.005, 3, "**regression: "),
-        (1.4, 0.3, 3, "**inconclusive: the runs vary too much"),
-    ] {
-        let kperf = write_runs(|report, is_after, deviation| {
-            let change = if is_after { p99_change } else { 1.0 };
-            set_latency(report, 1.0, change * f64::exp(noise * deviation));
-        });
-        let script = kperf.write("kperf-host", &format!("#!/bin/sh\n{COPY_STORED_RUN}"));
-        std::fs::set_permissions(script, Permissions::from_mode(0o755)).unwrap();
-        let path = std::env::var("PATH").unwrap();
-        let output = Command::new(repo_root().join("examples/ci/gate"))
-            .args(["profile.yaml", "before", "after"])
-            .current_dir(kperf.dir())
-            .env("PATH", format!("{}:{path}", kperf.dir().display()))
-            .env("BINARY", kperf.command(&[]).get_program())
-            .output()
-            .unwrap();
-        assert_eq!(output.status.code(), Some(code), "{output:?}");
-        let stdout = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(stdout.matches(conclusion).count(), 1, "{stdout}");
-        assert_eq!(stdout.matches("(5 runs before").count(), 1, "{stdout}");
-    }
 }

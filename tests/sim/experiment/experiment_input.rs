@@ -67,7 +67,11 @@ fn mistakes_are_reported_before_the_first_run() {
             "--total overrides",
         ),
         (["--vary=unused=1,2", "--rate=5"], 0, "uses `unused`"),
-        (["--vary=qps=1,2", "--tolerance=5%"], 0, "add --repeat"),
+        (
+            ["--vary=qps=1,2", "--tolerance=5%"],
+            0,
+            "3 to 20 repetitions",
+        ),
         (["--repeat=2", "--before=true && false"], 2, "no shell"),
         (["--repeat=2", "--before=true; false"], 2, "no shell"),
         (

@@ -147,15 +147,23 @@ fn outputs_agree_on_cells_and_problems() {
 fn shows_both_sides_of_a_wide_interval_and_marks_a_change_from_a_bound() {
     let mut table = table();
     table["rows"][0]["cells"][0]["bound"] = json!("at-most");
+    table["rows"][1]["cells"][0]["change"]["interval"] = json!({"low": 0.1, "high": f64::MAX});
     table["rows"][2]["cells"][0]["interval"] = json!({"low": 0.4, "high": 2.5});
     table["rows"][3]["cells"][0]["change"] =
         json!({"absolute": 4, "relative": 4, "verdict": "not-tested", "exceeds_tolerance": false});
-    for text in &render(&table)[..3] {
+    let outputs = render(&table);
+    for text in &outputs[..3] {
         assert_contains(
             text,
-            &["+20% or more FAIL", "1.00 s +150/-60%", "~ 5.0× higher ?"],
+            &[
+                "~ +20% FAIL",
+                "(+10% or more)",
+                "1.00 s +150/-60%",
+                "~ 5.0× higher ?",
+            ],
         );
     }
+    assert_contains(&outputs[3], &[",2,0.2,0.1,,0.002,"]);
 }
 
 #[test]

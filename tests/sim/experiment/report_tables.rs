@@ -104,10 +104,10 @@ fn only_a_tolerance_makes_a_gate() {
         |flags: &[&str], code| tabulate(&kperf, &[flags, &["--baseline=x=v1.9"]].concat(), code);
     gate(&["--tolerance=5%"], 3);
     tabulate(&kperf, &["--tolerance=5%", "--baseline=x=v1.10"], 0);
-    gate(&["--tolerance=20%"], 0);
+    gate(&["--tolerance=20%", "--fail-on-inconclusive=false"], 0);
     let message = kperf.json("runs/table.json")["answer"].to_string();
     assert!(message.contains("could hide a change"), "{message}");
-    gate(&["--tolerance=20%", "--fail-on-inconclusive"], 3);
+    gate(&["--tolerance=20%"], 3);
     gate(&["--tolerance=30%", "--tolerance=p99 5%"], 3);
     let table = gate(&["--tolerance=30%", "--column=typo"], 3);
     assert!(table.rows[0].cells[0].reason.is_some());
@@ -341,7 +341,7 @@ fn search_without_a_failed_step_is_a_lower_bound() {
     });
     assert_eq!(
         tabulate(&kperf, &[], 0).conclusions,
-        ["x=b raises capacity by a factor of 10 or more"]
+        ["x=b raises capacity by at least a factor of 10"]
     );
 }
 

@@ -78,7 +78,7 @@ fn history_neither_passes_nor_fails_an_unconfirmed_regression() {
         (vec![load(23.0), load(24.0)], Outcome::Inconclusive),
         (vec![degraded(30.0, 25.0); 5], Outcome::Inconclusive),
         (vec![load(40.0), load(40.2)], Outcome::Failed),
-        (vec![load(20.1), load(19.9)], Outcome::Passed),
+        (vec![load(20.1), load(19.9)], Outcome::Completed),
     ] {
         let kperf = kperf!();
         let baseline = [20.0, 20.2, 19.8, 20.1].repeat(5).into_iter().map(load);
@@ -116,7 +116,11 @@ fn one_stalled_run_does_not_hide_a_regression() {
             report["overall"] = load(4000.0)["overall"].take();
             *report = with_phase(report.take());
         });
-        assert_gates(&kperf, &["--tolerance=10%"], &outcome.to_string());
+        assert_gates(
+            &kperf,
+            &["--tolerance=10%", "--fail-on-inconclusive=false"],
+            &outcome.to_string(),
+        );
     }
 }
 
@@ -132,7 +136,11 @@ fn stalled_runs_that_hide_a_regression_are_named() {
                 *report = with_phase(report.take());
             });
         }
-        let table = assert_gates(&kperf, &["--tolerance=10%"], "passed");
+        let table = assert_gates(
+            &kperf,
+            &["--tolerance=10%", "--fail-on-inconclusive=false"],
+            "passed",
+        );
         for text in [table, kperf.json("compare.json")["findings"].to_string()] {
             let is_named = |run| text.contains(&format!("{stalled}-{run}"));
             let is_hidden = latency_ms > 50.0;
@@ -147,8 +155,11 @@ fn stalled_runs_that_hide_a_regression_are_named() {
                 "{text}"
             );
         }
-        let strict = ["--tolerance=10%", "--fail-on-inconclusive"];
-        assert_gates(&kperf, &strict, &Outcome::Inconclusive.to_string());
+        assert_gates(
+            &kperf,
+            &["--tolerance=10%"],
+            &Outcome::Inconclusive.to_string(),
+        );
     }
 }
 
@@ -172,22 +183,23 @@ fn history_excludes_a_run_that_was_cancelled_before_its_load() {
 }
 
 #[test]
-fn history_names_a_slow_newest_run() {
-    for (earlier, newest_ms, tolerance, is_named) in [
-        (3, 200.0, "0%", true),
-        (6, 200.0, "0%", true),
-        (30, 200.0, "0%", true),
-        (6, 30.0, "100%", false),
-        (6, 2.0, "0%", false),
+fn history_does_not_pass_a_slow_newest_run() {
+    for (earlier, newest_ms, flags, code) in [
+        (3, 200.0, &[][..], 3),
+        (30, 200.0, &[], 3),
+        (30, 23.0, &[], 0),
+        (30, 24.0, &["--tolerance=10%"], 3),
+        (6, 200.0, &["--tolerance=100%"], 3),
+        (6, 30.0, &["--tolerance=100%"], 0),
+        (6, 2.0, &[], 0),
     ] {
         let kperf = kperf!();
         let baseline = [20.0, 20.2, 19.8].into_iter().cycle().take(earlier);
         write_series(&kperf, "nightly", baseline.chain([newest_ms]).map(load));
-        let output = kperf.run(&["compare", "--history", "nightly", "--tolerance", tolerance]);
-        let text = output.assert_exit_code(0).text();
-        let warning = format!("the newest run is much worse ({earlier}); add one more run");
-        assert_eq!(text.contains(&warning), is_named, "{text}");
-        assert_eq!(text.contains("load p50 20.0 ms 200 ms"), is_named, "{text}");
+        let output = kperf.run(&[&["compare", "--history", "nightly"], flags].concat());
+        let text = output.assert_exit_code(code).text();
+        let warning = "the newest run is significantly worse; add one more run";
+        assert_eq!(text.contains(warning), code == 3, "{text}");
     }
 }
 
@@ -205,7 +217,7 @@ fn history_names_a_newest_run_with_many_errors() {
         );
         let text = kperf.run(&["compare", "--history", "nightly"]).text();
         assert_eq!(
-            text.contains("the newest run is much worse"),
+            text.contains("the newest run is significantly worse"),
             is_named,
             "{text}"
         );
@@ -393,7 +405,12 @@ fn result_line_of_a_gate_shows_weak_evidence() {
         });
         tabulate(
             &kperf,
-            &[BASELINE, "--column=response p50", "--tolerance=5%"],
+            &[
+                BASELINE,
+                "--column=response p50",
+                "--tolerance=5%",
+                "--fail-on-inconclusive=false",
+            ],
             0,
         );
         let text = kperf.run(&["report", "runs/table.json"]).text();

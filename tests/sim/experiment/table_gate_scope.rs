@@ -78,30 +78,33 @@ fn duration_covers_jobs_and_final_wait_but_not_cleanup_between_jobs() {
 }
 
 #[test]
-fn gate_names_an_undecided_metric_without_a_column() {
+fn table_shows_an_undecided_metric_without_a_default_column() {
     for (exponent, strict_exit_code) in [(1, 0), (40, 3)] {
         let kperf = write_runs(&["a", "b"], |_, noise| {
             with_latencies(&[("update_to_reconciled", 100.0 * noise.powi(exponent))])
         });
-        tabulate(&kperf, &[BASELINE, "--tolerance=10%"], 0);
-        let answer = kperf.json("runs/table.json")["answer"].to_string();
-        let is_named = answer.contains("update_to_reconciled p50");
-        assert_eq!(is_named, strict_exit_code == 3, "{answer}");
-        let strict = [BASELINE, "--tolerance=10%", "--fail-on-inconclusive"];
-        tabulate(&kperf, &strict, strict_exit_code);
+        let strict = [BASELINE, "--tolerance=10%"];
+        let table = tabulate(&kperf, &strict, strict_exit_code);
+        let mut columns = table.columns.iter();
+        let column = columns.position(|column| column.title == "update_to_reconciled p50");
+        assert_eq!(column.is_some(), strict_exit_code == 3, "{table:?}");
+        let cell = column.map(|column| &table.rows[1].cells[column]);
+        assert!(cell.is_none_or(
+            |cell| cell.change.unwrap().inconclusive && cell.values.iter().all(Option::is_some)
+        ));
         let _ = compare(&kperf, &strict[1..]).assert_exit_code(strict_exit_code);
     }
 }
 
 #[test]
-fn result_line_names_the_measure_without_a_column() {
+fn table_shows_a_regression_without_a_default_column() {
     let kperf = write_runs(&["a", "b"], |index, noise| {
         with_latencies(&[("job_completion", [100.0, 300.0][index] * noise)])
     });
     let output = kperf.run(&["report", "runs", "--by=x", BASELINE, "--tolerance=10%"]);
     let text = output.assert_exit_code(3).text();
     assert!(
-        text.contains("RESULT: FAIL (regression in overall latency"),
+        text.contains("job_completion p50 x=a 5 100 ms") && text.contains("3.0× higher FAIL"),
         "{text}"
     );
 }

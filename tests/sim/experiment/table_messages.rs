@@ -87,7 +87,7 @@ fn empty_column_has_a_warning_with_the_closest_name() {
 }
 
 #[test]
-fn unused_tolerance_has_a_warning() {
+fn unused_tolerance_cannot_pass() {
     let kperf = steady_runs();
     let mut gate = vec![
         BASELINE,
@@ -99,7 +99,7 @@ fn unused_tolerance_has_a_warning() {
     let has_warning = |text: &str| text.contains("has no effect");
     assert!(!has_warning(&warnings(&kperf).concat()));
     gate.push("--tolerance=p99 5%");
-    tabulate(&kperf, &gate, 0);
+    tabulate(&kperf, &gate, 3);
     let expected = "the tolerance for `p99` has no effect; the measures of the columns are `p50` for response p50";
     assert!(
         warnings(&kperf)[0].starts_with(expected),
@@ -111,7 +111,10 @@ fn unused_tolerance_has_a_warning() {
     for (tolerance, is_unused) in [("--tolerance=rate 5%", true), ("--tolerance=p99 5%", false)] {
         let history = kperf.run(&["compare", "--history", tolerance, "runs"]);
         for output in [compare(&kperf, &[tolerance]), history] {
-            assert_eq!(has_warning(&output.assert_exit_code(0).text()), is_unused);
+            let text = output
+                .assert_exit_code(if is_unused { 3 } else { 0 })
+                .text();
+            assert_eq!(has_warning(&text), is_unused);
         }
     }
 }

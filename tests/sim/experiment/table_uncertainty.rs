@@ -172,12 +172,12 @@ fn noise_is_not_reported_as_no_difference() {
     assert!(table.conclusions[0].ends_with("runs of each variant would settle it"));
     let text = kperf.run(&["report", "runs/table.json"]).text();
     assert!(text.contains("(-1"), "no interval of the change: {text}");
-    tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 0);
     tabulate(
         &kperf,
-        &[BASELINE, "--tolerance=5%", "--fail-on-inconclusive"],
-        3,
+        &[BASELINE, "--tolerance=5%", "--fail-on-inconclusive=false"],
+        0,
     );
+    tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 3);
 
     let steady = write_runs(&["a", "b"], |_, noise| load(20.0 * noise));
     assert_eq!(
@@ -235,6 +235,35 @@ fn send_lag_voids_only_what_it_could_have_changed() {
 }
 
 #[test]
+fn lower_bound_keeps_the_lower_end_of_a_change() {
+    let [exact, bounded] = [json!({}), json!({"bound": "at-least"})].map(|bound| {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            let mut labels = match index == 1 && deviation(noise) == 0.0 {
+                true => bound.clone(),
+                false => json!({}),
+            };
+            labels["when"] = json!("max");
+            let bytes = [5e8, 7e8][index] * noise.powi(5);
+            with_metric(load(1.0), "server_memory", bytes, "bytes", &labels)
+        });
+        tabulate(
+            &kperf,
+            &[BASELINE, r#"--column=server_memory{when="max"}"#],
+            0,
+        )
+    });
+    let [closed, open] =
+        [&exact, &bounded].map(|table| table.rows[1].cells[0].change.unwrap().interval.unwrap());
+    assert_eq!(
+        (closed.closed_end(), open.closed_end()),
+        (None, Some(closed.low))
+    );
+    assert!(exact.conclusions[0].ends_with("by 40%"), "{exact:?}");
+    let claim = format!("by at least {:.0}%", closed.low * 100.0);
+    assert!(bounded.conclusions[0].ends_with(&claim), "{bounded:?}");
+}
+
+#[test]
 fn bucket_quantile_is_not_exact() {
     let kperf = write_runs(&["a", "b"], |_, _| {
         let labels = json!({"verb": "GET", "resource": "pods", "quantile": "0.5"});
@@ -255,7 +284,7 @@ fn bucket_quantile_is_not_exact() {
         "--column=server_latency{resource=\"pods\",quantile=\"0.5\"}",
         "--tolerance=5%",
     ];
-    let table = tabulate(&kperf, &gate, 0);
+    let table = tabulate(&kperf, &gate, 3);
     let cell = &table.rows[0].cells[0];
     assert_eq!((cell.bound, cell.interval), (Some(Bound::Partial), None));
     assert!(
@@ -267,8 +296,8 @@ fn bucket_quantile_is_not_exact() {
     );
     tabulate(
         &kperf,
-        &[&gate[..], &["--fail-on-inconclusive"]].concat(),
-        3,
+        &[&gate[..], &["--fail-on-inconclusive=false"]].concat(),
+        0,
     );
 }
 

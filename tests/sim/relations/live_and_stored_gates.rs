@@ -262,9 +262,9 @@ fn table_and_comparison_agree_on_expected_rejections() {
 #[test]
 fn junit_passes_only_the_columns_that_the_gate_has_decided() {
     let rows = [
-        (0.01, "--fail-on-inconclusive", "</testcase"),
-        (1.0, "--fail-on-inconclusive", "<failure"),
-        (1.0, "", "<skipped"),
+        (0.01, "", "</testcase"),
+        (1.0, "", "<failure"),
+        (1.0, "--fail-on-inconclusive=false", "<skipped"),
     ];
     check_rows(&rows, &rows, |&(noise, flag, element), violations| {
         let kperf = binary();

@@ -9,7 +9,7 @@ use kperf_report::{Finding, Phase, Report, Severity};
 use run_result::experiment::Bound;
 
 use super::{
-    Measure,
+    Measure, Obstacle,
     capacity::Capacity,
     component_rows,
     metric_extraction::{loads, observations},
@@ -156,19 +156,42 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
     findings
 }
 
-/// True if the runs offered a load at different intensities, unless an experiment has varied that setting.
-pub(super) fn have_different_loads(runs: &[&Report]) -> bool {
-    let mut first_intensities = BTreeMap::new();
-    runs.iter().any(|report| {
-        loads(report).any(|(name, load)| {
+/// Detects runs that offered a load at different intensities, unless an experiment has varied that setting. A lighter
+/// load can hide any regression.
+#[derive(Debug, Default)]
+pub(crate) struct LoadIntensities {
+    /// The rate, the stages and the clients of each load in its first run.
+    first: BTreeMap<String, [Option<String>; 3]>,
+    differ: bool,
+}
+
+impl LoadIntensities {
+    pub(crate) fn add(&mut self, report: &Report) {
+        for (name, load) in loads(report) {
             let setting = |key, label| load.setting(key).filter(|_| report.label(label).is_none());
+            let rate = setting("rate", "rate");
             // The clients determine the intensity only in a closed loop.
-            let clients =
-                setting("clients", "client").filter(|_| setting("rate", "rate") == Some("0"));
-            let intensity = [setting("rate", "rate"), load.setting("stages"), clients];
-            *first_intensities.entry(name).or_insert(intensity) != intensity
-        })
-    })
+            let clients = setting("clients", "client").filter(|_| rate == Some("0"));
+            let intensity =
+                [rate, load.setting("stages"), clients].map(|value| value.map(str::to_owned));
+            self.differ |=
+                *self.first.entry(name).or_insert_with(|| intensity.clone()) != intensity;
+        }
+    }
+
+    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
+        self.differ.then_some(Obstacle::DifferentLoads)
+    }
+}
+
+impl<'a> FromIterator<&'a Report> for LoadIntensities {
+    fn from_iter<I: IntoIterator<Item = &'a Report>>(reports: I) -> Self {
+        let mut intensities = Self::default();
+        for report in reports {
+            intensities.add(report);
+        }
+        intensities
+    }
 }
 
 /// Returns the variables, the settings and the server version of a run.

@@ -2,7 +2,11 @@
 
 use run_result::experiment::Bound;
 
-use super::{Measure, samples::Samples};
+use super::{
+    Measure,
+    looks::{MAX_REPETITIONS, Stopping},
+    samples::Samples,
+};
 use crate::{statistics::sampling_error::SamplingError, threshold::MissingKind};
 
 /// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
@@ -24,6 +28,19 @@ pub(super) const MIN_OUTLIER_CHANGE: f64 = 0.25;
 pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Maximum number of runs per side to recommend; more would take too long.
 pub(crate) const MAX_RECOMMENDED_RUNS: usize = 100;
+/// Fewer runs estimate the variance too roughly to give up.
+pub(crate) const MIN_RUNS_FOR_FORECAST: usize = 5;
+/// The factor by which a forecast of the sampling error may be wrong.
+const FORECAST_ERROR: f64 = 1.5;
+
+/// The prospect of a gate that has not ruled out a regression, if it had [`MAX_REPETITIONS`] runs per side.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Forecast {
+    /// True if not even equal variants would pass.
+    pub(crate) is_futile: bool,
+    /// The tolerance at which the gate would probably pass. Infinite if a bound is open.
+    pub(crate) tolerance: f64,
+}
 
 /// The criteria for a change. Differences are on the scale of the samples.
 #[derive(Clone, Copy, Debug)]
@@ -85,6 +102,14 @@ impl Criteria {
             min_effect: MIN_EFFECT.min(margin) * mean.abs(),
             linear_reference: Some(mean.abs()),
             ..Self::new(measure, alpha, tolerance)
+        }
+    }
+
+    /// Corrects the level at which a regression is ruled out. The caller corrects `alpha`.
+    pub(crate) fn with_stopping(self, stopping: Stopping) -> Self {
+        Self {
+            pass_alpha: ALPHA_PER_TAIL / stopping.looks(),
+            ..self
         }
     }
 
@@ -436,6 +461,23 @@ impl Effect {
             let is_ruled_out = self.is_noiseless && headroom >= -f64::EPSILON.sqrt()
                 || (self.error).is_significant(headroom, self.criteria.pass_alpha);
             !is_ruled_out
+        })
+    }
+
+    /// `None` unless the runs may hide a regression.
+    pub(crate) fn forecast(&self) -> Option<Forecast> {
+        let criteria = &self.criteria;
+        let pass_margin = criteria
+            .pass_margin
+            .filter(|_| self.may_hide_regression())?;
+        let [_, measured] = criteria.severity([self.difference; 2]);
+        let [_, worst] = criteria.severity(self.untolerated_range);
+        let error = (self.error).projected(self.runs.max(2), self.runs.max(MAX_REPETITIONS));
+        let margin = error.margin(criteria.pass_alpha);
+        let at_best = worst - measured.max(0.0) + margin / FORECAST_ERROR;
+        Some(Forecast {
+            is_futile: self.runs >= MIN_RUNS_FOR_FORECAST && at_best >= pass_margin,
+            tolerance: criteria.to_fraction(worst.max(0.0) + margin * FORECAST_ERROR),
         })
     }
 

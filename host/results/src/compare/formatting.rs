@@ -6,9 +6,7 @@ use kperf_report::{Answer, Document, Finding, Metric, Outcome, Report, Threshold
 use kperf_text::Amount;
 use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
 
-use super::{
-    Comparison, Row, Verdict, breakdown, conclusion::Conclusion, inconclusive::is_success,
-};
+use super::{Comparison, Row, Verdict, breakdown, conclusion::Conclusion};
 use crate::{
     lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL, PARTIAL},
     names::{code, metric},
@@ -64,7 +62,7 @@ impl Comparison {
     /// The summary, followed by what the runs have ruled out, or by the breakdown of the load whose mean latency grew most.
     pub fn conclusion(&self) -> String {
         let report = self.breakdown_report();
-        let detail = match is_success(self.outcome()) {
+        let detail = match self.evidence.can_state_sensitivity(self.outcome()) {
             true => Conclusion::from_rows(&self.rows).describe_sensitivity(),
             false => Breakdown::from_report(&report)
                 .first()

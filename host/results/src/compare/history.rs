@@ -16,13 +16,13 @@ use kperf_report::{Finding, Report};
 
 use self::series::{MetricSeries, collect_series, skipped_runs, trends};
 use super::{
-    Measure, Row, Tolerance,
+    LoadIntensities, Measure, Row, Tolerance,
     change_points::MIN_SEGMENT_LEN,
     comparability,
     inconclusive::{self, Evidence, MissingResults, is_success},
     list_if_any,
     run_selection::{self, run_name},
-    unused_tolerance_findings,
+    unused_tolerance, unused_tolerance_findings,
 };
 use crate::{names::code, run_warnings::RunWarnings};
 
@@ -114,7 +114,9 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         trends,
         evidence: Evidence {
             has_tolerance: !tolerances.is_empty(),
-            has_different_loads: comparability::have_different_loads(&included),
+            obstacle: LoadIntensities::from_iter(included.iter().copied())
+                .obstacle()
+                .or_else(|| unused_tolerance(tolerances, &measures)),
             ..Evidence::default()
         },
         findings,

@@ -21,7 +21,7 @@ use crate::names::code;
 const MIN_RUNS_FOR_ONE_FAILURE: usize = 10;
 
 impl Row {
-    pub(super) fn prevents_pass(&self) -> bool {
+    pub(crate) fn prevents_pass(&self) -> bool {
         !self.is_informational && self.verdict.prevents_pass()
     }
 }
@@ -115,8 +115,37 @@ pub(super) enum MissingResults {
     Metrics(String),
     /// The newest run of a history was excluded, or had no successful request. It is the subject of the gate.
     NewestRun,
-    /// The runs had different loads. A lighter load can hide any regression.
-    SameLoad,
+}
+
+/// A reason why no number of such runs can rule out a regression.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    DifferentLoads,
+    /// The scope of a tolerance that applies to no measured metric.
+    UnusedTolerance(String),
+}
+
+impl Obstacle {
+    pub(crate) fn with_remedy(&self) -> String {
+        let remedy = match self {
+            Self::DifferentLoads => "use only runs with the same load",
+            Self::UnusedTolerance(_) => "measure such a metric, or remove the tolerance",
+        };
+        format!("{self}; {remedy}")
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::DifferentLoads => f.write_str(
+                "the runs differ in their rate or clients, so they cannot rule out a regression",
+            ),
+            Self::UnusedTolerance(scope) => {
+                write!(f, "the tolerance {scope} applies to no measured metric")
+            }
+        }
+    }
 }
 
 /// The facts that decide the outcome of a comparison or a history, apart from its regressions.
@@ -124,9 +153,9 @@ pub(super) enum MissingResults {
 pub(super) struct Evidence {
     /// Only a comparison with a tolerance can pass.
     pub(super) has_tolerance: bool,
-    pub(super) has_different_loads: bool,
-    /// Set if the runs show no regression, but lack results.
-    pub(super) missing_results: Option<MissingResults>,
+    pub(super) obstacle: Option<Obstacle>,
+    /// Set if the runs are inconclusive for a reason that no row shows.
+    pub(super) general_reason: Option<String>,
     /// Set if the runs show no regression, but cannot pass: the reason, with a remedy.
     pub(super) inconclusive_reason: Option<String>,
 }
@@ -150,7 +179,9 @@ impl Evidence {
         missing: Option<MissingResults>,
         rows: impl Iterator<Item = &'a Row>,
     ) -> Option<Finding> {
-        self.record(missing, unconfirmed_finding(rows))
+        self.general_reason = missing.as_ref().map(MissingResults::to_string);
+        let finding = missing.as_ref().map(MissingResults::finding);
+        self.record(finding.or_else(|| unconfirmed_finding(rows)))
     }
 
     /// Makes the outcome inconclusive unless the runs rule out a regression.
@@ -158,19 +189,20 @@ impl Evidence {
         &mut self,
         rows: impl Iterator<Item = &'a Row>,
     ) -> Option<Finding> {
-        let missing = self.has_different_loads.then_some(MissingResults::SameLoad);
-        self.record(missing, unresolved_finding(rows))
+        self.general_reason = self.obstacle.as_ref().map(Obstacle::to_string);
+        let message = self.obstacle.as_ref().map(Obstacle::with_remedy);
+        let finding = message.map(|message| Finding::warning(code::COMPARE_INCONCLUSIVE, message));
+        self.record(finding.or_else(|| unresolved_finding(rows)))
     }
 
-    fn record(
-        &mut self,
-        missing: Option<MissingResults>,
-        of_rows: Option<Finding>,
-    ) -> Option<Finding> {
-        let finding = missing.as_ref().map(MissingResults::finding).or(of_rows)?;
-        self.missing_results = missing;
-        self.inconclusive_reason = Some(finding.message.clone());
-        Some(finding)
+    /// True if the exit code is 0, and the intervals of the rows tell what the runs have ruled out.
+    pub(super) fn can_state_sensitivity(&self, outcome: Outcome) -> bool {
+        is_success(outcome) && self.obstacle != Some(Obstacle::DifferentLoads)
+    }
+
+    fn record(&mut self, finding: Option<Finding>) -> Option<Finding> {
+        self.inconclusive_reason = finding.as_ref().map(|finding| finding.message.clone());
+        finding
     }
 
     /// `None` unless the runs were found inconclusive.
@@ -179,8 +211,8 @@ impl Evidence {
         rows: impl Iterator<Item = &'a Row> + Clone,
     ) -> Option<String> {
         self.inconclusive_reason.as_ref()?;
-        Some(match &self.missing_results {
-            Some(missing) => format!("inconclusive: {missing}"),
+        Some(match &self.general_reason {
+            Some(reason) => format!("inconclusive: {reason}"),
             None => summary(rows),
         })
     }
@@ -315,9 +347,6 @@ impl fmt::Display for MissingResults {
             }
             Self::Metrics(titles) => write!(f, "runs after the change lack {titles}"),
             Self::NewestRun => f.write_str("the newest run is invalid"),
-            Self::SameLoad => {
-                f.write_str("the runs differ in their rate or clients, so they rule out nothing")
-            }
         }
     }
 }

@@ -117,6 +117,7 @@ impl MetricSamples {
             side.mean_without_substitutes()
                 .unwrap_or(measure.unscaled(side.mean()))
         });
+        let samples = self.before.0.iter().chain(&self.after.0);
         Row {
             name: self.name.clone(),
             measure,
@@ -138,6 +139,13 @@ impl MetricSamples {
             pass_margin: result.pass_margin,
             may_hide_regression: result.may_hide_regression,
             bound: self.bound,
+            forecast: result.forecast,
+            values: Vec::from_iter(samples.map(|sample| {
+                (
+                    sample.run,
+                    sample.substituted.unwrap_or(measure.unscaled(sample.value)),
+                )
+            })),
             outliers: result.outliers,
         }
     }

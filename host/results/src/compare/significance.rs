@@ -1,8 +1,8 @@
 //! Turns the change of a metric into the verdict of its row.
 
 use super::{
-    ALPHA, Cause, Verdict,
-    effect::{Criteria, Effect, InconclusiveReason},
+    ALPHA, Cause, Stopping, Verdict,
+    effect::{Criteria, Effect, Forecast, InconclusiveReason},
     samples::Samples,
 };
 
@@ -18,6 +18,7 @@ pub(super) struct TestResult {
     pub(super) pass_margin: Option<f64>,
     /// True if the test is inconclusive, and does not rule out a regression beyond `pass_margin`.
     pub(super) may_hide_regression: bool,
+    pub(super) forecast: Option<Forecast>,
     pub(super) outliers: Vec<usize>,
 }
 
@@ -25,7 +26,7 @@ pub(super) struct TestResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sampling {
     /// Two separate sets of runs, whose variances may differ.
-    Independent,
+    Independent(Stopping),
     /// Adjacent segments of one series. A change is detected with the variance that both segments share, and a
     /// regression is then confirmed with the variance of each.
     AdjacentSegments,
@@ -38,6 +39,10 @@ pub(super) fn test(
     sampling: Sampling,
     criteria: Criteria,
 ) -> TestResult {
+    let criteria = match sampling {
+        Sampling::Independent(stopping) => criteria.with_stopping(stopping),
+        Sampling::AdjacentSegments => criteria,
+    };
     let untested = |verdict| TestResult {
         verdict,
         interval: None,
@@ -45,6 +50,7 @@ pub(super) fn test(
         pass_margin: criteria.pass_fraction(),
         may_hide_regression: criteria.pass_fraction().is_some()
             && matches!(verdict, Verdict::Inconclusive(_)),
+        forecast: None,
         outliers: Vec::new(),
     };
     let Some(first) = after.0.first() else {
@@ -63,7 +69,7 @@ pub(super) fn test(
         return untested(Verdict::Inconclusive(Some(RECOMMENDED_RUNS - 1)));
     }
     let effect = match sampling {
-        Sampling::Independent => Effect::between(before, after, criteria),
+        Sampling::Independent(_) => Effect::between(before, after, criteria),
         Sampling::AdjacentSegments => None,
     };
     let effect = effect.unwrap_or_else(|| Effect::with_shared_variance(before, after, criteria));
@@ -107,6 +113,7 @@ pub(super) fn test(
         critical_value: before.mean() + effect.critical_difference(),
         pass_margin: effect.criteria.pass_fraction(),
         may_hide_regression: verdict.is_inconclusive() && effect.may_hide_regression(),
+        forecast: effect.forecast().filter(|_| verdict.is_inconclusive()),
         outliers: effect.outliers,
     }
 }

@@ -83,7 +83,7 @@ fn detects_regressions_with_few_false_positives() {
             let mut five = |seconds| runs(5, loads, seconds, 0.015, &mut rng);
             let (before, same, slower) = (five(0.020), five(0.020), five(0.021));
             false_positives += u32::from(compare(&before, &same, &[]).has_regression());
-            detected += u32::from(compare(&before, &slower, &[]).outcome() != Outcome::Passed);
+            detected += u32::from(compare(&before, &slower, &[]).outcome() != Outcome::Completed);
         }
         assert!(
             false_positives <= 8,
@@ -234,7 +234,7 @@ fn send_lag_voids_only_what_it_could_have_changed() {
     let comparison = compare(&long[0], &long[1], &[]);
     assert_eq!(
         (comparison.runs, comparison.outcome()),
-        ((5, 5), Outcome::Passed)
+        ((5, 5), Outcome::Completed)
     );
     // These runs look six times slower, but only because of the lag.
     let comparison = compare(&baseline, &lagging(0.010, &mut rng), &[]);

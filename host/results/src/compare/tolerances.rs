@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, iter::zip};
 
 use kperf_report::Finding;
 
-use super::{Measure, abbreviate_list};
+use super::{Measure, Obstacle, abbreviate_list};
 use crate::names::code;
 
 /// The tolerance of the error ratio in a gate, unless a tolerance names it: one percentage point.
@@ -155,6 +155,25 @@ pub(super) fn format_margin(fraction: f64, measure: Measure) -> String {
     }
 }
 
+/// The tolerances that apply to none of the `measures`, unless there are no measures.
+fn unused<'a>(
+    tolerances: &'a [Tolerance],
+    measures: &'a [Measure],
+) -> impl Iterator<Item = &'a Tolerance> {
+    tolerances.iter().filter(move |tolerance| {
+        let applies_to = |measure: &Measure| match tolerance.measure {
+            Some(named) => *measure == named || measure.parent() == Some(named),
+            None => *measure != Measure::ErrorRatio,
+        };
+        !measures.is_empty() && !measures.iter().any(applies_to)
+    })
+}
+
+pub(crate) fn unused_tolerance(tolerances: &[Tolerance], measures: &[Measure]) -> Option<Obstacle> {
+    let tolerance = unused(tolerances, measures).next()?;
+    Some(Obstacle::UnusedTolerance(tolerance.scope()))
+}
+
 /// Returns a warning for each tolerance that is probably a mistake, or applies to none of the `measures`. `titles` are the
 /// names of a table's columns, in the same order.
 pub(crate) fn unused_tolerance_findings(
@@ -162,14 +181,6 @@ pub(crate) fn unused_tolerance_findings(
     measures: &[Measure],
     titles: &[&str],
 ) -> Vec<Finding> {
-    let is_used = |tolerance: &Tolerance| match tolerance.measure {
-        Some(named) => measures
-            .iter()
-            .any(|measure| *measure == named || measure.parent() == Some(named)),
-        None => measures
-            .iter()
-            .any(|measure| *measure != Measure::ErrorRatio),
-    };
     let hint = if titles.is_empty() {
         let names = BTreeSet::from_iter(measures.iter().map(|measure| format!("`{measure}`")));
         format!(
@@ -184,9 +195,7 @@ pub(crate) fn unused_tolerance_findings(
             abbreviate_list(columns.collect())
         )
     };
-    tolerances
-        .iter()
-        .filter(|tolerance| !measures.is_empty() && !is_used(tolerance))
+    unused(tolerances, measures)
         .map(|tolerance| format!("the tolerance {} has no effect; {hint}", tolerance.scope()))
         .chain(Tolerance::warnings(tolerances))
         .map(|message| Finding::warning(code::COMPARE_UNUSED_TOLERANCE, message))

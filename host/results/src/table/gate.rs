@@ -5,10 +5,11 @@ use std::{collections::BTreeMap, iter::zip};
 use kperf_report::{Outcome, Report};
 use run_result::experiment::{Row, RunStatus, Table};
 
-use super::{noise::Advisor, slopes};
+use super::{compared_columns::VariantComparison, noise::Advisor, slopes};
 use crate::compare::{
-    Cause, Measure, Tolerance, abbreviate_list, compare_as_one_of, describe_ruled_out,
-    effect::{Effect, InconclusiveReason},
+    Cause, MAX_REPETITIONS, Measure, Stopping, Tolerance, Verdict, abbreviate_list,
+    compare_as_one_of, describe_ruled_out,
+    effect::{Effect, Forecast, InconclusiveReason, MIN_RUNS_FOR_FORECAST},
     samples::is_quorum,
 };
 
@@ -30,6 +31,12 @@ pub(super) struct Gate {
     pub(super) regressed_measure: Option<Measure>,
     /// The most relevant measure in which `compare` could not rule out a regression.
     pub(super) undecided_measure: Option<Measure>,
+    /// One entry for each change that could hide a regression.
+    forecasts: Vec<(Measure, Forecast)>,
+    /// True if a change shows signs of a regression that more runs can confirm or refute.
+    has_unconfirmed_change: bool,
+    /// True if a few more runs may give each variant enough valid runs.
+    awaits_valid_runs: bool,
 }
 
 impl Gate {
@@ -39,7 +46,13 @@ impl Gate {
         effects: &[Vec<Option<Effect>>],
         advisor: Advisor<'_>,
     ) -> Self {
-        let mut gate = Self::default();
+        let awaits_valid_runs = table.rows.iter().any(|row| {
+            row.runs.len() < MIN_RUNS_FOR_FORECAST && !is_quorum(row.valid_runs(), row.runs.len())
+        });
+        let mut gate = Self {
+            awaits_valid_runs,
+            ..Self::default()
+        };
         let columns = zip(&table.columns, effects).enumerate();
         for (index, (column, effects)) in
             columns.filter(|(_, (column, _))| column.tolerance.is_some())
@@ -66,6 +79,15 @@ impl Gate {
                 }
             }
             let tested = effects.iter().flatten();
+            for effect in tested.clone() {
+                gate.forecasts.extend(
+                    effect
+                        .forecast()
+                        .map(|forecast| (effect.criteria.measure, forecast)),
+                );
+                gate.has_unconfirmed_change |=
+                    effect.inconclusive_reason() == Some(InconclusiveReason::UnknownVariance);
+            }
             gate.undecided += tested.filter(|effect| effect.may_hide_regression()).count();
             gate.noise_note = gate
                 .noise_note
@@ -79,20 +101,54 @@ impl Gate {
         gate
     }
 
+    /// True if the gate has not decided, and more repetitions can change that.
+    pub(super) fn needs_more_runs(&self) -> bool {
+        let mut forecasts = self.forecasts.iter();
+        (self.has_unconfirmed_change || self.awaits_valid_runs || !self.forecasts.is_empty())
+            && !forecasts.any(|(_, forecast)| forecast.is_futile)
+    }
+
+    /// Names the tolerances at which the undecided changes would probably pass.
+    pub(super) fn describe_decidable_tolerances(&self) -> Option<String> {
+        let groups = run_result::group_by(&self.forecasts, |(measure, _)| Some(*measure));
+        let flags = groups.into_iter().map(|(measure, forecasts)| {
+            let tolerances = forecasts.iter().map(|(_, forecast)| forecast.tolerance);
+            let percent = (100.0 * tolerances.fold(0.0, f64::max)).ceil();
+            percent
+                .is_finite()
+                .then(|| format!("--tolerance '{measure} {percent}%'"))
+        });
+        let flags = flags.collect::<Option<Vec<_>>>()?.join(" ");
+        (!flags.is_empty()).then(|| format!("{MAX_REPETITIONS} repetitions could decide {flags}"))
+    }
+
     /// Adds the result of `compare` for each variant, because the default columns are only a selection of its metrics.
     pub(super) fn add_comparisons(
         &mut self,
         table: &Table,
         reports: &BTreeMap<Vec<String>, Vec<Report>>,
         tolerances: &[Tolerance],
-    ) {
-        let pairs = Vec::from_iter(table.rows.iter().filter_map(|row| {
-            let baseline = &table.rows[row.baseline_row?];
-            Some([baseline, row]).zip(reports.get(&baseline.levels).zip(reports.get(&row.levels)))
+        stopping: Stopping,
+    ) -> Vec<VariantComparison> {
+        let pairs = Vec::from_iter(table.rows.iter().enumerate().filter_map(|(index, row)| {
+            let rows = [row.baseline_row?, index];
+            let [before, after] = rows.map(|row| reports.get(&table.rows[row].levels));
+            Some(rows).zip(before.zip(after))
         }));
-        for (rows, (before, after)) in &pairs {
-            let mut comparison = compare_as_one_of(pairs.len(), before, after, tolerances);
-            let [baseline, variant] = rows.map(|row| table.variant_name(row));
+        let mut comparisons = Vec::new();
+        for &(rows, (before, after)) in &pairs {
+            let mut comparison =
+                compare_as_one_of(pairs.len(), stopping, before, after, tolerances);
+            let [baseline, variant] = rows.map(|row| table.variant_name(&table.rows[row]));
+            for metric in comparison
+                .rows
+                .iter()
+                .filter(|metric| !metric.is_informational)
+            {
+                self.forecasts
+                    .extend(metric.forecast.map(|forecast| (metric.measure, forecast)));
+                self.has_unconfirmed_change |= matches!(metric.verdict, Verdict::Unconfirmed(_));
+            }
             let context = format!("with {variant}, compared with {baseline}");
             let outcome = comparison.outcome();
             if outcome == Outcome::Passed {
@@ -134,7 +190,9 @@ impl Gate {
                 }
                 _ => {}
             }
+            comparisons.push(VariantComparison { rows, comparison });
         }
+        comparisons
     }
 }
 

@@ -7,7 +7,7 @@ use run_result::experiment::{Bound, Cell, Change, Interval, Row, RunStatus, Verd
 use super::{columns::Reading, footnote};
 use crate::{
     compare::{
-        Measure,
+        Measure, Stopping,
         effect::{Criteria, Effect, InconclusiveReason},
         samples::{LAG_REMEDY, Sample, Samples},
     },
@@ -31,6 +31,7 @@ pub(super) struct ColumnTest {
     pub(super) alpha: f64,
     /// All columns of a run lack the same work, so that test is not corrected for their number.
     pub(super) missing_work_alpha: f64,
+    pub(super) stopping: Stopping,
     pub(super) is_gated: bool,
     /// `None` unless the column is gated, and the user has set a tolerance for its measure.
     pub(super) tolerance: Option<f64>,
@@ -169,7 +170,9 @@ impl ColumnTest {
         criteria.is_two_sided = self.measure == Measure::Value;
         criteria.missing_work_alpha = self.missing_work_alpha.max(self.alpha);
         criteria.tolerates_failures = self.tolerates_failures;
-        criteria.with_pass_margin(self.pass_margin)
+        criteria
+            .with_pass_margin(self.pass_margin)
+            .with_stopping(self.stopping)
     }
 
     fn change(&self, means: [f64; 2], effect: Option<&Effect>) -> Change {

@@ -203,7 +203,7 @@ Examples:
     --node-labels '' --samples 3 --pairs other-node --output json=net.json
   # Compare the pod network with the host network
   kperf-host net launch --benchmark iperf3-tcp --worker-image $IMAGE \\
-    --node-labels '' --tolerance 'pod within 10% of host'"))]
+    --node-labels '' --samples 5 --tolerance 'pod within 10% of host'"))]
 pub struct LaunchArgs {
     #[command(flatten)]
     pub measure: MeasureArgs,

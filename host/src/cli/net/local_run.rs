@@ -76,7 +76,7 @@ Examples:
     --vary writeSizeBytes=1024,131072
   # Compare IPv6 with IPv4
   kperf-host net run --benchmark iperf3-tcp --path loopback,loopback6 \\
-    --samples 3 --tolerance 'loopback6 within 50% of loopback'"))]
+    --samples 5 --tolerance 'loopback6 within 50% of loopback'"))]
 pub struct RunArgs {
     #[command(flatten)]
     pub measure: MeasureArgs,

@@ -33,7 +33,8 @@ pub const EXPERIMENT_KEYS: &[Key] = keys! {
     /// The values of each variable, key or flag that varies. Every combination is a variant. Instead of a list, a mapping
     /// gives names to sets of values that vary together.
     "vary": Map(&AnyOf(&[NonEmptyList(&Any), Map(&Map(&Any))]));
-    /// Number of runs of each variant. An experiment has at most 10,000 runs.
+    /// Number of runs of each variant. An experiment has at most 10,000 runs. Without this key, a gate repeats until it
+    /// has decided, at most 20 times.
     "repeat": Range(1, MAX_RUNS as i64), default("1");
     /// A program and its arguments, or a list of such commands, to run before each run. Needs `--allow PROGRAM`.
     "before": COMMANDS;

@@ -62,10 +62,9 @@ impl<'a> FormattedTable<'a> {
                 let markers = (!numbers.is_empty()).then(|| format!("[{}]", numbers.join(",")));
                 let unit = &column.unit;
                 let is_bound = table.compares_bound(row, index);
-                let is_minimum = table.compares_one_sided_bound(row, index);
                 let change = cell
                     .change
-                    .map(|change| change_text(change, is_bound, is_minimum, unit, format));
+                    .map(|change| change_text(change, is_bound, unit, format));
                 columns[index].push(FormattedCell {
                     row,
                     cell,
@@ -165,13 +164,7 @@ fn change_interval_text(cell: &Cell, is_bound: bool) -> Option<String> {
     Some(format!("({text})"))
 }
 
-fn change_text(
-    change: Change,
-    is_bound: bool,
-    is_minimum: bool,
-    unit: &str,
-    format: FormatValue,
-) -> String {
+fn change_text(change: Change, is_bound: bool, unit: &str, format: FormatValue) -> String {
     let size = match change.relative {
         Some(relative) => format_change(relative),
         None if change.absolute == 0.0 && !change.verdict.is_significant() => return String::new(),
@@ -179,12 +172,7 @@ fn change_text(
         None if change.absolute > 0.0 => format!("+{}", format(change.absolute, unit)),
         None => format(change.absolute, unit),
     };
-    // A change is significant only if the true values are at least as far apart as their bounds.
-    let size = match is_bound {
-        true if is_minimum && change.verdict.is_significant() => size + " or more",
-        true => format!("~ {size}"),
-        false => size,
-    };
+    let size = if is_bound { format!("~ {size}") } else { size };
     match change.verdict {
         _ if change.exceeds_tolerance => size + " FAIL",
         Verdict::NotSignificant => size + " n.s.",
@@ -269,11 +257,12 @@ impl Table {
         let Baseline { factor, level } = self.baseline.clone().unwrap_or_default();
         let baseline = format!("The baseline is `{factor}={level}`.");
         let has_test = changes().any(|change| change.verdict != Verdict::NotTested);
-        let tolerances = Vec::from_iter(self.columns.iter().filter_map(|column| {
-            let percent = (100.0 * column.tolerance?) as f32;
-            Some(format!("{percent}% for {}", column.title))
+        let gated = group_by(&self.columns, |column| column.tolerance);
+        let tolerances = Vec::from_iter(gated.into_iter().map(|(tolerance, columns)| {
+            let titles = Vec::from_iter(columns.iter().map(|column| column.title.as_str()));
+            format!("{}% for {}", (100.0 * tolerance) as f32, titles.join(", "))
         }));
-        let gate = format!("The tolerance is {}.", tolerances.join(", "));
+        let gate = format!("The tolerance is {}.", tolerances.join("; "));
         let sentences = [
             (has_interval, "Values have 95% confidence intervals."),
             (has_single_run, "A single run has no confidence interval."),

@@ -1,7 +1,10 @@
 //! Writes the table of an experiment, and the details needed to repeat the experiment.
 
 use kperf_sdk::report::Report;
-use run_result::experiment::{Table, formatting::FormattedTable};
+use run_result::experiment::{
+    Table,
+    formatting::{FormattedCell, FormattedTable},
+};
 
 use crate::{
     conclusion,
@@ -18,7 +21,16 @@ pub(crate) fn write(report: &Report, table: &Table, document: &mut Document) {
     let formatted = FormattedTable::new(table, inline::value);
     // A long table would leave no space for the warnings.
     conclusion::write_warnings(report, document);
-    write_table(&formatted, document);
+    let is_gate = table
+        .columns
+        .iter()
+        .any(|column| column.tolerance.is_some());
+    // A gate has few variants and many metrics, whose columns would be wider than a pull request.
+    if is_gate && table.rows.len() < table.columns.len() {
+        write_rows_by_metric(&formatted, document);
+    } else {
+        write_rows_by_variant(&formatted, document);
+    }
     document.list("Named values", &named_levels(report, table));
     let notes = [formatted.footnotes, table.legend()].concat();
     document.list("Notes", &messages(&notes));
@@ -53,7 +65,7 @@ fn messages(texts: &[impl AsRef<str>]) -> Vec<String> {
     Vec::from_iter(texts.iter().map(|text| inline::message(text.as_ref())))
 }
 
-fn write_table(formatted: &FormattedTable<'_>, document: &mut Document) {
+fn write_rows_by_variant(formatted: &FormattedTable<'_>, document: &mut Document) {
     let Table {
         factors, columns, ..
     } = formatted.table;
@@ -68,11 +80,34 @@ fn write_table(formatted: &FormattedTable<'_>, document: &mut Document) {
     for (title, cells) in titles.iter().zip(&formatted.columns) {
         headers.extend([Number(title), Number("change")]);
         for (row, cell) in rows.iter_mut().zip(cells) {
-            let is_significant = cell.verdict().is_significant();
-            let bold = if is_significant { "**" } else { "" };
-            let change = format!("{bold}{}{bold} {}", cell.change, cell.change_interval);
-            row.extend([cell.value(), change.trim_end().to_owned()]);
+            row.extend(value_and_change(cell));
         }
     }
     document.main_table("Results", &headers, &rows);
+}
+
+fn write_rows_by_metric(formatted: &FormattedTable<'_>, document: &mut Document) {
+    let table = formatted.table;
+    let variants = Vec::from_iter(table.rows.iter().map(|row| {
+        let name = inline::code(&table.variant_name(row));
+        format!("{name}, n = {}", row.valid_runs())
+    }));
+    let mut headers = vec![Text("metric")];
+    for variant in &variants {
+        headers.extend([Number(variant), Number("change")]);
+    }
+    let mut rows = Vec::new();
+    for (column, cells) in table.columns.iter().zip(&formatted.columns) {
+        let mut row = vec![inline::message(&column.title)];
+        row.extend(cells.iter().flat_map(value_and_change));
+        rows.push(row);
+    }
+    document.main_table("Results", &headers, &rows);
+}
+
+fn value_and_change(cell: &FormattedCell<'_>) -> [String; 2] {
+    let is_significant = cell.verdict().is_significant();
+    let bold = if is_significant { "**" } else { "" };
+    let change = format!("{bold}{}{bold} {}", cell.change, cell.change_interval);
+    [cell.value(), change.trim_end().to_owned()]
 }

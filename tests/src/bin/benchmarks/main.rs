@@ -26,6 +26,7 @@ mod event_counter;
 mod experiment_overhead;
 mod fixed_cost;
 mod flow_cost;
+mod gate_accuracy;
 mod idle_cpu;
 mod kueue_accuracy;
 mod memory_usage;
@@ -201,6 +202,8 @@ enum Benchmark {
         #[arg(long, default_value_t = 1000)]
         experiments: u32,
     },
+    /// Pass and failure rates of a gate that repeats until it has decided, and its repetitions.
+    Gates(gate_accuracy::Arguments),
     /// Accuracy of `kperf-host search` against a server with a known capacity.
     Search {
         /// Capacity of the simulator, in requests per second.
@@ -326,6 +329,7 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Verdicts { runs, comparisons } => {
             regression_accuracy::verdicts(&kperf, runs, comparisons)
         }
+        Benchmark::Gates(arguments) => gate_accuracy::measure(&kperf, &arguments),
         Benchmark::Tables { experiments } => table_accuracy::tables(&kperf, experiments),
         Benchmark::Search {
             capacity,

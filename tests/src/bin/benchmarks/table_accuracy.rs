@@ -163,7 +163,7 @@ fn linear_experiment(
         }
     }
     let factor = factors::factor("size", LevelSource::Setting, &[], builder.levels(0));
-    builder.finish(vec![factor], (0, 0), false).0
+    builder.finish(vec![factor], (0, 0), false).table
 }
 
 /// The latency of the second variant is multiplied by `effect`.
@@ -196,7 +196,7 @@ fn experiment(
         builder.add(vec![format!("v{variant}")], run, Some(report));
     }
     let factor = factors::factor("variant", LevelSource::Name, &[], builder.levels(0));
-    builder.finish(vec![factor], (0, 0), false).0
+    builder.finish(vec![factor], (0, 0), false).table
 }
 
 /// The Box-Muller transform.

@@ -18,6 +18,8 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         may_hide_regression: true,
         is_informational: false,
         bound: None,
+        forecast: None,
+        values: Vec::new(),
         outliers: Vec::new(),
     };
     let high = |row: &Row| {

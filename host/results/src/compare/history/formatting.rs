@@ -38,7 +38,8 @@ impl History {
 
     /// The summary, followed by what the runs have ruled out.
     pub fn conclusion(&self) -> String {
-        let detail = (self.changes().describe_sensitivity()).filter(|_| is_success(self.outcome()));
+        let sensitivity = self.changes().describe_sensitivity();
+        let detail = sensitivity.filter(|_| self.evidence.can_state_sensitivity(self.outcome()));
         Vec::from_iter([self.summary()].into_iter().chain(detail)).join("; ")
     }
 

@@ -350,7 +350,8 @@ impl MetricSeries {
             {
                 row.verdict = Verdict::Unconfirmed(None);
             }
-            is_worse(&row).then_some((index, Change { run, row }))
+            let is_unproven = tolerance.is_some() && row.may_hide_regression;
+            (is_worse(&row) || is_unproven).then_some((index, Change { run, row }))
         });
         if let Some((index, change)) = unrecovered {
             changes.truncate(index);

@@ -18,7 +18,7 @@ fn test_p50(before: &Samples, after: &Samples) -> TestResult {
     test(
         before,
         after,
-        Sampling::Independent,
+        Sampling::Independent(Stopping::Fixed),
         Criteria::new(Measure::P50, 0.025, None),
     )
 }

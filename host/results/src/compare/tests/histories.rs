@@ -53,8 +53,8 @@ fn steady_slowdown_is_a_regression() {
     for (count, first, step, outcome) in [
         (8, 0.050, 0.005, Outcome::Failed),
         (30, 0.050, 0.001, Outcome::Failed),
-        (8, 0.085, -0.005, Outcome::Passed),
-        (8, 0.050, 0.0002, Outcome::Passed),
+        (8, 0.085, -0.005, Outcome::Completed),
+        (8, 0.050, 0.0002, Outcome::Completed),
     ] {
         let seconds = (0..count).map(|night| first + step * f64::from(night));
         let result = history(&nightly_runs(&Vec::from_iter(seconds), &mut rng), &[]);
@@ -71,7 +71,7 @@ fn worse_runs_do_not_erase_a_regression() {
         (&[22, 24, 26, 28, 30], false),
         (&[40, 40, 40, 40, 23, 25, 23], false),
         (&[30, 30, 30, 20, 20, 20], true),
-        (&[20, 21, 20, 45], true),
+        (&[20, 21, 20, 45], false),
     ] {
         let seconds = [20; 10]
             .iter()
@@ -154,7 +154,7 @@ fn history_reports_regression_and_recovery() {
         changes,
         [(20, Verdict::Regression), (26, Verdict::Improvement)]
     );
-    assert_eq!(result.outcome(), Outcome::Passed);
+    assert_eq!(result.outcome(), Outcome::Completed);
     let expected = "improvement since night-26: overall latency -";
     assert!(
         result.summary().starts_with(expected),
@@ -201,7 +201,7 @@ fn history_is_inconclusive_without_valid_recent_runs() {
     let mut runs = nightly_runs(&[0.020; 12], &mut rng);
     runs[3].ended = "interrupted".to_owned();
     let result = history(&runs, &[]);
-    assert_eq!(result.outcome(), Outcome::Passed);
+    assert_eq!(result.outcome(), Outcome::Completed);
     let summary = result.summary();
     assert!(summary.ends_with(" (11 of 12 runs)"), "{summary}");
     runs[11].ended = "interrupted".to_owned();
