@@ -150,7 +150,7 @@
       fix: "Raise the measurement's `timeout`."
     - code: no-load-balancers
       severity: [warning]
-      meaning: "A measurement found no load balancers."
+      meaning: "`ServiceCreationLatency` found no load balancers."
       fix: "Check its selector."
     - code: node-excluded
       severity: [warning]
@@ -205,8 +205,8 @@
       fix: "Install its CRD, or correct `kind` and `apiVersion`."
     - code: no-match
       severity: [warning]
-      meaning: "No object matches the `labelSelector` of a job or of its wait. A wait selects only objects with the label `kube-burner.io/runid` of this run."
-      fix: "Check the selector, and the controller that creates the objects."
+      meaning: "No object matches the `labelSelector` of a delete job."
+      fix: "Check the selector, unless the job only tidies up in advance."
     - code: operation-failed
       severity: [error]
       meaning: "Operations on existing objects failed or were skipped."
@@ -255,7 +255,7 @@
       meaning: "An alert of an alert profile fired. It has the alert's severity; `critical` is an error."
     - code: query-failed
       severity: [warning]
-      meaning: "A Prometheus query of a profile failed."
+      meaning: "The Prometheus query of a metric failed, or that of an alert that cannot fail the run."
       fix: "Fix the error in the message."
     - code: too-many-series
       severity: [warning]

@@ -309,7 +309,12 @@ fn clusterloader2_counts_the_selected_pods_that_controllers_have_not_created() {
             "app = a",
             "did not create 12 pods",
         ),
-        (STALLED_CONTROLLERS, "1s", "app = b", "matched no pod"),
+        (
+            STALLED_CONTROLLERS,
+            "1s",
+            "app = b",
+            "matched no new object",
+        ),
     ] {
         let mut workload = clusterloader2(threshold);
         workload.template = deployment("{{.Name}}");

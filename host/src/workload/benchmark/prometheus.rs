@@ -11,7 +11,10 @@ use kperf_runtime::{
 };
 
 use super::host_state::Host;
-use crate::monitoring::server_metrics::prometheus::{ClientError, Window};
+use crate::{
+    monitoring::server_metrics::prometheus::{ClientError, Window},
+    run::job::Mode,
+};
 
 /// Maximum number of samples in one query result.
 const MAX_SAMPLES: usize = 100_000;
@@ -30,7 +33,13 @@ impl PrometheusHost for Host {
     async fn query(&self, expression: String) -> Result<Vec<Sample>, Failure> {
         let Some(prometheus) = &self.prometheus else {
             let message = "no Prometheus server is configured; set --prometheus URL";
-            return Err(failure("not-found", message));
+            let mut failure = failure("not-found", message);
+            // `validate` takes no server, so a plugin must not reject a file for the lack of one.
+            if self.benchmark.mode == Mode::Validate {
+                let hint = ("mode".to_owned(), "validate".to_owned());
+                failure.hints.push(hint.into());
+            }
+            return Err(failure);
         };
         let query = async {
             let samples = prometheus

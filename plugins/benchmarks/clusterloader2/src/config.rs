@@ -60,6 +60,10 @@ pub struct Config {
     /// Names of steps to skip, like ClusterLoader2's `--skip-steps`.
     #[serde(default)]
     pub skip_steps: Vec<String>,
+    /// Methods or identifiers of measurements to skip, with their thresholds. `ChaosMonkey` also skips the key
+    /// `chaosMonkey`.
+    #[serde(default)]
+    pub skip_measurements: Vec<String>,
     /// Value of `.Nodes` in the templates. If omitted, the nodes are counted, which requires the grant `list:nodes`.
     #[serde(default)]
     pub nodes: Option<u32>,

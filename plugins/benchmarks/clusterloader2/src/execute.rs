@@ -13,7 +13,7 @@ use kperf_formats::{go_json, report_names::FindingCode};
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
-use crate::measurements::{Call, MeasurementState, pending_thresholds};
+use crate::measurements::{Call, MeasurementState, pending_thresholds, skip_flag};
 use crate::phase_plan::Planner;
 use crate::test_config::resolved::{StepWork, Test};
 use crate::{
@@ -82,6 +82,7 @@ pub(crate) struct Execution<'a> {
     pub(crate) has_threshold_results: bool,
     /// Prefix for messages, such as `[step: 02] Wait [00] - Jobs`.
     pub(crate) location: String,
+    identifier: &'a str,
     pub(crate) problems: Problems,
     /// One summary line for each result.
     pub(crate) results: Vec<String>,
@@ -145,7 +146,8 @@ pub(crate) fn run_test(
     // A failed test may have stopped before all pod startup latencies were gathered, so report them now.
     if result.is_err() || !runner.problems.0.is_empty() {
         for ((_, identifier), state) in std::mem::take(&mut runner.states) {
-            Execution::new(&shared, state, String::new()).report_ungathered_startup(identifier);
+            Execution::new(&shared, state, identifier, String::new())
+                .report_ungathered_startup(identifier);
         }
     }
     result.map(|()| runner.verdict())
@@ -246,7 +248,7 @@ async fn run_calls<'a>(
 ) -> (MeasurementState, Vec<CallOutcome<'a>>) {
     let mut outcomes = Vec::new();
     for call in calls {
-        let mut execution = Execution::new(shared, state, call.location(step));
+        let mut execution = Execution::new(shared, state, &call.identifier, call.location(step));
         let result = call.task.run(&call.identifier, &mut execution).await;
         let should_stop = record_error(&execution.location, result, &mut execution.problems);
         let is_aborted = should_stop.is_err();
@@ -318,13 +320,19 @@ fn record_error(
 }
 
 impl<'a> Execution<'a> {
-    fn new(shared: &'a SharedState<'a>, state: MeasurementState, location: String) -> Self {
+    fn new(
+        shared: &'a SharedState<'a>,
+        state: MeasurementState,
+        identifier: &'a str,
+        location: String,
+    ) -> Self {
         Self {
             shared,
             state,
             is_skipped: false,
             has_threshold_results: false,
             location,
+            identifier,
             problems: Problems::default(),
             results: Vec::new(),
         }
@@ -340,6 +348,17 @@ impl<'a> Execution<'a> {
         let message = format!("{}: {message}", self.location);
         self.problems
             .add_with_subject(&self.location, code, message);
+    }
+
+    /// Makes the run inconclusive, because the call's thresholds or its wait had nothing to evaluate.
+    pub(crate) fn report_no_samples(&mut self, reason: &str) {
+        self.has_threshold_results = true;
+        let message = format!(
+            "{reason}, or skip the measurement with {}",
+            skip_flag(&[self.identifier])
+        );
+        self.problems
+            .add_threshold(&self.location, ThresholdStatus::NoSamples, &message);
     }
 
     /// Reports that the call's thresholds have passed, unless it has reported another result.

@@ -30,7 +30,7 @@
 //! ClusterLoader2 writes as zeros.
 //!
 //! The benchmark fails if a percentile of `pod_startup` exceeds its threshold, a pod never ran, or an operation or step
-//! failed.
+//! failed. It is inconclusive if a threshold or a wait has no objects.
 //!
 //! Other differences from ClusterLoader2:
 //!
@@ -89,6 +89,10 @@ impl Benchmark for ClusterLoader2 {
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         config.validate()?;
         let test = load_test(&context, &config)?;
+        measurements::unsupported::check(
+            &test,
+            measurements::prometheus::is_prometheus_configured,
+        )?;
         for note in test
             .notes
             .iter()
@@ -175,6 +179,9 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
         .map_or(path.as_str(), |(_, name)| name);
     let mut sources = Sources::new(read_file, directory, context.seed, variables);
     sources.skipped_steps.clone_from(&config.skip_steps);
+    sources
+        .skipped_measurements
+        .clone_from(&config.skip_measurements);
     sources.client_qps = config.client_qps;
     let test = Test::load(&sources, name, &prefix)?;
     if context.dry_run {

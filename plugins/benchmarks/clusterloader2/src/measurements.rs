@@ -9,6 +9,7 @@ mod control_plane_metrics;
 pub mod controlled_pods;
 mod declarations;
 mod exec;
+mod expected_objects;
 mod finished_jobs;
 mod job_latency;
 mod load_balancer_node_sync;
@@ -27,6 +28,7 @@ mod service_creation_latency;
 mod test_metrics_bundle;
 pub mod thresholds;
 mod timer;
+pub mod unsupported;
 mod wait_for_conditions;
 mod wait_for_nodes;
 mod wait_for_volumes;
@@ -55,10 +57,6 @@ pub enum Task {
     Exec(exec::Command),
     FinishedJobs(finished_jobs::Task),
     JobLatency(job_latency::Task),
-    /// An unsupported method. `is_required` means that later steps rely on the call.
-    Unsupported {
-        is_required: bool,
-    },
     Network(network_performance::Task),
     NetworkPolicies(network_policy_enforcement::Task),
     Nodes(wait_for_nodes::WaitParams),
@@ -73,11 +71,14 @@ pub enum Task {
     },
     SchedulingThroughput(scheduling_throughput::Task),
     Services(service_creation_latency::Task),
+    /// A call that the user skips.
+    Skipped,
     Sleep {
         ns: u64,
     },
     SystemPods(test_metrics_bundle::Task),
     Timer(timer::Task),
+    Unsupported(unsupported::Relevance),
     Volumes(wait_for_volumes::WaitParams),
 }
 
@@ -88,7 +89,7 @@ pub(crate) struct MeasurementState {
     availability: StateSlot<api_availability::State>,
     claims: StateSlot<resource_claim_latency::State>,
     controlled_pods: StateSlot<controlled_pods::ControllerTracker>,
-    finished_jobs: StateSlot<Selector>,
+    finished_jobs: StateSlot<expected_objects::ExpectedObjects>,
     job_latency: StateSlot<execute::TrackerSet>,
     network: StateSlot<network_performance::TrafficSpec>,
     network_policies: StateSlot<network_policy_enforcement::Setup>,
@@ -108,6 +109,15 @@ impl MeasurementState {
     pub(crate) fn on_create(&mut self, manifest: &Value) {
         if let Some(state) = self.pod_startup.get_mut() {
             state.add_planned_pods(manifest);
+        }
+        if let Some(tracker) = self.controlled_pods.get_mut() {
+            tracker.expected.on_create(manifest);
+        }
+        if let Some(tracker) = self.services.get_mut() {
+            tracker.expected.on_create(manifest);
+        }
+        if let Some(expected) = self.finished_jobs.get_mut() {
+            expected.on_create(manifest);
         }
     }
 
@@ -132,26 +142,10 @@ impl MeasurementState {
     }
 }
 
-const SKIP_HINT: &str = "skip the steps that use it with --set 'skipSteps=[\"STEP_NAME\"]'";
-
-/// Unsupported ClusterLoader2 methods that a test can safely skip.
-const UNSUPPORTED_OPTIONAL_METHODS: [&str; 12] = [
-    "BlockProfile",
-    "CPUProfile",
-    "ChaosMonkey",
-    "CiliumEndpointPropagationDelay",
-    "DnsPropagation",
-    "EtcdMetrics",
-    "InClusterAPIServerRequestLatency",
-    "KubeStateMetricsLatency",
-    "MemoryProfile",
-    "MetricsForE2E",
-    "NodeHealthTracker",
-    "PodPeriodicCommand",
-];
-
-/// Unsupported methods that later steps depend on.
-const UNSUPPORTED_REQUIRED_METHODS: [&str; 2] = ["WaitForResourceClaims", "RestartApiserver"];
+/// Names the flag that skips measurements, given their methods or identifiers.
+pub(crate) fn skip_flag(names: &[&str]) -> String {
+    format!("--set 'skipMeasurements={}'", Value::from(names))
+}
 
 impl Task {
     /// Returns `None` if the method has no such action.
@@ -226,19 +220,15 @@ impl Task {
             "WaitForRunningPods" => {
                 Some(Self::RunningPods(running_pods::WaitParams::read(fields)?))
             }
-            _ if UNSUPPORTED_OPTIONAL_METHODS.contains(&method)
-                || UNSUPPORTED_REQUIRED_METHODS.contains(&method) =>
-            {
-                fields.ignore_remaining();
-                Some(Self::Unsupported {
-                    is_required: UNSUPPORTED_REQUIRED_METHODS.contains(&method),
-                })
-            }
             _ => {
-                let message = format!(
-                    "unknown ClusterLoader2 measurement method {method}; correct the name, or {SKIP_HINT}"
-                );
-                return Err(invalid(path, message));
+                let Some(relevance) = unsupported::Relevance::read(method, fields)? else {
+                    let message = format!(
+                        "unknown ClusterLoader2 measurement method {method}; correct the name, or skip the steps that \
+                         use it with --set 'skipSteps=[\"STEP_NAME\"]'"
+                    );
+                    return Err(invalid(path, message));
+                };
+                Some(Self::Unsupported(relevance))
             }
         })
     }
@@ -308,10 +298,7 @@ impl Task {
             }
             Self::FinishedJobs(task) => task.run(execution).await,
             Self::JobLatency(task) => task.run(identifier, execution).await,
-            Self::Unsupported { is_required: true } => Err(StepError::Failed(
-                "this measurement method is not supported".to_owned(),
-            )),
-            Self::Unsupported { .. } => {
+            Self::Skipped | Self::Unsupported(_) => {
                 execution.is_skipped = true;
                 Ok(())
             }

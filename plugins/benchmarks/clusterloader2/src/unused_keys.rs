@@ -20,6 +20,7 @@ pub(crate) fn warnings(config: &Config, test: &Test) -> Vec<String> {
     for (key, is_set) in [
         ("overrides", !config.overrides.is_empty()),
         ("skipSteps", !config.skip_steps.is_empty()),
+        ("skipMeasurements", !config.skip_measurements.is_empty()),
     ] {
         if is_set && config.test_config.is_none() {
             warnings.push(format!(

@@ -67,6 +67,12 @@ pub struct Config {
     /// Render undefined variables as `<no value>` instead of failing, like kube-burner's `--allow-missing`.
     #[serde(default)]
     pub allow_missing: bool,
+    /// Names of measurements to skip, with their thresholds. Example: `[raLatency]`.
+    #[serde(default)]
+    pub skip_measurements: Vec<String>,
+    /// Skip the alert profiles in `metricsEndpoints`.
+    #[serde(default)]
+    pub skip_alerts: bool,
     /// Add every measured object and its latencies to the report, for documents such as `podLatencyMeasurement`.
     #[serde(default)]
     pub report_objects: bool,

@@ -128,6 +128,7 @@ pub fn read(
             "LoadBalancer".clone_into(&mut threshold.condition_type);
         }
     }
+    let skip_warnings = file.remove_skipped(config);
     validate::check_file(&file).map_err(with_location)?;
     // Without the `jobs` key, the file only measures the activity of other clients.
     if has_jobs_key && file.jobs.is_empty() {
@@ -135,6 +136,7 @@ pub fn read(
         return Err(with_location(invalid("jobs", message)));
     }
     let mut warnings = file.compatibility_warnings();
+    warnings.extend(skip_warnings);
     let variable_names = || config.variables.keys();
     warnings.extend(
         unused_variables_warning(variable_names(), &template.variables(variable_names())).map(

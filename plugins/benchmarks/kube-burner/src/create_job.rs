@@ -273,6 +273,7 @@ impl<'a> CreateJob<'a> {
             return Ok(());
         };
         execution.namespaces.has_templated_namespaces |= entry.kind.kind == "Namespace";
+        let is_first = entry.iterations == 0;
         entry.iterations = entry.iterations.max(iteration + 1);
         for replica in 1..=entry.object.replicas {
             let position = (iteration, replica);
@@ -283,6 +284,9 @@ impl<'a> CreateJob<'a> {
             bulk.push(&mut execution.limiter, operation)?;
             entry.pushed += 1;
             entry.planned.add(&object, &execution.measurement_selector);
+            if is_first && replica == 1 {
+                execution.first_objects.push(object);
+            }
         }
         Ok(())
     }

@@ -54,8 +54,12 @@ pub(crate) struct Execution<'a> {
     pub(crate) churn_ns: Option<(u64, u64)>,
     /// True once the pods have received the connections to probe for `netpolLatency`.
     pub(crate) has_probed: Cell<bool>,
-    /// Names of the measurements that measured at least one object.
-    pub(crate) measured_names: BTreeSet<&'static str>,
+    /// The job and the name of each measurement that had at least one object.
+    pub(crate) measured: BTreeSet<(String, String)>,
+    /// The first object of each entry that the jobs have created.
+    pub(crate) first_objects: Vec<Value>,
+    /// The jobs, waits and thresholds that have been reported for their lack of objects.
+    pub(crate) without_objects: BTreeSet<String>,
     hooks: Hooks,
     /// Warnings already reported, so that they are not repeated in each iteration.
     reported_warnings: BTreeSet<String>,
@@ -119,7 +123,9 @@ pub(crate) fn run(
         namespace_limiter: RateLimiter::for_job(&default_job),
         churn_ns: None,
         has_probed: Cell::new(false),
-        measured_names: BTreeSet::new(),
+        measured: BTreeSet::new(),
+        first_objects: Vec::new(),
+        without_objects: BTreeSet::new(),
         hooks: Hooks::default(),
         reported_warnings: BTreeSet::new(),
         measurements: None,
@@ -168,7 +174,7 @@ pub(crate) fn run(
     for (job, target) in std::mem::take(&mut execution.final_waits) {
         target.wait(job, &mut execution)?;
     }
-    measure::warn_unevaluated_thresholds(&execution);
+    measure::report_unevaluated_thresholds(&mut execution);
     profiles.evaluate(&windows, &mut execution.problems)?;
     Ok(match execution.problems.0.first() {
         Some(problem) => Verdict::failed(problem.clone()),
@@ -348,6 +354,15 @@ impl<'a> Execution<'a> {
             self.warn_once(code::ALREADY_THERE, message);
         }
         outcome.failed.saturating_sub(existing)
+    }
+
+    /// Makes the run inconclusive, because a job, a wait or a threshold had no objects.
+    pub(crate) fn report_no_objects(&mut self, subject: String, message: &str) {
+        if !self.without_objects.contains(&subject) {
+            self.problems
+                .add_threshold(&subject, ThresholdStatus::NoSamples, message);
+            self.without_objects.insert(subject);
+        }
     }
 
     pub(crate) fn warn_once(&mut self, code: &FindingCode, message: String) {

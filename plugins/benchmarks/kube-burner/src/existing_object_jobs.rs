@@ -99,15 +99,21 @@ fn select_objects(
     if let Err(failure) = &selection.tracker {
         report_unknown_kind(plan.job, failure, &mut execution.problems);
     } else if selection.objects.is_empty() {
-        let job = plan.job;
+        let (job, kind) = (plan.job, &selection.kind.kind);
         let message = format!(
-            "{} job {}: no {} matches the labelSelector `{}`",
-            job.job_type,
-            job.name,
-            selection.kind.kind,
+            "no {kind} matches the labelSelector `{}`",
             object.selector()
         );
-        execution.warn_once(code::NO_MATCH, message);
+        if job.job_type == "delete" {
+            // The job may tidy up in advance.
+            execution.warn_once(
+                code::NO_MATCH,
+                format!("delete job {}: {message}", job.name),
+            );
+        } else {
+            let subject = format!("{}: {} {kind}", job.name, job.job_type);
+            execution.report_no_objects(subject, &format!("{message}; check its labels"));
+        }
     }
     Ok(selection)
 }
@@ -116,6 +122,7 @@ fn select_objects(
 struct Applied<'a> {
     object: &'a Object,
     start_ns: u64,
+    has_objects: bool,
     /// Upper bound on the number of objects for which every operation failed.
     failed: u64,
     /// Namespaces and names of the VMs whose run state the entry changes.
@@ -139,6 +146,7 @@ fn apply<'a>(
     Ok(Applied {
         object,
         start_ns,
+        has_objects: !selection.objects.is_empty(),
         failed,
         state_changes: targets
             .map(|target| (target.namespace.clone(), target.name.clone()))
@@ -254,10 +262,22 @@ fn wait(
             kubevirt::wait_target(object, target, operation_unix_us)
         });
     }
-    match target {
-        Some(target) => target.wait(plan.job, execution),
-        None => Ok(()),
-    }
+    let Some(mut target) = target else {
+        return Ok(());
+    };
+    let options = &object.wait_options;
+    let has_options = !options.kind.is_empty()
+        || !options.label_selector.is_empty()
+        || !options.custom_status_paths.is_empty();
+    let expects_objects = match &*plan.job.job_type {
+        "delete" => false,
+        "kubevirt" => target.excluded.is_empty(),
+        // By default, a job waits for the run's own objects of the kind, even if it has selected older objects.
+        _ => has_options,
+    };
+    // An entry without objects has been reported already.
+    target.may_be_empty = !(expects_objects && entry.has_objects);
+    target.wait(plan.job, execution)
 }
 
 /// Returns `None` if there is no template. The missing file is reported as a warning before the run.

@@ -15,7 +15,11 @@ const EXCLUDING_PATHS: [&str; 2] = ["/metadata/ownerReferences", "/metadata/dele
 
 /// One tracker for each kind that the run has created and that leads to the awaited kind.
 #[derive(Default)]
-pub(crate) struct ExpectedObjects(Vec<(String, Tracker)>);
+pub(crate) struct ExpectedObjects {
+    trackers: Vec<(String, Tracker)>,
+    /// True if a kind cannot be watched, so that the count may be too low.
+    pub(crate) is_partial: bool,
+}
 
 impl ExpectedObjects {
     pub(crate) fn start(execution: &Execution<'_>, awaited_kind: &str) -> Result<Self, Failure> {
@@ -30,22 +34,24 @@ impl ExpectedObjects {
         if kinds.iter().all(|kind| kind.kind == awaited_kind) {
             return Ok(Self::default());
         }
-        let mut trackers = Vec::new();
+        let mut expected = Self::default();
         for kind in kinds {
             match Tracker::start(&tracker_options(kind, execution.run_id)) {
-                Ok(tracker) => trackers.push((kind.kind.clone(), tracker)),
+                Ok(tracker) => expected.trackers.push((kind.kind.clone(), tracker)),
                 // Only the permissions for the awaited kind are required.
-                Err(failure) if matches!(&*failure.code, "forbidden" | "no-such-kind") => {}
+                Err(failure) if matches!(&*failure.code, "forbidden" | "no-such-kind") => {
+                    expected.is_partial = true;
+                }
                 Err(failure) => return Err(failure),
             }
         }
-        Ok(Self(trackers))
+        Ok(expected)
     }
 
     /// Returns the number of expected objects that match the label selector.
     pub(crate) fn count(&self, selector: &str, is_included: impl Fn(&ObjectRecord) -> bool) -> u64 {
         let mut count = 0;
-        for (kind, tracker) in &self.0 {
+        for (kind, tracker) in &self.trackers {
             for record in tracker.all_records().filter(&is_included) {
                 let object = partial_object(kind, &record.captures);
                 if EXCLUDING_PATHS
@@ -58,6 +64,20 @@ impl ExpectedObjects {
         }
         count
     }
+}
+
+/// True if a selector matches an object that the run has created, or the template of such an object. The run then knows
+/// how many objects to expect, and the number may be 0: a Deployment has no replicas, or a later job has deleted it.
+pub(crate) fn selects_own_objects(execution: &Execution<'_>, kind: &str, selector: &str) -> bool {
+    execution.first_objects.iter().any(|object| {
+        let own_kind = object["kind"].as_str().unwrap_or_default();
+        if own_kind == kind {
+            planned_objects::may_match(object, selector)
+        } else {
+            planned_objects::resulting_kind(own_kind) == Some(kind)
+                && planned_objects::may_match(&object["spec"]["template"], selector)
+        }
+    })
 }
 
 fn captured_paths() -> impl Iterator<Item = &'static str> {

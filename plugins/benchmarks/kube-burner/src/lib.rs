@@ -19,8 +19,8 @@
 //!
 //! Differences from kube-burner: latencies are measured in nanoseconds with the client's clock; rates do not drift, and
 //! a missed target rate is reported; objects are tracked with a watch instead of a list every second; everything is
-//! deleted at the end, except objects that existed before the run. Unsupported features (indexers, measurements that
-//! need their own pods) cause a warning.
+//! deleted at the end, except objects that existed before the run. Unsupported features (indexers, some measurements)
+//! cause a warning. A file is rejected if one of its thresholds or alerts cannot be evaluated.
 //!
 //! These bugs of kube-burner 2.7.3 are not reproduced: after churn has deleted a namespace that several iterations
 //! share, it recreates only some of the iterations; it never runs `beforeChurn`; and it retries rejected requests for

@@ -1,9 +1,8 @@
 //! kube-burner's measurements: the time that a job's objects take to reach their conditions, including objects that the
 //! job did not create directly.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use kperf_formats::missing_samples::is_built_in_group;
 use kperf_sdk::benchmark::{prelude::*, tracking::ThresholdResult};
 use workload::label;
 
@@ -24,6 +23,7 @@ use crate::{
     config_file::{Job, Measurement},
     create_job::CreateJob,
     execute::{Execution, JobPlan},
+    standalone_measurement,
 };
 use definitions::{MEASUREMENTS, MeasurementDefinition};
 pub(crate) use definitions::{METRICS, conditions};
@@ -139,39 +139,42 @@ fn skip_measurement(
         .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
 
-/// Warns about thresholds for which no job had any objects. As in kube-burner, they do not fail the run, but
-/// the run is inconclusive if it has created custom resources, which may have failed to create their pods.
-pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
+/// Makes the run inconclusive if no job gave objects to one of the thresholds.
+pub(crate) fn report_unevaluated_thresholds(execution: &mut Execution<'_>) {
     let file = &execution.source.file;
-    let job_measurements = file.jobs.iter().flat_map(|job| &job.measurements);
-    let measurements = file.global.measurements.iter().chain(job_measurements);
-    let supported = measurements.filter(|measurement| conditions(&measurement.name).is_some());
-    let names: BTreeSet<&str> = supported
-        .flat_map(|measurement| {
-            measurement
-                .thresholds
-                .iter()
-                .map(|threshold| match &*threshold.condition_type {
-                    pvc_resize::CONDITION => pvc_resize::DISPLAY_NAME,
-                    _ => &*measurement.name,
-                })
-        })
-        .collect();
-    let mut kinds = execution.creations.iter().map(|(kind, ..)| kind);
-    let has_custom_resources = kinds.any(|kind| !is_built_in_group(kind.group()));
-    for name in names.difference(&execution.measured_names) {
-        let message = format!(
-            "{name} has no samples, so its thresholds were not evaluated; check that the jobs create such objects with \
-             kube-burner's labels, or add a --threshold, which cannot pass without samples"
-        );
-        let subject = match *name {
-            pvc_resize::DISPLAY_NAME => pvc_resize::CONDITION,
-            name => name,
-        };
-        workload::warn_not_measured(subject, &message);
-        if *name == "podLatency" && has_custom_resources {
-            workload::planned_objects::report_owners_without_pods(name);
+    let standalone = file
+        .jobs
+        .is_empty()
+        .then(|| standalone_measurement::job(file));
+    // Jobs that have the same threshold share its entry, because some of them may have no such objects.
+    let mut has_objects = BTreeMap::<_, bool>::new();
+    for job in file.jobs.iter().chain(&standalone) {
+        for measurement in merge_measurements(&file.global.measurements, &job.measurements) {
+            for threshold in measurement.thresholds {
+                let subject = match &*threshold.condition_type {
+                    pvc_resize::CONDITION => pvc_resize::DISPLAY_NAME.to_owned(),
+                    _ => measurement.name.clone(),
+                };
+                let key = (job.name.clone(), subject);
+                let is_measured = execution.measured.contains(&key);
+                let limit = (
+                    threshold.condition_type,
+                    threshold.metric,
+                    threshold.threshold.ns,
+                );
+                *has_objects
+                    .entry((key.1, measurement.name.clone(), limit))
+                    .or_default() |= is_measured;
+            }
         }
+    }
+    has_objects.retain(|_, has_objects| !*has_objects);
+    for (subject, name, _) in has_objects.into_keys() {
+        let message = format!(
+            "no job gave objects to its thresholds; check that the jobs create such objects with kube-burner's labels, \
+             or skip the measurement with --set 'skipMeasurements=[\"{name}\"]'"
+        );
+        execution.report_no_objects(subject, &message);
     }
 }
 
@@ -220,12 +223,6 @@ impl JobMeasurements {
             name, thresholds, ..
         } in measurements
         {
-            // The user was already warned about unsupported measurements before the first job.
-            if conditions(&name).is_none() && !thresholds.is_empty() {
-                skipped_thresholds.push(format!(
-                    "the thresholds of {name} failed because this measurement is not supported"
-                ));
-            }
             if name == network_policy_latency::NAME {
                 match NetworkPolicyLatency::start(execution, plan, step, &thresholds) {
                     Ok(started) => policies = started,
@@ -314,15 +311,13 @@ impl JobMeasurements {
         workload::background_task::set(None);
         let resize = self.pvc_resize.as_ref();
         if let Some(results) = resize.and_then(|resize| resize.report(&self.job, is_complete)) {
-            execution.measured_names.insert(pvc_resize::DISPLAY_NAME);
+            self.mark_measured(execution, pvc_resize::DISPLAY_NAME);
             self.report_thresholds(execution, pvc_resize::DISPLAY_NAME, results);
         }
         if let Some(policies) = self.policies.take().filter(|_| is_complete) {
             let has_thresholds = policies.has_thresholds();
-            execution
-                .measured_names
-                .insert(network_policy_latency::NAME);
             let name = network_policy_latency::NAME;
+            self.mark_measured(execution, name);
             let results = match policies.finish(execution, &self) {
                 Ok(results) => results,
                 Err(failure) => {
@@ -346,7 +341,7 @@ impl JobMeasurements {
             }
             // Without objects of this kind, the job had nothing to measure.
             if tracked.count() + tracked.count_uncreated() > 0 {
-                execution.measured_names.insert(tracked.definition.name);
+                self.mark_measured(execution, tracked.definition.name);
                 let results = self.report_and_evaluate(tracked, &vms, is_complete)?;
                 self.report_thresholds(execution, tracked.definition.name, results);
             } else if tracked.creations.known.failed + tracked.creations.possible.failed > 0 {
@@ -359,6 +354,11 @@ impl JobMeasurements {
         self.pprof
             .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
+    }
+
+    fn mark_measured(&self, execution: &mut Execution<'_>, measurement: &str) {
+        let key = (self.job.clone(), measurement.to_owned());
+        execution.measured.insert(key);
     }
 
     fn report_thresholds(

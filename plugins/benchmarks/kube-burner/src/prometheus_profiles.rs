@@ -64,6 +64,8 @@ pub(crate) struct Profiles {
     /// Names of the profiles, as in the configuration.
     names: Vec<String>,
     missing: Vec<String>,
+    /// The alert profiles that may fail the run in kube-burner.
+    enforced: Vec<String>,
     queries: Vec<Query>,
 }
 
@@ -88,8 +90,13 @@ impl Profiles {
                 continue;
             }
             profiles.names.push(name.clone());
+            // kube-burner evaluates alerts after each job, and only if their endpoint has an address.
+            let mut endpoints = file.metrics_endpoints.iter().flatten();
+            let is_evaluated = !file.jobs.is_empty()
+                && endpoints.any(|other| !other.endpoint.is_empty() && other.alerts.contains(name));
             let Ok(text) = search_path.read(name, read_file) else {
                 profiles.missing.push(name.clone());
+                profiles.enforced.extend(is_evaluated.then(|| name.clone()));
                 continue;
             };
             let invalid_profile = |error: &dyn std::fmt::Display| {
@@ -99,13 +106,17 @@ impl Profiles {
             let queries = documents.into_iter().next().unwrap_or_default();
             let queries: Vec<Query> =
                 serde_json::from_value(queries).map_err(|error| invalid_profile(&error))?;
+            if is_evaluated && queries.iter().any(Query::can_fail) {
+                profiles.enforced.push(name.clone());
+            }
             let queries = queries.into_iter().map(|query| Query { step_s, ..query });
             profiles.queries.extend(queries);
         }
         Ok(profiles)
     }
 
-    /// Warns if no Prometheus server is configured. Otherwise rejects a missing profile, as kube-burner does.
+    /// Without a Prometheus server, rejects alerts that can fail the run, and skips the other queries. With a server,
+    /// rejects a missing profile, as kube-burner does.
     pub(crate) fn check(&mut self) -> Result<(), Failure> {
         if self.names.is_empty() {
             return Ok(());
@@ -113,6 +124,14 @@ impl Profiles {
         match prometheus::query("vector(1)") {
             Err(failure) if failure.code == "interrupted" => return Err(failure),
             Err(failure) if failure.code == "not-found" => {
+                if !self.enforced.is_empty() && failure.find_hint("mode") != Some("validate") {
+                    let message = format!(
+                        "the alerts in {} can fail the run, but cannot be evaluated; specify the Prometheus server with \
+                         --prometheus URL, or skip them with --set skipAlerts=true",
+                        self.enforced.join(", ")
+                    );
+                    return Err(invalid("metricsEndpoints", message));
+                }
                 let names = self.names.join(", ");
                 let message = format!(
                     "alerts and metrics in {names} are not evaluated; specify a Prometheus server with --prometheus URL"
@@ -207,7 +226,12 @@ impl Profiles {
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
                 Err(failure) => {
                     let message = format!("{expression}: {}", failure.message);
-                    findings::warning(code::QUERY_FAILED, &message);
+                    if query.can_fail() {
+                        let subject = format!("{}: alerts", window.job);
+                        problems.add_threshold(&subject, ThresholdStatus::NoSamples, &message);
+                    } else {
+                        findings::warning(code::QUERY_FAILED, &message);
+                    }
                 }
             }
         }
@@ -216,6 +240,19 @@ impl Profiles {
 }
 
 impl Query {
+    /// Maps the severities of kube-burner's alert profiles.
+    fn severity(&self) -> Severity {
+        match &*self.severity {
+            "error" | "critical" => Severity::Error,
+            "warning" => Severity::Warning,
+            _ => Severity::Info,
+        }
+    }
+
+    fn can_fail(&self) -> bool {
+        self.severity() == Severity::Error
+    }
+
     /// Returns the expression evaluated over the time range of a job that ended before `now_ns`.
     fn window_expression(
         &self,
@@ -326,12 +363,7 @@ impl Query {
         );
         let description = render(&text, &json!({"Labels": labels, "Value": value}))?;
         let message = format!("alert in job {}: {description}", window.job);
-        // The severities of kube-burner's alert profiles.
-        let severity = match &*self.severity {
-            "error" | "critical" => Severity::Error,
-            "warning" => Severity::Warning,
-            _ => Severity::Info,
-        };
+        let severity = self.severity();
         match severity {
             Severity::Error => problems.add(code::ALERT, message),
             _ => findings::report(severity, code::ALERT, &message),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{
-    invalid, manifest,
+    invalid, manifest, planned_objects,
     readiness::{Check, Op, Readiness},
 };
 
@@ -12,7 +12,7 @@ use crate::{
     config_file::{Job, Object, format_selector},
     custom_status_paths,
     execute::{Execution, RUN_LABEL},
-    expected_objects::ExpectedObjects,
+    expected_objects::{ExpectedObjects, selects_own_objects},
     names::code,
     object_selector::{report_unknown_kind, start_tracker},
     watch_scope,
@@ -145,24 +145,15 @@ impl WaitSpec {
         };
         if object_readiness.is_some() {
             target.kind = kind;
-            target.origin = Origin::Entry;
+            target.has_controller = false;
+            // A create job reports its failed creations itself.
+            target.may_be_empty = true;
         }
         Ok(Some(Self {
             object_readiness,
             target,
         }))
     }
-}
-
-/// Where the objects of a wait come from.
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Origin {
-    /// The entry has just created them.
-    Entry,
-    /// They should exist already.
-    Existing,
-    /// `waitOptions.kind` names them, so a controller may still have to create them.
-    Controller,
 }
 
 #[derive(Default)]
@@ -179,7 +170,10 @@ struct Counts {
 pub(crate) struct WaitTarget {
     pub(crate) kind: manifest::Kind,
     pub(crate) selector: String,
-    origin: Origin,
+    /// True if `waitOptions.kind` names the objects, so that a controller may still have to create them.
+    has_controller: bool,
+    /// True if the wait passes without any object.
+    pub(crate) may_be_empty: bool,
     /// Only objects in these namespaces count; `None` = all namespaces.
     pub(crate) namespaces: Option<BTreeSet<String>>,
     /// Namespaces and names of objects to ignore.
@@ -232,10 +226,8 @@ impl WaitTarget {
         Ok(object.wait.then(|| Self {
             kind,
             selector: format!("{RUN_LABEL}={run_id}{labels}"),
-            origin: match &*options.kind {
-                "" => Origin::Existing,
-                _ => Origin::Controller,
-            },
+            has_controller: !options.kind.is_empty(),
+            may_be_empty: false,
             namespaces: None,
             excluded: BTreeSet::new(),
             tolerated: 0,
@@ -278,20 +270,41 @@ impl WaitTarget {
             }
             Err(failure) => return Err(failure),
         };
-        let expected = match self.origin {
-            Origin::Controller => ExpectedObjects::start(execution, &self.kind.kind)?,
-            Origin::Entry | Origin::Existing => ExpectedObjects::default(),
+        let expected = match self.has_controller {
+            true => ExpectedObjects::start(execution, &self.kind.kind)?,
+            false => ExpectedObjects::default(),
+        };
+        let needs_objects = !self.may_be_empty
+            && (expected.is_partial
+                || !selects_own_objects(execution, &self.kind.kind, &self.selector));
+        let subject = format!("{}: wait for {}", job.name, self.kind.kind);
+        // An operator needs time to create its first object. Later iterations do not repeat a futile wait.
+        let first_object_deadline = match needs_objects
+            && self.has_controller
+            && !execution.without_objects.contains(&subject)
+        {
+            true => deadline.min(run::now_ns() + planned_objects::MAX_WAIT_NS),
+            false => 0,
         };
         let timeout_message = loop {
             let counts = self.count(&tracker, &paths);
             let expected = expected.count(&self.selector, |object| self.is_included(object));
             let (ready, total) = (counts.ready, counts.total.max(expected));
             run::progress(&activity, ready, total);
-            if ready + self.tolerated >= total {
-                self.report_end(&counts, job, execution);
+            let now_ns = run::now_ns();
+            if ready + self.tolerated >= total && (total > 0 || now_ns >= first_object_deadline) {
+                self.report_failed_operations(&counts, job, execution);
+                if total == 0 && needs_objects {
+                    let message = format!(
+                        "no {} matches the selector `{}`; check its labels and the controller that creates the objects, \
+                         or set `wait: false`",
+                        self.kind.kind, self.selector
+                    );
+                    execution.report_no_objects(subject, &message);
+                }
                 return Ok(());
             }
-            if run::now_ns() >= deadline {
+            if now_ns >= deadline {
                 let (seconds, kind) = (job.max_wait_ns() / 1_000_000_000, &self.kind.kind);
                 let absent = match total - counts.total {
                     0 => String::new(),
@@ -313,8 +326,7 @@ impl WaitTarget {
         Ok(())
     }
 
-    /// Reports a wait that ended in time, but with failed operations or without any object.
-    fn report_end(&self, counts: &Counts, job: &Job, execution: &mut Execution<'_>) {
+    fn report_failed_operations(&self, counts: &Counts, job: &Job, execution: &mut Execution<'_>) {
         let (job_name, kind) = (&job.name, &self.kind.kind);
         if let Some(first) = counts.failed.first() {
             let message = format!(
@@ -323,14 +335,6 @@ impl WaitTarget {
                 counts.total
             );
             execution.problems.add(code::OPERATION_FAILED, message);
-        }
-        // A create job reports its failed creations itself, and a delete job is meant to leave nothing.
-        if counts.total == 0 && self.origin != Origin::Entry && job.job_type != "delete" {
-            let message = format!(
-                "job {job_name} did not wait: no {kind} matches the selector `{}`; check its labels, or set `wait: false`",
-                self.selector
-            );
-            execution.warn_once(code::NO_MATCH, message);
         }
     }
 

@@ -68,6 +68,14 @@ pub(crate) fn describe(file: &ConfigFile) -> String {
     format!("measure {} of {objects} for {duration}", names.join(", "))
 }
 
+/// Returns the job under which the measurements are reported.
+pub(crate) fn job(file: &ConfigFile) -> Job {
+    Job {
+        name: file.measure.clone().unwrap_or_default().job_name,
+        ..Job::default()
+    }
+}
+
 /// Measures until the duration has elapsed or the user interrupts the run.
 pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
     let file = &execution.source.file;
@@ -75,14 +83,10 @@ pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     let options = file.measure.clone().unwrap_or_default();
-    let job = Job {
-        name: options.job_name,
-        ..Job::default()
-    };
     let measurements = JobMeasurements::start(
         execution,
         JobPlan {
-            job: &job,
+            job: &job(file),
             templates: &[],
         },
         None,

@@ -1,4 +1,4 @@
-//! Warnings, reported before the run, about settings in the file that kperf-host does not support.
+//! Settings in the file that kperf-host does not support, or that the user skips. They are reported before the run.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use workload::invalid;
 
 use crate::{
+    config::Config,
     config_file::{ConfigFile, PprofTarget},
     measure,
 };
@@ -52,15 +53,39 @@ const REMOVED_KEYS: &[(&str, &str)] = &[
 ];
 
 impl ConfigFile {
+    /// Removes the measurements and alert profiles that the user skips. Returns a warning for each skipped part.
+    pub(crate) fn remove_skipped(&mut self, config: &Config) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for name in &config.skip_measurements {
+            let job_lists = self.jobs.iter_mut().map(|job| &mut job.measurements);
+            let mut is_found = false;
+            for measurements in job_lists.chain([&mut self.global.measurements]) {
+                is_found |= measurements.iter().any(|other| other.name == *name);
+                measurements.retain(|other| other.name != *name);
+            }
+            warnings.push(match is_found {
+                true => format!("skipMeasurements: {name} is skipped"),
+                false => format!("skipMeasurements: measurement `{name}` not found"),
+            });
+        }
+        if config.skip_alerts {
+            let endpoints = self.metrics_endpoints.iter_mut().flatten();
+            let alerts = endpoints.flat_map(|endpoint| std::mem::take(&mut endpoint.alerts));
+            warnings.push(match &*Vec::from_iter(alerts).join(", ") {
+                "" => {
+                    "`skipAlerts` has no effect, because the file has no alert profile".to_owned()
+                }
+                names => format!("skipAlerts: the alerts in {names} are skipped"),
+            });
+        }
+        warnings
+    }
+
     /// Returns a warning for each unsupported measurement, together with the measurement's name.
     pub fn unsupported_measurements(&self) -> BTreeSet<(String, &str)> {
         let job_measurements = self.jobs.iter().flat_map(|job| &job.measurements);
         let measurements = self.global.measurements.iter().chain(job_measurements);
         measurements.filter_map(|measurement| {
-            let consequence = match measurement.thresholds.len() {
-                0 => "",
-                _ => ", so its thresholds will fail",
-            };
             let name = &measurement.name;
             let warning = match measure::conditions(name) {
                 None if name == "pprof" => {
@@ -69,7 +94,7 @@ impl ConfigFile {
                         format!("{name} skips targets that need a client certificate: private keys are not copied into pods")
                     })
                 }
-                None => Some(format!("{name} is not supported{consequence}")),
+                None => Some(format!("{name} is not supported and is skipped")),
                 Some(_) => None,
             };
             Some((warning?, name.as_str()))

@@ -127,7 +127,7 @@ fn check_object(path: &str, job: &Job, object: &Object) -> Result<(), Failure> {
     }
 }
 
-/// Rejects misspelt thresholds. They would never be evaluated and would appear to pass.
+/// Rejects thresholds that are misspelt or unsupported. They would never be evaluated.
 fn check_threshold(measurement: &str, threshold: &Threshold) -> Result<(), Failure> {
     let path = |key: &str| format!("measurements.{measurement}.thresholds.{key}");
     check_one_of(path("metric"), &threshold.metric, &measure::METRICS)?;
@@ -137,7 +137,12 @@ fn check_threshold(measurement: &str, threshold: &Threshold) -> Result<(), Failu
             &threshold.condition_type,
             &conditions,
         ),
-        // Unsupported measurements cause a warning elsewhere.
-        None => Ok(()),
+        None => Err(invalid(
+            format!("measurements.{measurement}.thresholds"),
+            format!(
+                "cannot be evaluated, because kperf-host does not measure this latency; correct the name, or skip the \
+                 measurement with --set 'skipMeasurements=[\"{measurement}\"]'"
+            ),
+        )),
     }
 }

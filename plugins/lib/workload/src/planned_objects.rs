@@ -166,11 +166,11 @@ pub fn wait(limit_ns: u64, count_uncreated: impl Fn() -> u64) -> Result<(), Fail
     Ok(())
 }
 
-/// Makes a run inconclusive whose threshold on pods has no samples, although the run has created custom resources.
-pub fn report_owners_without_pods(subject: &str) {
-    let message = format!(
-        "{subject}: no pod was measured, although the run created custom resources that may own pods; \
-         check their controller, or remove the measurement if they have no pods"
-    );
-    run::report_threshold(subject, ThresholdStatus::NoSamples, &message);
+/// True unless a label selector is known not to match the object. Only terms with `=` or `==` are evaluated.
+pub fn may_match(object: &Value, selector: &str) -> bool {
+    let mut terms = selector.split(',').filter_map(|term| term.split_once('='));
+    terms.all(|(key, value)| {
+        key.ends_with('!')
+            || object["metadata"]["labels"][key.trim()] == value.trim_start_matches('=').trim()
+    })
 }

@@ -181,8 +181,8 @@ fn clusterloader2_test_fails_on_unsupported_workload_or_wait_timeout() {
     let run = ["run", "config.yaml", "--sim", "nodes=5,pods=10"];
     let rejected = kperf.run(&run).assert_exit_code(2);
     for part in [
-        "NetworkPolicySoakMeasurement generates its own workload",
-        "steps[0] (only)",
+        "depends on NetworkPolicySoakMeasurement",
+        r#"skipMeasurements=["NetworkPolicySoakMeasurement"]"#,
     ] {
         assert!(rejected.text().contains(part), "{part}: {rejected:?}");
     }

@@ -335,6 +335,15 @@ fn run_steps(steps: &[&str], exit_code: i32) -> String {
         "map.yaml",
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {resourceVersion: '{{.Version}}'}\n",
     );
+    kperf.write(
+        "job.yaml",
+        "apiVersion: batch/v1\nkind: Job\nmetadata: {labels: {a: b}}\n\
+         spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}\n",
+    );
+    kperf.write(
+        "service.yaml",
+        "apiVersion: v1\nkind: Service\nmetadata: {labels: {a: b}}\nspec: {ports: [{port: 80}]}\n",
+    );
     kperf.write("unknown.yaml", "apiVersion: example.com/v1\nkind: Widget\n");
     let run = [
         "run",
@@ -396,14 +405,90 @@ fn concurrent_exec_measurements_time_out_independently() {
 }
 
 #[test]
-fn warns_if_pod_startup_latency_matches_no_pod() {
-    let step = |action: &str| {
-        format!(
-            "measurements: [{{method: PodStartupLatency, identifier: p, params: {{action: {action}, labelSelector: a = typo}}}}]"
-        )
+fn threshold_or_wait_that_matches_nothing_is_inconclusive() {
+    let controlled = "WaitForControlledPodsRunning";
+    let wait_for = |kind: &str, version: &str| {
+        format!("kind: {kind}, apiVersion: {version}, operationTimeout: 1s")
     };
-    let text = run_steps(&[&step("start"), TWO_PODS, &step("gather")], 0);
-    assert!(text.contains("p matched no pod"), "{text}");
+    let (jobs, daemon_sets) = (
+        wait_for("Job", "batch/v1"),
+        wait_for("DaemonSet", "apps/v1"),
+    );
+    for (method, params, label, reason) in [
+        ("PodStartupLatency", "threshold: 1h", "b", None),
+        (
+            "PodStartupLatency",
+            "threshold: 1h",
+            "typo",
+            Some("matched no new object"),
+        ),
+        ("WaitForFinishedJobs", "timeout: 1m", "b", None),
+        (
+            "WaitForFinishedJobs",
+            "timeout: 1s",
+            "typo",
+            Some("matched no Job"),
+        ),
+        (controlled, &jobs, "typo", Some("matched no Job")),
+        // The test creates no DaemonSet, so the wait expects none.
+        (controlled, &daemon_sets, "b", None),
+    ] {
+        let [start, gather] = ["start", "gather"].map(|action| {
+            format!("measurements: [{{method: {method}, identifier: p, params: {{action: {action}, labelSelector: a = {label}, {params}}}}}]")
+        });
+        let template = if method == "PodStartupLatency" {
+            "pod.yaml"
+        } else {
+            "job.yaml"
+        };
+        let create = TWO_PODS.replace("pod.yaml", template);
+        let text = run_steps(
+            &[&start, &create, &gather],
+            if reason.is_some() { 3 } else { 0 },
+        );
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        let is_reported = |reason| text.contains(reason) && text.contains("RESULT: INCONCLUSIVE");
+        assert!(reason.is_none_or(is_reported), "{text}");
+    }
+}
+
+#[test]
+fn wait_for_services_that_matches_nothing_is_inconclusive() {
+    let create = TWO_PODS.replace("pod.yaml", "service.yaml");
+    for (label, exit_code) in [("b", 0), ("typo", 3)] {
+        let [start, wait] = ["start", "waitForReady"].map(|action| {
+            format!("measurements: [{{method: ServiceCreationLatency, identifier: s, params: {{action: {action}, labelSelector: a = {label}, waitTimeout: 3s}}}}]")
+        });
+        let text = run_steps(&[&start, &create, &wait], exit_code);
+        assert_eq!(text.contains("INCONCLUSIVE"), exit_code == 3, "{text}");
+    }
+}
+
+#[test]
+fn unsupported_criteria_are_rejected_unless_skipped() {
+    let kperf = kperf!();
+    kperf.write(
+        "config.yaml",
+        "name: t\nchaosMonkey: {nodeFailure: {failureRate: 1} }\nsteps:\n- measurements:\n\
+         \x20 - {method: NodeHealthTracker, identifier: nodes, params: {action: start} }\n\
+         \x20 - {method: CPUProfile, identifier: profile, params: {action: start} }\n",
+    );
+    let skip = r#"skipMeasurements=["ChaosMonkey","NodeHealthTracker"]"#;
+    for command in [
+        &["validate", "config.yaml"][..],
+        &["run", "config.yaml", "--sim"],
+    ] {
+        kperf
+            .run(command)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[skip]);
+    }
+    for skip in [skip, r#"skipMeasurements=["ChaosMonkey","nodes"]"#] {
+        let output = kperf.run(&["run", "config.yaml", "--sim", "--set", skip]);
+        output
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["NodeHealthTracker nodes is skipped"]);
+    }
 }
 
 /// ClusterLoader2's `CreateObject` and `getReplicaCountOfNewObject` allow both cases.

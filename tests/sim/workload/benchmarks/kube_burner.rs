@@ -80,6 +80,16 @@ impl Fixture {
     fn report(&self) -> Value {
         self.kperf.json("r.json")
     }
+
+    #[track_caller]
+    fn assert_inconclusive(&self, reason: &str) {
+        let result = &self.report()["answer"];
+        assert_eq!(result["outcome"], "no-answer", "{result}");
+        assert!(
+            result["message"].as_str().unwrap().contains(reason),
+            "{result}"
+        );
+    }
 }
 
 fn elapsed(report: &Value, job: &str) -> f64 {

@@ -3,13 +3,8 @@
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 
-use super::{SKIP_HINT, Task, api_availability, api_responsiveness};
+use super::{Task, api_availability, api_responsiveness};
 use crate::test_config::decode::{Fields, UnknownKeys, invalid};
-
-/// Unsupported methods that create their own objects and traffic. If they were skipped, the test would do nothing and
-/// pass.
-const UNSUPPORTED_WORKLOAD_METHODS: [&str; 2] =
-    ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
 /// The measurements that `SLOMeasurement` expands to.
 const SLO_METHODS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
@@ -44,11 +39,6 @@ impl Call {
         fields.finish(unknown);
         if identifier.is_empty() == instances.is_empty() {
             let message = "exactly one of identifier and instances must be set";
-            return Err(invalid(path, message));
-        }
-        if UNSUPPORTED_WORKLOAD_METHODS.contains(&&*method) {
-            let message =
-                format!("{method} generates its own workload and is not supported; {SKIP_HINT}");
             return Err(invalid(path, message));
         }
         let methods = match &*method {
@@ -131,11 +121,11 @@ impl Call {
     pub fn skip_warning(&self) -> Option<(String, String)> {
         let method = &self.method;
         match &self.task {
-            Task::Unsupported { is_required: true } => Some((
-                format!("{method} is not supported; the step that uses it will fail"),
+            Task::Skipped => Some((
+                format!("skipMeasurements: {method} {} is skipped", self.identifier),
                 method.clone(),
             )),
-            Task::Unsupported { .. } => Some((
+            Task::Unsupported(_) => Some((
                 format!("{method} is not supported and is skipped"),
                 method.clone(),
             )),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
 
-use super::{MINUTE, SEC, Selector};
+use super::{MINUTE, SEC, Selector, expected_objects::ExpectedObjects};
 use crate::execute::{self, Execution, StepError, WaitProgress};
 use crate::test_config::decode::Fields;
 use controller_status::{CAPTURES, Controller, Tolerance, is_terminating};
@@ -110,6 +110,7 @@ impl Task {
                 slot.start(|| {
                     Ok(ControllerTracker {
                         kind: kind.clone(),
+                        expected: ExpectedObjects::new(&kind.kind, selector),
                         objects: execute::TrackerSet::start(selector, namespaces, options)?,
                         pods: (!has_pod_counts(kind))
                             .then(|| OwnedPods::start(selector, namespaces))
@@ -142,6 +143,7 @@ impl Task {
 /// Tracks controllers from `start` onwards.
 pub(crate) struct ControllerTracker {
     kind: Kind,
+    pub(super) expected: ExpectedObjects,
     objects: execute::TrackerSet,
     /// Pods are watched only if the status of the kind does not count them.
     pods: Option<OwnedPods>,
@@ -256,9 +258,13 @@ impl ControllerTracker {
     /// Waits until every controller has had all its pods, and the pods of deleted controllers are gone.
     async fn gather(
         &mut self,
-        execution: &Execution<'_>,
+        execution: &mut Execution<'_>,
         sync_timeout_ns: u64,
     ) -> Result<(), StepError> {
+        let (count, timeout_ns) = (|| self.objects.observed_count(), self.deadline_from(0));
+        self.expected
+            .wait_for_first(count, timeout_ns, execution)
+            .await?;
         self.sync(execution, sync_timeout_ns).await?;
         let kind = self.kind.kind.clone();
         let (mut total, mut timed_out, mut snapshots) = (0, Vec::new(), Vec::new());

@@ -3,7 +3,7 @@
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
 
-use super::{MINUTE, Selector, wait_for_conditions};
+use super::{MINUTE, Selector, expected_objects::ExpectedObjects, wait_for_conditions};
 use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
 use crate::test_config::decode::Fields;
 
@@ -30,12 +30,14 @@ impl Task {
     pub(super) async fn run(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
         let slot = &mut execution.state.finished_jobs;
         let timeout_ns = match self {
-            Self::Start(selector) => return slot.start(|| Ok(selector.clone())),
+            Self::Start(selector) => {
+                return slot.start(|| Ok(ExpectedObjects::new("Job", selector)));
+            }
             Self::Gather { timeout_ns } => *timeout_ns,
         };
-        let selector = slot.get()?;
+        let expected = slot.get()?.clone();
         // The watch can start this late because it also returns existing jobs.
-        let jobs = TrackerSet::start(selector, &execution.shared.namespaces, |scope| {
+        let jobs = TrackerSet::start(&expected.selector, &execution.shared.namespaces, |scope| {
             TrackerSet::options_with_deletion(
                 "WaitForFinishedJobs",
                 Kind::new("batch/v1", "Job"),
@@ -43,6 +45,9 @@ impl Task {
             )
             .capture("/status/conditions")
         })?;
+        expected
+            .wait_for_first(|| jobs.observed_count(), timeout_ns, execution)
+            .await?;
         execution
             .wait(timeout_ns, |_| {
                 let (mut total, mut unfinished) = (0, Vec::new());

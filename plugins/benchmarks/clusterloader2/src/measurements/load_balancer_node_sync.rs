@@ -74,8 +74,7 @@ async fn measure(
     let mut waiting = load_balancers(selector)?;
     execution.state.node_sync.set(SyncLatencies::new());
     if waiting.is_empty() {
-        let message = "LoadBalancerNodeSyncLatency is not measured: no load balancers found";
-        findings::warning(code::NO_LOAD_BALANCERS, message);
+        execution.report_no_samples("matched no load balancer; check its selectors");
         return Ok(());
     }
     let updates = UpdateEvents::watch(&selector.namespace)?;

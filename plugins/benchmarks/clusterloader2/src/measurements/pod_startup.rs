@@ -2,11 +2,11 @@
 
 pub mod transition_latencies;
 
-use kperf_formats::{go_duration, missing_samples::is_built_in_group};
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
 use workload::{
-    label, manifest,
+    label,
     planned_objects::{self, PlannedObjects},
     tracked_objects::pending_age_ns,
 };
@@ -47,7 +47,6 @@ pub(crate) struct State {
     expected: u64,
     /// The pods that are not yet included in `expected`.
     planned: PlannedObjects,
-    has_custom_resources: bool,
     selector: Selector,
     thresholds: ResolvedThresholds,
 }
@@ -63,8 +62,6 @@ impl State {
         if is_watched && self.selector.fields.is_empty() {
             self.planned.add(manifest, &self.selector.labels);
         }
-        let kind = manifest::Kind::from_manifest(manifest);
-        self.has_custom_resources |= !is_built_in_group(kind.group());
     }
 
     /// The pods seen so far cannot stand in for the pods of later owners.
@@ -134,7 +131,6 @@ impl Task {
                     Ok(State {
                         expected: pods.observed_count(),
                         planned: PlannedObjects::default(),
-                        has_custom_resources: false,
                         pods,
                         listed_ns: run::now_ns(),
                         selector: selector.clone(),
@@ -396,15 +392,6 @@ impl Execution<'_> {
             summarise(latencies, missing),
             self.shared.config.definition().name()
         ));
-        if latencies.sorted.is_empty() && missing == 0 {
-            let message = format!(
-                "{identifier} matched no pod, so its thresholds were not evaluated; check its selectors"
-            );
-            workload::warn_not_measured(identifier, &message);
-            if state.has_custom_resources {
-                planned_objects::report_owners_without_pods(&self.location);
-            }
-        }
     }
 }
 

@@ -102,7 +102,7 @@ impl MeasurementQuery {
         Ok(match self {
             Self::Queries(Some(queries)) => Some(queries.evaluate(window, execution)?),
             Self::Queries(None) => Some(Vec::new()),
-            Self::Restarts(allowed) => Some(allowed.evaluate(window, execution)?),
+            Self::Restarts(allowed) => allowed.evaluate(window, execution)?,
             Self::Scheduler => {
                 let is_measured =
                     scheduler_latency::gather_latencies(method, identifier, window, execution)?;
@@ -114,7 +114,7 @@ impl MeasurementQuery {
                 window,
                 execution,
             )?),
-            Self::EndpointGroups(thresholds) => Some(thresholds.evaluate(window, execution)?),
+            Self::EndpointGroups(thresholds) => thresholds.evaluate(window, execution)?,
             Self::Windows => Some(windows_nodes::report(execution).map(|()| Vec::new())?),
             Self::Latency(latency) => {
                 Some(latency.evaluate(method, identifier, window, execution)?)
@@ -187,7 +187,14 @@ impl Task {
                 };
                 let window = window_since(state.start_ns);
                 let violations = query.evaluate(method, identifier, &window, execution)?;
-                execution.is_skipped = violations.is_none();
+                match query {
+                    _ if violations.is_some() => {}
+                    // This method has no threshold.
+                    MeasurementQuery::Scheduler => execution.is_skipped = true,
+                    _ if is_enforced => execution
+                        .report_no_samples("Prometheus has no data; check its scrape targets"),
+                    _ => {}
+                }
                 for violation in violations.into_iter().flatten() {
                     execution.report_violation(code::THRESHOLD_EXCEEDED, violation, is_enforced);
                 }
@@ -208,7 +215,7 @@ impl Execution<'_> {
     }
 }
 
-fn is_prometheus_configured() -> Result<bool, Failure> {
+pub(crate) fn is_prometheus_configured() -> Result<bool, Failure> {
     match prometheus::query("vector(1)") {
         Err(failure) if failure.code == "not-found" => Ok(false),
         Err(failure) if failure.code == "interrupted" => Err(failure),
@@ -242,7 +249,6 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
     Ok(())
 }
 
-/// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_no_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data for it");
     workload::warn_not_measured(summary, &message);

@@ -87,7 +87,7 @@ impl UsageConfig {
         &self,
         identifier: &str,
         mut kubelets: KubeletScraper,
-        execution: &Execution<'_>,
+        execution: &mut Execution<'_>,
     ) -> Result<Option<Vec<String>>, StepError> {
         kubelets.stop();
         let mut summary = BTreeMap::new();
@@ -102,6 +102,11 @@ impl UsageConfig {
             let no_data = || Failure::new("not-found", "no kubelet reported container stats");
             let subject = format!("{identifier}: ResourceUsageSummary");
             warn_not_measured(&subject, kubelets.last_error.unwrap_or_else(no_data))?;
+            if !self.constraints.is_empty() {
+                execution.report_no_samples(
+                    "the resource constraints have no data; check the access to the kubelets",
+                );
+            }
             return Ok(None);
         }
         if let Some(failure) = kubelets.last_error {

@@ -7,7 +7,7 @@ use workload::tracked_objects::capture;
 
 use self::prober::ServiceProber;
 pub(super) use self::prober::declare_prober;
-use super::{MINUTE, Selector};
+use super::{MINUTE, Selector, expected_objects::ExpectedObjects};
 use crate::test_config::decode::Fields;
 use crate::{
     execute::{self, Execution, StepError, WaitProgress},
@@ -57,6 +57,7 @@ pub(crate) struct ServiceTracker {
     ingresses: Option<execute::TrackerSet>,
     /// `None` if commands cannot be executed in the cluster's pods.
     prober: Option<ServiceProber>,
+    pub(super) expected: ExpectedObjects,
     timeout_ns: u64,
 }
 
@@ -98,6 +99,7 @@ impl Task {
                         prober: start_prober(&shared.test.image_registry)?,
                         services: track(Kind::new("v1", "Service"))?,
                         ingresses: include_ingresses.then(|| track(ingresses)).transpose()?,
+                        expected: ExpectedObjects::new("Service", selector),
                         timeout_ns: *timeout_ns,
                     })
                 });
@@ -108,6 +110,14 @@ impl Task {
         };
         let mut tracker = execution.state.services.take()?;
         let timeout_ns = tracker.timeout_ns;
+        if milestone == AVAILABLE {
+            let sets = || std::iter::once(&tracker.services).chain(&tracker.ingresses);
+            let count = || sets().map(execute::TrackerSet::observed_count).sum();
+            let expected = &tracker.expected;
+            expected
+                .wait_for_first(count, timeout_ns, execution)
+                .await?;
+        }
         let wait = execution.wait(timeout_ns, |_| Ok(tracker.poll_progress(milestone)));
         let result = wait.await;
         execution.state.services.set(tracker);

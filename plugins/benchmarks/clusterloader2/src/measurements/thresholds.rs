@@ -1,6 +1,6 @@
 //! Thresholds on latency percentiles.
 
-use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::benchmark::{prelude::*, tracking::ThresholdResult};
 use workload::planned_objects;
 
 use crate::{execute::Execution, test_config::decode::Fields};
@@ -86,10 +86,15 @@ impl ResolvedThresholds {
             )
         });
         let results = tracking::evaluate_latencies(samples, &thresholds);
+        let has_no_objects = |result: &ThresholdResult| result.status == ThresholdStatus::NoSamples;
+        if results.iter().any(has_no_objects) {
+            if subset.is_empty() {
+                execution.report_no_samples("matched no new object; check its selectors");
+            }
+            return;
+        }
         for ((percent, _), result) in percentiles.iter().zip(results) {
             match result.status {
-                // As in ClusterLoader2, a measurement without objects does not fail the run.
-                ThresholdStatus::NoSamples => {}
                 ThresholdStatus::Passed if !subset.is_empty() => {}
                 status => {
                     let subject = format!("{} ({subset}p{percent})", execution.location);

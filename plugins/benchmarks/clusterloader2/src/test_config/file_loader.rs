@@ -18,6 +18,8 @@ pub struct Sources {
     /// Variables available to all templates.
     pub variables: Map<String, Value>,
     pub skipped_steps: Vec<String>,
+    /// Methods or identifiers of the measurements to skip.
+    pub skipped_measurements: Vec<String>,
     /// Client rate limit in req/s; 0 means unlimited. Defaults to the limit of ClusterLoader2's clients.
     pub client_qps: Option<f64>,
     /// Names of the variables that the templates parsed so far use.
@@ -44,6 +46,7 @@ impl Sources {
             directory: directory.to_owned(),
             variables,
             skipped_steps: Vec::new(),
+            skipped_measurements: Vec::new(),
             client_qps: None,
             used_variables: Arc::default(),
             digests: Arc::default(),

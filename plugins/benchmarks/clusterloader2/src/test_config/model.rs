@@ -16,6 +16,8 @@ pub struct TestConfig {
     pub tuning_sets: Vec<(String, Tuning)>,
     /// The steps, including references to modules that are not loaded yet.
     pub steps: Vec<StepSource>,
+    /// True if ClusterLoader2 would make nodes fail during the test.
+    pub has_chaos_monkey: bool,
     /// Warnings about ClusterLoader2 features that this run skips without affecting the result.
     pub notes: Vec<String>,
 }
@@ -118,13 +120,8 @@ impl TestConfig {
                 names.join(", ")
             ));
         }
-        let has_chaos_monkey = match fields.take("chaosMonkey") {
-            Some(Value::Object(map)) => !map.is_empty(),
-            other => other.is_some(),
-        };
-        if has_chaos_monkey {
-            notes.push("chaosMonkey is not supported: no node failures are injected".to_owned());
-        }
+        let has_chaos_monkey =
+            Fields::from_map(&fields.object("chaosMonkey")?, "chaosMonkey").has("nodeFailure");
         let mut tuning_sets: Vec<(String, Tuning)> = Vec::new();
         for (index, value) in fields.list("tuningSets")?.iter().enumerate() {
             let (name, tuning) =
@@ -147,6 +144,7 @@ impl TestConfig {
             namespace,
             tuning_sets,
             steps,
+            has_chaos_monkey,
             notes,
         })
     }

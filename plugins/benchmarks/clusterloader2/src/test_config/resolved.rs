@@ -13,7 +13,7 @@ use super::model::{
 use super::object_templates::ObjectTemplate;
 use super::reconcile_replicas::ObjectSetKey;
 use super::tuning_sets::Tuning;
-use crate::measurements::Call;
+use crate::measurements::{Call, Task, unsupported::CHAOS_MONKEY};
 
 /// A loaded and validated test config.
 #[derive(Clone, Debug)]
@@ -32,6 +32,8 @@ pub struct Test {
     /// Rate limit in req/s for the phases of a step. Infinite means unlimited.
     pub client_rate: f64,
     pub steps: Vec<TestStep>,
+    /// True if the test config has node failures that the user has not skipped.
+    pub has_chaos_monkey: bool,
     /// Warnings for the user about ignored keys and skipped features.
     pub notes: Vec<String>,
     /// Maps the message about each skipped measurement to its subject.
@@ -105,11 +107,24 @@ impl Test {
             .unwrap_or_else(|| default_prefix.to_owned());
         let mut validated_steps = Vec::with_capacity(steps.len());
         let (mut started, mut skipped_measurements) = (BTreeSet::new(), BTreeMap::new());
+        let mut unmatched_skips = BTreeSet::from_iter(&sources.skipped_measurements);
+        let mut is_skipped = |names: &[&str]| {
+            unmatched_skips.retain(|name| !names.contains(&name.as_str()));
+            let mut skips = sources.skipped_measurements.iter();
+            skips.any(|name| names.contains(&name.as_str()))
+        };
+        let has_chaos_monkey = config.has_chaos_monkey && !is_skipped(&[CHAOS_MONKEY]);
+        if has_chaos_monkey != config.has_chaos_monkey {
+            notes.push("skipMeasurements: chaosMonkey is skipped, so no node fails".to_owned());
+        }
         for (index, step) in steps.into_iter().enumerate() {
             let name = format!("[step: {:02}] {}", index + 1, step.name);
             let work = match step.work {
                 Work::Measurements(mut calls) => {
                     for call in &mut calls {
+                        if is_skipped(&[&call.method, &call.identifier]) {
+                            call.task = Task::Skipped;
+                        }
                         call.task.read_files(sources, &mut notes)?;
                     }
                     check_order(&calls, &mut started)?;
@@ -131,6 +146,10 @@ impl Test {
                 work,
             });
         }
+        let unmatched_skips = unmatched_skips.into_iter();
+        notes.extend(
+            unmatched_skips.map(|name| format!("skipMeasurements: measurement `{name}` not found")),
+        );
         notes.extend(ungathered_notes(&validated_steps));
         notes.sort();
         notes.dedup();
@@ -151,6 +170,7 @@ impl Test {
             image_registry: sources.image_registry(),
             client_rate: sources.client_rate(),
             steps: validated_steps,
+            has_chaos_monkey,
             notes,
             skipped_measurements,
         })

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::dry_run;
-use crate::measurements::{Selector, Task, controlled_pods, pod_startup};
+use crate::measurements::{Selector, Task, controlled_pods, pod_startup, unsupported};
 use crate::test_config::file_loader::Sources;
 use crate::test_config::resolved::{StepWork, Test};
 use crate::test_config::tuning_sets::Tuning;
@@ -339,12 +339,6 @@ fn rejects_invalid_configs_at_load_time() {
             &["non-negative integer"],
         ),
         (
-            measurement(
-                "{method: NetworkPolicySoakMeasurement, identifier: net, params: {action: start}}",
-            ),
-            &["(probe)", "generates its own workload", "skipSteps"],
-        ),
-        (
             measurement("{method: WaitForFinishedJobs, identifier: x, params: {action: gather}}"),
             &["WaitForFinishedJobs with identifier `x` has not been started"],
         ),
@@ -395,25 +389,32 @@ fn unknown_keys_are_ignored_with_a_warning() {
     );
 }
 
-/// An unsupported measurement must not prevent the rest of the test from running.
 #[test]
-fn unsupported_measurements_load_with_a_warning() {
-    let config = "name: t\nchaosMonkey: {nodeFailure: {failureRate: 1}}\nsteps:\n- measurements:\n  \
-                  - {method: KubeStateMetricsLatency, identifier: x, params: {action: start, threshold: 5}}\n  \
-                  - {method: RestartApiserver, identifier: y}\n";
-    let test = load(config, &[]).unwrap();
-    for expected in [
-        "chaosMonkey is not supported",
-        "KubeStateMetricsLatency is not supported and is skipped",
-        "RestartApiserver is not supported; the step that uses it will fail",
+fn rejects_unsupported_measurements_that_affect_the_result() {
+    for (method, params, expected) in [
+        ("CPUProfile", "", [false, false]),
+        ("KubeStateMetricsLatency", "threshold: 5", [false, false]),
+        ("NodeHealthTracker", "", [true, true]),
+        ("RestartApiserver", "", [true, true]),
+        ("NetworkPolicySoakMeasurement", "", [true, true]),
+        ("PodPeriodicCommand", "failOnTimeout: false", [false, false]),
+        ("PodPeriodicCommand", "failOnTimeout: true", [true, true]),
+        ("DnsPropagation", "threshold: 0s", [false, false]),
+        ("DnsPropagation", "threshold: 1s", [false, true]),
+        ("CiliumEndpointPropagationDelay", "", [false, false]),
+        (
+            "CiliumEndpointPropagationDelay",
+            "enableViolations: true",
+            [false, true],
+        ),
     ] {
-        let mut notes = test.notes.iter().chain(test.skipped_measurements.keys());
-        let is_reported = notes.any(|note| note.contains(expected));
-        assert!(
-            is_reported,
-            "{expected}: {:?} {:?}",
-            test.notes, test.skipped_measurements
+        let config = format!(
+            "steps: [measurements: [{{method: {method}, identifier: x, params: {{{params}}} }}]]"
         );
+        let test = load(&config, &[]).unwrap();
+        let is_rejected =
+            |has_prometheus| unsupported::check(&test, || Ok(has_prometheus)).is_err();
+        assert_eq!([false, true].map(is_rejected), expected, "{config}");
     }
 }
 
@@ -469,7 +470,7 @@ fn skip_steps_removes_steps_by_name() {
     let names: Vec<&str> = test.steps.iter().map(|step| step.name.as_str()).collect();
     assert_eq!(names, ["[step: 01] wait", "[step: 02] rest"]);
     assert_eq!(test.notes, ["skipSteps: step `sned` not found"]);
-    assert!(load(&config, &files).is_err());
+    assert!(unsupported::check(&test, || Ok(false)).is_ok());
 }
 
 /// In ClusterLoader2's JUnit report, an entry with `instances` has an empty identifier.

@@ -53,6 +53,33 @@ fn delete_job_deletes_one_resource_kind_at_a_time() {
 }
 
 #[test]
+fn only_a_delete_job_may_match_nothing() {
+    let fixture = Fixture::new(&[("patch.yml", "metadata: {annotations: {a: b}}")]);
+    // The default wait of a job covers only the run's own pods, so it expects none here.
+    let pod = json!({"metadata": {"name": "p", "labels": {"app": "old"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let response = fixture
+        .client()
+        .post("/api/v1/namespaces/default/pods", &pod);
+    response.unwrap().error_for_status().unwrap();
+    for (job_type, app, exit_code) in [
+        ("read", "old", 0),
+        ("read", "odl", 3),
+        ("patch", "odl", 3),
+        ("delete", "odl", 0),
+    ] {
+        let object = json!({"kind": "Pod", "labelSelector": {"app": app},
+            "objectTemplate": "patch.yml", "patchType": "application/merge-patch+json"});
+        let job = json!({"name": "j", "jobType": job_type, "objects": [object]});
+        fixture
+            .run(json!({"jobs": [job]}), &[])
+            .assert_exit_code(exit_code);
+        if exit_code == 3 {
+            fixture.assert_inconclusive("no Pod matches the labelSelector `app=odl`");
+        }
+    }
+}
+
+#[test]
 fn patch_with_metadata_name_is_not_applied_to_other_objects() {
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm-0}\ndata: {a: b}\n";
     let fixture = Fixture::new(&[("patch.yml", patch)]);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Fixture;
-use crate::monitoring::server_metrics::prometheus::start_prometheus;
+use crate::monitoring::server_metrics::prometheus::{start_behind_proxy, start_prometheus};
 
 #[test]
 fn youngest_pods_of_a_job_that_does_not_wait_fail_no_threshold() {
@@ -171,23 +171,92 @@ fn latency_thresholds_include_objects_of_earlier_jobs_or_report_no_samples() {
     let findings = fixture.report()["findings"].to_string();
     for expected in [
         "jobLatency: Max of Complete is",
-        "pvcLatency has no samples",
+        "pvcLatency: no job gave objects",
     ] {
         assert!(findings.contains(expected), "{findings}");
     }
 }
 
 #[test]
-fn alerts_are_evaluated_or_reported_as_skipped() {
+fn each_threshold_needs_the_objects_of_some_job() {
+    let fixture = Fixture::new(&[]);
+    let measurement = |name: &str, limit: &str| json!([{"name": name, "thresholds": [{"conditionType": "Ready", "metric": "P99", "threshold": limit}]}]);
+    let job = |name: &str| json!({"name": name, "namespace": name, "preLoadImages": false, "objects": [{"objectTemplate": format!("{name}.yml")}]});
+    let mut config = json!({"global": {"measurements": measurement("podLatency", "1h")}, "jobs": [job("pod"), job("cm")]});
+    fixture.run(config.clone(), &[]).assert_exit_code(0);
+    config["jobs"][1]["measurements"] = measurement("podLatency", "2h");
+    fixture.run(config.clone(), &[]).assert_exit_code(3);
+    fixture.assert_inconclusive("podLatency: no job gave objects");
+
+    config["jobs"][1]["measurements"] = measurement("raLatency", "1h");
+    let skip = r#"skipMeasurements=["raLatency"]"#;
+    let output = fixture.run(config.clone(), &[]).assert_exit_code(2);
+    output.assert_stderr_contains(&[skip]);
+    fixture.run(config, &["--set", skip]).assert_exit_code(0);
+}
+
+#[test]
+fn alerts_that_can_fail_need_prometheus_or_an_explicit_skip() {
+    let fixture = Fixture::new(&[]);
+    let job = json!({"name": "j", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
+    for (endpoint, severity, flags, exit_code) in [
+        ("http://127.0.0.1:1", "warning", &[][..], 0),
+        ("", "error", &[], 0),
+        (
+            "http://127.0.0.1:1",
+            "error",
+            &["--set", "skipAlerts=true"],
+            0,
+        ),
+        ("http://127.0.0.1:1", "error", &["--dry-run"], 2),
+        ("http://127.0.0.1:1", "critical", &[], 2),
+    ] {
+        fixture.kperf.write(
+            "alerts.yml",
+            &format!("- {{expr: up == 0, severity: {severity}}}"),
+        );
+        let config = json!({"metricsEndpoints": [{"endpoint": endpoint, "alerts": ["alerts.yml"]}], "jobs": [job]});
+        let text = fixture
+            .run(config, flags)
+            .assert_exit_code(exit_code)
+            .text();
+        assert_eq!(text.contains("skipAlerts=true"), exit_code == 2, "{text}");
+    }
+    // A run with `--prometheus` accepts the file.
+    fixture
+        .kperf
+        .run(&["validate", "jobs.yml"])
+        .assert_exit_code(0);
+}
+
+#[test]
+fn alert_whose_query_fails_is_inconclusive() {
+    let fixture = Fixture::new(&[("alerts.yml", "- {expr: up == 0, severity: error}")]);
+    let job = json!({"name": "j", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
+    let config = json!({"metricsEndpoints": [{"alerts": ["alerts.yml"]}], "jobs": [job]});
+    let prometheus = start_behind_proxy(Some("400 Bad Request"));
+    fixture
+        .run(config, &["--prometheus", &prometheus])
+        .assert_exit_code(3);
+    fixture.assert_inconclusive("j: alerts: ");
+}
+
+#[test]
+fn dry_run_does_not_claim_a_pass() {
+    let job = json!({"name": "j", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
+    let fixture = Fixture::new(&[]);
+    let output = fixture.run(json!({"jobs": [job]}), &["--dry-run"]);
+    let text = output.assert_exit_code(0).text() + &fixture.report()["findings"].to_string();
+    assert!(!text.contains("benchmark passed"), "{text}");
+    assert!(!text.contains("PASS"), "{text}");
+}
+
+#[test]
+fn alerts_are_evaluated_with_prometheus() {
     let alerts = "- {expr: up == 0, description: 'down is {{$value}}', severity: error}\n- {expr: x, description: notice}\n";
     let fixture = Fixture::new(&[("alerts.yml", alerts)]);
     let job = json!({"name": "j", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
     let config = json!({"metricsEndpoints": [{"endpoint": "http://p", "alerts": ["alerts.yml"]}], "jobs": [job]});
-    let output = fixture
-        .run(config.clone(), &["--dry-run"])
-        .assert_exit_code(0);
-    let line = "alerts and metrics in alerts.yml are not evaluated";
-    assert!(output.text().contains(line), "{}", output.stdout);
     let mut missing = config.clone();
     missing["metricsEndpoints"][0]["alerts"] = json!(["gone.yml"]);
     let output = fixture.run(missing, &["--prometheus", &start_prometheus()]);

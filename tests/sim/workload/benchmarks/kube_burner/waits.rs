@@ -54,7 +54,6 @@ fn wait_for_pods_counts_each_owner_once() {
     let fixture = Fixture::new(&[("d.yml", DEPLOYMENT), ("r.yml", &set)]);
     let job = job_that_waits_for_pods(&["d.yml", "r.yml", "pod.yml"], "x", "1m");
     fixture.run(json!({"jobs": [job]}), &[]).assert_exit_code(0);
-    assert_eq!(finding(&fixture.report(), "no-match"), None);
 }
 
 #[test]
@@ -69,17 +68,44 @@ fn wait_expects_no_pods_of_owners_that_are_deleted() {
 }
 
 #[test]
-fn wait_that_matches_nothing_passes_with_a_warning() {
-    let fixture = Fixture::new(&[("d.yml", DEPLOYMENT)]);
-    let job = job_that_waits_for_pods(&["d.yml"], "misspelled", "1m");
+fn wait_that_matches_nothing_is_inconclusive_unless_it_expects_nothing() {
+    let scaled_down = DEPLOYMENT.replace("spec: {selector", "spec: {replicas: 0, selector");
+    let fixture = Fixture::new(&[("d.yml", &scaled_down)]);
+    let job = job_that_waits_for_pods(&["d.yml"], "x", "1m");
     fixture.run(json!({"jobs": [job]}), &[]).assert_exit_code(0);
-    let report = fixture.report();
-    let warning = finding(&report, "no-match").unwrap();
-    assert!(
-        warning.starts_with("job web did not wait: no Pod matches"),
-        "{warning}"
-    );
-    assert!(warning.contains(",app=misspelled`"), "{warning}");
+    let job = job_that_waits_for_pods(&["d.yml"], "misspelled", "1s");
+    fixture.run(json!({"jobs": [job]}), &[]).assert_exit_code(3);
+    fixture.assert_inconclusive("web: wait for Pod: no Pod matches");
+    fixture.assert_inconclusive(",app=misspelled`");
+}
+
+/// The test acts as the operator, and creates the awaited pod only once the wait has begun.
+#[test]
+fn wait_gives_an_operator_time_to_create_its_first_object() {
+    let fixture = Fixture::new(&[]);
+    let job = job_that_waits_for_pods(&["cm.yml"], "x", "1m");
+    fixture
+        .kperf
+        .write("jobs.yml", &json!({"jobs": [job]}).to_string());
+    let run = [
+        "run",
+        "jobs.yml",
+        "--kubeconfig",
+        fixture.server.kubeconfig(),
+    ];
+    let mut running = fixture.kperf.start(&run);
+    running.wait_for_stderr("wait for Pod to be ready");
+    let client = fixture.client();
+    let owner = client
+        .get("/api/v1/namespaces/n-0/configmaps/cm-0")
+        .unwrap()
+        .json();
+    let run_id = &owner["metadata"]["labels"]["kube-burner.io/runid"];
+    let pod = json!({"metadata": {"name": "p", "labels": {"app": "x", "kube-burner.io/runid": run_id}},
+        "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let response = client.post("/api/v1/namespaces/default/pods", &pod);
+    response.unwrap().error_for_status().unwrap();
+    running.wait().assert_exit_code(0);
 }
 
 /// Runs a migration, and ends it as KubeVirt does. The simulator does not migrate.

@@ -44,7 +44,7 @@ impl AllowedRestarts {
         &self,
         window: &str,
         execution: &Execution<'_>,
-    ) -> Result<Vec<String>, StepError> {
+    ) -> Result<Option<Vec<String>>, StepError> {
         let samples = run_query(&format!("changes(container_start_time_seconds[{window}])"))?;
         let restarts: Vec<ContainerRestarts> = samples
             .iter()
@@ -56,7 +56,7 @@ impl AllowedRestarts {
             })
             .collect();
         execution.report_document("ContainerRestarts", &restarts);
-        Ok(self.violations(&restarts))
+        Ok((!restarts.is_empty()).then(|| self.violations(&restarts)))
     }
 
     /// Returns a message for each container that restarted too often.

@@ -39,7 +39,7 @@ impl NegSlos {
         &self,
         window: &str,
         execution: &Execution<'_>,
-    ) -> Result<Vec<String>, StepError> {
+    ) -> Result<Option<Vec<String>>, StepError> {
         let (mut summary, mut violations) = (BTreeMap::new(), Vec::new());
         for ((name, histogram, ..), (seconds, percent)) in HISTOGRAMS.into_iter().zip(&self.0) {
             let samples = run_query(&format!(
@@ -70,6 +70,7 @@ impl NegSlos {
             summary.extend((!buckets.is_empty()).then_some((name, buckets)));
         }
         execution.report_document("NegLatency", &summary);
-        Ok(violations)
+        let is_decided = summary.len() == HISTOGRAMS.len() || !violations.is_empty();
+        Ok(is_decided.then_some(violations))
     }
 }
