@@ -280,7 +280,7 @@ fn signal_stops_runner_pods_before_the_cleanup() {
 #[ignore = "needs a cluster with real nodes"]
 fn timeout_stops_runner_pods_before_the_cleanup() {
     for_each_kind(&[Kind::RunnerPods, Kind::RunnerGroup], ENDLESS, |test| {
-        let report = test.check(&test.start(&[TIMEOUT]).wait(), 130);
-        assert_eq!(report["answer"]["outcome"], "interrupted");
+        let report = test.check(&test.start(&[TIMEOUT]).wait(), 3);
+        assert_eq!(report["answer"]["outcome"], "no-answer");
     });
 }

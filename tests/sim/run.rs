@@ -8,6 +8,7 @@ mod common_features;
 mod dry_run_outputs;
 mod earlier_reports;
 mod early_rejection;
+mod failed_setup;
 mod leftover_advice;
 mod live_thresholds;
 mod load_cleanup;

@@ -4,7 +4,9 @@
 
 use kperf_engine::{phase_result::counter, request::redaction::redact_output};
 use kperf_formats::report_names::FindingCode;
-use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
+use kperf_report::{
+    Answer, ConditionKind, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold,
+};
 use run_result::{InvalidMeasurement, ThresholdStatus, has_finding, is_comparison, rates::Rates};
 
 use crate::{
@@ -26,6 +28,8 @@ pub struct ConclusionInputs {
     pub no_success: Option<String>,
     /// Set if runners or other parts of the run are missing: a message that describes them.
     pub missing: Option<String>,
+    /// True if one of the merged runs was recorded as interrupted. The timeout of another run does not explain that.
+    pub has_interrupted_run: bool,
     /// True if objects of the run could not be deleted.
     pub has_leftovers: bool,
 }
@@ -57,6 +61,7 @@ pub fn is_decided_by_thresholds(report: &Report) -> bool {
         // Only the message of a merged report shows whether one of its runs had no successful request.
         _ => {
             has_finding(report, code::BENCHMARK_FAILED)
+                || !report.is_completed()
                 || report.metric(metric::RUNNERS).is_some()
                 || no_success_outcome(report).is_some()
         }
@@ -141,12 +146,9 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         Some((Outcome::Failed, _)) => Some((Outcome::Failed, message)),
         _ => unmet.clone(),
     });
-    if report.end_state() == Some(EndState::Interrupted) && abort.is_none() {
-        let cause = finding_message(report, code::RUN_TIMEOUT);
-        return (
-            Outcome::Interrupted,
-            cause.unwrap_or_else(|| "the run was interrupted".to_owned()),
-        );
+    let cut_short = describe_cut_short(report).filter(|_| !inputs.has_interrupted_run);
+    if report.end_state() == Some(EndState::Interrupted) && abort.is_none() && cut_short.is_none() {
+        return (Outcome::Interrupted, "the run was interrupted".to_owned());
     }
     let no_success = if inputs.is_merged {
         let message = inputs.no_success.clone();
@@ -177,6 +179,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     }
     abort
         .or_else(|| load_failure(report))
+        .or(cut_short.filter(|_| !has_failed))
         .or_else(|| finding_outcome(report, code::CHECK_DENIED, Outcome::Inconclusive))
         .or(no_success.filter(|_| !has_failed))
         .or(unmet)
@@ -185,6 +188,18 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         .or_else(|| finding_outcome(report, code::BENCHMARK_PASSED, Outcome::Passed))
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
+}
+
+/// The result if `--timeout` or an abort, and not a signal, has ended the work early.
+fn describe_cut_short(report: &Report) -> Option<(Outcome, String)> {
+    let facts = &report.facts;
+    let is_cut_short = report.end_state() == Some(EndState::Interrupted)
+        && (facts.has(ConditionKind::TimedOut) || facts.has(ConditionKind::Aborted));
+    is_cut_short.then(|| {
+        let message = finding_message(report, code::RUN_TIMEOUT);
+        let message = message.unwrap_or_else(|| "the run was cut short".to_owned());
+        (Outcome::Inconclusive, message)
+    })
 }
 
 fn plugin_failure_suffix(report: &Report) -> String {

@@ -98,7 +98,7 @@ const MAX_LISTED_REJECTIONS: usize = 10;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
-The exit code is that of the worst run, for example 5 if a plugin failed, 130 if a run was interrupted, and 3 if a \
+The exit code is that of the worst run, for example 5 if a plugin failed, 130 if a signal interrupted a run, and 3 if a \
 run had no successful request. Thresholds are evaluated again, on the merged data.
 
 Examples:

@@ -41,8 +41,8 @@ pub struct CommonArgs {
     pub dry_run: bool,
     /// Maximum duration of the benchmark or load test.
     ///
-    /// A load's set-up and warm-up do not count. After a timeout, partial results are reported and the run's objects are
-    /// still deleted.
+    /// A load's set-up and warm-up do not count. After a timeout, partial results are reported, the run's objects are
+    /// still deleted, and the exit code is 3.
     #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration, help_heading = "Run")]
     pub timeout: Option<Duration>,
     #[command(flatten)]

@@ -50,7 +50,7 @@ impl Resolver<'_> {
             options.scale,
         );
         let permissions = match queried {
-            // The preview warns about the target. An experiment may start its cluster later.
+            // The preview reports the target. An experiment may start its cluster later.
             Err(error) if error.exit == Exit::Target && request.mode != Mode::Execute => {
                 Permissions {
                     namespace: request.namespace.take(),

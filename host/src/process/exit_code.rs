@@ -31,11 +31,11 @@ impl Exit {
         (Exit::Failure, "an error that has no more specific code"),
         (
             Exit::Usage,
-            "invalid flags, profile or plugin configuration; nothing was run",
+            "invalid flags, profile or plugin configuration, or an object of the set-up that is invalid or already exists; nothing was measured",
         ),
         (
             Exit::NotPassed,
-            "a threshold failed, a benchmark did not pass, or the result is inconclusive",
+            "a threshold failed, a benchmark did not pass, `--timeout` cut the work short, or the result is otherwise inconclusive",
         ),
         (
             Exit::Target,
@@ -43,7 +43,7 @@ impl Exit {
         ),
         (
             Exit::Plugin,
-            "a plugin could not be loaded or failed, or a benchmark could not finish (its set-up failed, it lost the server, or `--timeout` expired); the report has the results so far",
+            "a plugin could not be loaded or failed, or a benchmark could not finish (for example, it lost the server); the report has the results so far",
         ),
         (
             Exit::Output,
@@ -59,7 +59,7 @@ impl Exit {
         ),
         (
             Exit::Interrupted,
-            "interrupted by Ctrl-C, SIGTERM, a closed terminal or the `--timeout` of a load; the report has the results so far",
+            "interrupted by Ctrl-C, SIGTERM or a closed terminal; the report has the results so far",
         ),
     ];
 

@@ -2,7 +2,7 @@
 
 use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_formats::report_names::FindingCode;
-use kperf_report::{Answer, Metric, Outcome, Report};
+use kperf_report::{Answer, ConditionKind, Metric, Outcome, Report};
 use kperf_results::{
     names::code,
     overall_result::{self, ConclusionInputs},
@@ -205,9 +205,13 @@ impl Run {
 pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
     overall_result::conclude(report, inputs);
     let exit = Exit::from_report(report);
-    let is_late_signal = shutdown::is_requested() && report.is_completed();
+    let has_timed_out = report.facts.has(ConditionKind::TimedOut);
+    let is_late_signal = shutdown::is_requested() && (report.is_completed() || has_timed_out);
     if is_late_signal && matches!(exit, Exit::Success | Exit::NotPassed) {
-        let message = "the run was interrupted after its measurement, which is complete";
+        let message = match has_timed_out {
+            true => "the run was interrupted after its timeout",
+            false => "the run was interrupted after its measurement, which is complete",
+        };
         report.answer = Answer::new(Outcome::Interrupted, message.to_owned());
         return Exit::Interrupted;
     }

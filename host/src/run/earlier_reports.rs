@@ -102,6 +102,7 @@ pub fn record_final_interruption() {
 pub fn record_error(error: &ExitError) {
     let outcome = match error.exit {
         Exit::Target => Outcome::Unreachable,
+        Exit::NotPassed => Outcome::Inconclusive,
         _ => Outcome::Incomplete,
     };
     let message = kperf_text::one_line(&redact_output(&error.to_string()), MAX_ERROR_BYTES);

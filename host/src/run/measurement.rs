@@ -1,6 +1,6 @@
 //! The measurement stage: runs the workloads, and meanwhile monitors the API servers and the observed components.
 
-use kperf_report::{EndState, Finding, Report};
+use kperf_report::{ConditionKind, EndState, Finding, Report};
 use kperf_results::{estimate::idle_time_note, names::code, report_builder::MeasuredPhase};
 use run_result::rates::measured;
 
@@ -46,7 +46,7 @@ pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result
             continue;
         };
         run.job.input_warnings.add_to(&mut measured.report);
-        explain_timeout(run, &mut measured.report);
+        record_timeout(run, &mut measured.report);
         run.add_observation(&mut measured.report);
         let note = idle_time_note(&measured.report);
         measured.report.findings.extend(note);
@@ -132,17 +132,17 @@ impl Run {
     }
 }
 
-fn explain_timeout(run: &Run, report: &mut Report) {
-    // A load may have completed just as the timeout expired. A benchmark that times out has failed, and says so itself.
+fn record_timeout(run: &Run, report: &mut Report) {
+    // The work may have completed just as the timeout expired.
     if let Some(StopReason::Timeout(limit)) = run.stop_reason()
         && report.end_state() == Some(EndState::Interrupted)
     {
         let message = format!(
-            "the load timed out after {} s (--timeout)",
+            "the run timed out after {} s (--timeout)",
             limit.as_secs_f64()
         );
-        report
-            .findings
-            .push(Finding::error(code::RUN_TIMEOUT, message));
+        let finding = Finding::error(code::RUN_TIMEOUT, message);
+        report.findings.push(finding);
+        report.facts.record(ConditionKind::TimedOut);
     }
 }

@@ -12,11 +12,11 @@ mod components;
 pub(super) mod control_plane;
 pub mod countdown;
 
-use std::{collections::BTreeMap, sync::mpsc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::anyhow;
 use kperf_cluster::{
-    TargetSource,
+    TargetError,
     access::{grant::Grant, rbac_preflight::Permission},
     api::{Code, json_accessors::full_name},
     observe::ComponentSpec,
@@ -24,7 +24,6 @@ use kperf_cluster::{
 };
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group;
-use parking_lot::Mutex;
 
 use super::{
     FinishedRun, Preflight,
@@ -42,10 +41,8 @@ use crate::{
     terminal::{print_message, warn},
 };
 
-/// Timeout for credentials and the first response, if the user did not name the context.
-const IMPLICIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout for the first response, if the user named the target.
-const EXPLICIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for the first response.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for finding the objects, and again for reviewing the permissions.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_OBJECTS: usize = 30;
@@ -148,42 +145,23 @@ fn describe_cleanup(job: &Job) -> &'static str {
     }
 }
 
-/// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,
-/// if the implicit context is unreachable.
+/// Returns the cluster that a dry run queries, or `None` for the simulator and if the user has no current context.
+/// A target that cannot be used is an error, as in a real run.
 pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, ExitError> {
-    let context = match choice {
-        TargetChoice::Sim(_) => return Ok(None),
-        TargetChoice::Cluster(cluster) if !cluster.is_implicit => {
-            return resolve_and_probe(choice).map(Some);
-        }
-        TargetChoice::Cluster(cluster) => match &cluster.source {
-            TargetSource::Kubeconfig { context, .. } => context.clone(),
-            _ => None,
-        },
-    };
-    // If one command makes several dry runs in a context, only the first waits for the timeout.
-    static UNREACHABLE: Mutex<Vec<Option<String>>> = Mutex::new(Vec::new());
-    if UNREACHABLE.lock().contains(&context) {
+    let TargetChoice::Cluster(cluster) = choice else {
         return Ok(None);
-    }
-    // Neither a DNS lookup nor an exec credential plugin can be cancelled, so a detached thread waits for them.
-    let (sender, receiver) = mpsc::channel();
-    let choice = choice.clone();
-    std::thread::Builder::new()
-        .name("preview".to_owned())
-        .spawn(move || sender.send(resolve_and_probe(&choice)).ok())
-        .context("cannot start a thread")
-        .or_exit(Exit::Failure)?;
-    let reason = match receiver.recv_timeout(IMPLICIT_TIMEOUT) {
-        Ok(Err(error)) if error.exit == Exit::Target => error.to_string(),
-        Ok(result) => return result.map(Some),
-        Err(_) => format!("no response within {} s", IMPLICIT_TIMEOUT.as_secs()),
     };
-    UNREACHABLE.lock().push(context);
-    warn(format_args!(
-        "the cluster of the current kubeconfig context is unreachable: {reason}"
-    ));
-    Ok(None)
+    match resolve_and_probe(choice) {
+        Err(error) if cluster.is_implicit && is_missing_target(&error) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn is_missing_target(error: &ExitError) -> bool {
+    matches!(
+        error.error.downcast_ref(),
+        Some(TargetError::NoTarget { .. } | TargetError::NoCurrentContext { .. })
+    )
 }
 
 fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
@@ -193,7 +171,7 @@ fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
     }
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
     let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
-    let cluster = cluster.with_timeout(EXPLICIT_TIMEOUT);
+    let cluster = cluster.with_timeout(PROBE_TIMEOUT);
     match runtime.block_on(cluster.resolve_kind("v1", "Namespace")) {
         // A user who is denied discovery may still be permitted to send the load.
         Err(failure) if failure.code != Code::Forbidden => {

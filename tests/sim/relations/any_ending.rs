@@ -39,6 +39,7 @@ const COMBINATIONS: &[&[Event]] = &[
     &[FailedCleanup, SignalInCleanup],
     &[FailedCleanup, SignalInMeasurement],
     &[FailedCleanup, FailedPlugin],
+    &[FailedCleanup, Timeout],
 ];
 
 /// A load, a runner group and a benchmark each implement the measurement, so each has the endings that stop it.
@@ -64,6 +65,7 @@ pub(super) const SAMPLE: &[Row] = &[
     (Kind::RunnerGroup, &[ThirdSignalInCleanup]),
     (Kind::Experiment, &[FailedThreshold, FailedCleanup]),
     (Kind::Operator, &[]),
+    (Kind::Operator, &[FailedSetup]),
     (Kind::Operator, &[SignalInSetup]),
     (Kind::OperatorFlow, &[SignalInMeasurement]),
     (Kind::KubeBurner, &[Timeout]),
@@ -147,12 +149,12 @@ pub(super) fn exit_code(event: Event) -> Exit {
         InvalidInput => Exit::Usage,
         RejectedCredentials => Exit::Target,
         FailedSetup => Exit::Failure,
-        FailedThreshold | Abort => Exit::NotPassed,
+        FailedThreshold | Abort | Timeout => Exit::NotPassed,
         FailedPlugin => Exit::Plugin,
         FailedOutput => Exit::Output,
         FailedCleanup => Exit::Leftovers,
         Keep | KillInCleanup => Exit::Success,
-        Timeout | SignalInSetup | SignalInMeasurement | SignalInCleanup | ThirdSignalInCleanup => {
+        SignalInSetup | SignalInMeasurement | SignalInCleanup | ThirdSignalInCleanup => {
             Exit::Interrupted
         }
     }
@@ -189,7 +191,7 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     }
     let results: &[&str] = match exit {
         _ if scenario.has(KillInCleanup) => &["incomplete"],
-        _ if scenario.has(Timeout) && scenario.kind.is_profile() => &["interrupted"],
+        Exit::NotPassed if scenario.has(Timeout) => &["no-answer"],
         _ if scenario.has(FailedPlugin) && scenario.kind == Kind::Experiment => &["failed"],
         Exit::Success | Exit::Output => &["passed"],
         Exit::NotPassed if outcome.is_saturated() || scenario.kind == Kind::Search => {
@@ -335,7 +337,8 @@ fn check_findings(scenario: &Scenario, outcome: &Outcome, violations: &mut Viola
         (FailedOutput, "output/failed", true),
         (Keep, "cleanup/kept", true),
         (Abort, "threshold/aborted", reports_thresholds),
-        (Timeout, "run/timeout", scenario.kind.is_profile()),
+        // The limit of a search is a budget, which interrupts no step.
+        (Timeout, "run/timeout", scenario.kind != Kind::Search),
     ] {
         let is_reported = finding(&outcome.report, code).is_some();
         if applies {

@@ -53,18 +53,9 @@ pub(super) fn changes_existing_objects(kind: Kind) -> bool {
 /// Returns the exit code of an event, if it is not that of a load profile.
 pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
     match (kind, event) {
-        // The limit of a search is a budget: the search concludes from the steps that have fitted into it.
-        (Kind::Search, Event::Timeout) => Some(Exit::NotPassed),
         (Kind::Experiment, _) if invalidates_run(event) => Some(Exit::NotPassed),
         // The failing generator is in the disruption. An incident that did not happen as configured is inconclusive.
         (Kind::Incident | Kind::IncidentWithRunners, Event::FailedPlugin) => Some(Exit::NotPassed),
-        // These benchmarks apply their set-up themselves, after they have validated their input.
-        (
-            Kind::Incident | Kind::IncidentWithRunners | Kind::Operator | Kind::OperatorFlow,
-            Event::FailedSetup,
-        ) => Some(Exit::Plugin),
-        // A benchmark that has not finished has no result of its own, so it has failed.
-        (_, Event::Timeout) if !kind.is_profile() => Some(Exit::Plugin),
         _ => None,
     }
 }
@@ -74,7 +65,7 @@ pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
 pub(super) fn invalidates_run(event: Event) -> bool {
     matches!(
         event,
-        Event::Timeout | Event::RejectedCredentials | Event::FailedSetup | Event::FailedPlugin
+        Event::RejectedCredentials | Event::FailedSetup | Event::FailedPlugin
     )
 }
 

@@ -40,6 +40,7 @@ fn stored_report_has_the_result_of_the_run() {
         (Kind::Profile, &[SignalInMeasurement]),
         (Kind::Profile, &[ThirdSignalInCleanup]),
         (Kind::RunnerGroup, &[Abort]),
+        (Kind::Operator, &[Timeout]),
         (Kind::KubeBurner, &[FailedThreshold]),
         (Kind::ThirdPartyBenchmark, &[]),
     ];

@@ -65,12 +65,12 @@ fn dropped_requests_fail_thresholds() {
 }
 
 #[test]
-fn timeout_flag_interrupts_load() {
+fn timeout_makes_a_load_inconclusive() {
     let kperf = kperf!();
     let endless = ["--sim", "--rate=100", "--total=1000000", "--timeout=1s"];
     let output = kperf
         .run(&[&GET[..], &endless].concat())
-        .assert_exit_code(130);
+        .assert_exit_code(3);
     assert!(output.stdout.contains("s (--timeout)"), "{}", output.stdout);
     let report = kperf.json("r.json");
     assert_eq!(report["ended"], "interrupted");
@@ -79,7 +79,7 @@ fn timeout_flag_interrupts_load() {
                    requests: [{shares: 1, staleGet: {version: v1, resource: nodes, name: node-1}}]}\n";
     kperf.write("p.yaml", profile);
     let runner = ["runner", "run", "--config=p.yaml", "--sim", "--timeout=1s"];
-    let output = kperf.run(&runner).assert_exit_code(130);
+    let output = kperf.run(&runner).assert_exit_code(3);
     assert!(output.stdout.contains("\"total\""), "{}", output.stdout);
 }
 

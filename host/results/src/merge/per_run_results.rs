@@ -14,6 +14,7 @@ pub(super) struct Outcomes {
     unreachable: Option<Runs>,
     incomplete: Option<Runs>,
     no_success: Option<Runs>,
+    has_interrupted_run: bool,
     has_leftovers: bool,
     /// Whether a benchmark has failed, and was not merely inconclusive.
     pub(super) has_failed_benchmark: bool,
@@ -28,12 +29,13 @@ struct Runs {
 }
 
 impl Outcomes {
-    /// Failed and interrupted runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
+    /// Failed runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
         // A merge repeats the exit codes of its runs, and no run has exited with a derived result.
         let recorded = report.answer.outcome().filter(|_| !report.answer.derived);
         let has_outcome = |outcome: Outcome| recorded == Some(outcome);
         self.has_leftovers |= has_outcome(Outcome::Leftovers);
+        self.has_interrupted_run |= has_outcome(Outcome::Interrupted);
         self.has_failed_benchmark |=
             has_finding(report, code::BENCHMARK_FAILED) && !has_finding(report, code::INCONCLUSIVE);
         // If a run is inconclusive only because of a threshold or unfinished iterations, the merged metrics decide.
@@ -71,6 +73,7 @@ impl Outcomes {
             unreachable: self.unreachable.map(describe),
             missing: self.incomplete.map(describe),
             no_success: self.no_success.map(describe),
+            has_interrupted_run: self.has_interrupted_run,
             has_leftovers: self.has_leftovers,
             is_merged: true,
         }

@@ -89,8 +89,15 @@ fn conclusions(report: &Report) -> Vec<&str> {
         true => report.description.as_str(),
         false => &report.answer.message,
     };
-    if !messages.contains(&explanation) && !overall_result::is_decided_by_thresholds(report) {
-        messages.push(explanation);
+    // A benchmark may pass although the run does not. Its verdict must then neither come first nor stand alone.
+    let is_overruled = RunResult::of(report) != RunResult::Pass
+        && run_result::has_finding(report, code::BENCHMARK_PASSED);
+    if !messages.contains(&explanation) {
+        if is_overruled {
+            messages.insert(0, explanation);
+        } else if !overall_result::is_decided_by_thresholds(report) {
+            messages.push(explanation);
+        }
     }
     messages.retain(|message| !message.is_empty());
     messages

@@ -1,6 +1,6 @@
 //! The last line of the output, such as `RESULT: FAIL (1 of 2 thresholds failed, exit code 3)`.
 
-use kperf_report::{Outcome, Report};
+use kperf_report::{EndState, Outcome, Report};
 use run_result::{RunResult, ThresholdRow, ThresholdStatus, has_finding, is_benchmark};
 
 use super::{
@@ -136,7 +136,9 @@ fn degraded_loads(report: &Report) -> Option<String> {
 
 /// The reason of an inconclusive result that no threshold explains. The conclusion has the details.
 fn inconclusive_reason(report: &Report) -> &'static str {
-    if has_finding(report, code::CHECK_DENIED) {
+    if report.end_state() == Some(EndState::Interrupted) {
+        "the run was cut short"
+    } else if has_finding(report, code::CHECK_DENIED) {
         "every operation is denied"
     } else if no_successful_request(report).is_some() {
         "no request succeeded"

@@ -299,8 +299,8 @@ struct Targets {
 }
 
 impl Targets {
-    /// A context that the user did not select explicitly must not fail a dry run. A silent dry run therefore tries that
-    /// context first, and the simulator is the fallback.
+    /// The benchmark may be meant for another cluster than that of the current context. A silent dry run therefore tries
+    /// that context first, and the simulator is the fallback.
     fn choose(job: &mut Job, benchmark: &Benchmark, live: &LiveView) -> Result<Self, ExitError> {
         let same = |target: RunTarget| Self {
             cluster: (!target.in_process_server()).then(|| target.clone()),
@@ -312,19 +312,14 @@ impl Targets {
         }
         let (mut cluster, mut cluster_declarations) = (None, None);
         if let Some(mut context) = dry_run_cluster(&job.target)? {
-            match silent_dry_run(job, benchmark, &context, live) {
-                Ok(declared) if declared.has_passed => {
-                    // The warnings have been printed.
-                    context.warnings.clear();
-                    return Ok(same(context));
-                }
-                Ok(declared) => {
-                    live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
-                    (cluster, cluster_declarations) = (Some(context), Some(declared));
-                }
-                Err(failed) if failed.exit == Exit::Target => live.warn(failed),
-                Err(failed) => return Err(failed),
+            let declared = silent_dry_run(job, benchmark, &context, live)?;
+            if declared.has_passed {
+                // The warnings have been printed.
+                context.warnings.clear();
+                return Ok(same(context));
             }
+            live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
+            (cluster, cluster_declarations) = (Some(context), Some(declared));
         }
         job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
         Ok(Self {

@@ -49,6 +49,8 @@ pub(super) struct Host {
     pub(super) setup: Setup,
     /// Set once a deferred set-up has been applied.
     pub(super) deferred_setup: OnceCell<()>,
+    /// The error of a deferred set-up, which ends the run as it ends a profile.
+    pub(super) setup_error: Mutex<Option<ExitError>>,
     pub(super) cleanup: CleanupOptions,
     pub(super) settings: Settings,
     pub(super) recorder: Arc<Recorder>,
@@ -140,6 +142,7 @@ impl Host {
             work: WorkState::default(),
             setup: run.job.setup.clone(),
             deferred_setup: OnceCell::new(),
+            setup_error: Mutex::default(),
             cleanup: run.job.cleanup,
             settings: Settings::default(),
             latencies: LatencyReporter::new(

@@ -126,6 +126,9 @@ impl Measurement for BenchmarkMeasurement {
         }
         let outcome = runtime.block_on(plugin_execution::run_plugin(host, run));
         host.stop_loads(runtime);
+        if let Some(error) = host.setup_error.lock().take() {
+            return Err(error);
+        }
         self.ended = Some((outcome, run.epoch.elapsed()));
         if run.stop_reason() == Some(StopReason::Threshold) {
             live.print_message("a threshold failed: aborting the run");

@@ -21,10 +21,7 @@ use super::{
     run_namespace::{NAMESPACE_LABEL, RUN_NAMESPACE_LABEL},
     stalled_waits::PODS_CANNOT_START,
 };
-use crate::{
-    run::{Run, StopReason},
-    workload::load::required_grants,
-};
+use crate::{run::Run, workload::load::required_grants};
 
 /// How long a plugin may take to return after the run is stopped.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
@@ -32,11 +29,11 @@ const GRACE_PERIOD: Duration = Duration::from_secs(5);
 pub(super) enum PluginOutcome {
     Returned(Verdict),
     Failed(PluginError),
-    TimedOut(Duration),
+    /// The run was stopped; [`Run::stop_reason`] has the cause.
     Interrupted,
 }
 
-/// Runs the plugin until it returns, times out or is interrupted, then terminates the programs that it started.
+/// Runs the plugin until it returns or the run is stopped, then terminates the programs that it started.
 pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
     let _timer = run.timeout.start(&run.job.stop);
     let _pause_detector = host.recorder.pauses.start();
@@ -61,18 +58,15 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
         () = host.monitor_outages() => PluginOutcome::Interrupted,
         () = host.monitor_stalled_waits() => PluginOutcome::Interrupted,
     };
-    let outcome = match (outcome, run.stop_reason()) {
-        (PluginOutcome::Interrupted, Some(StopReason::Timeout(limit))) => {
-            PluginOutcome::TimedOut(limit)
-        }
-        (PluginOutcome::Returned(verdict), _) if verdict.passed => {
+    let outcome = match outcome {
+        PluginOutcome::Returned(verdict) if verdict.passed => {
             let failed = host.recorder.failed_threshold();
             PluginOutcome::Returned(failed.map_or(verdict, |message| Verdict {
                 passed: false,
                 message,
             }))
         }
-        (outcome, _) => outcome,
+        outcome => outcome,
     };
     host.programs.terminate_all().await;
     outcome
@@ -139,10 +133,10 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
 
 pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
     let details = error.details();
-    if let (Some("unreachable" | "setup"), Some(message)) =
+    if let (Some("unreachable"), Some(message)) =
         (details.plugin_code.as_deref(), &details.plugin_message)
     {
-        // These errors are not the fault of the plugin.
+        // This error is not the fault of the plugin.
         return format!("{}: {message}", details.plugin);
     }
     match (config_location(error, benchmark), details.config_problem()) {
@@ -179,12 +173,6 @@ impl PluginOutcome {
     /// Adds a finding for this outcome to the report.
     pub(super) fn report(&self, host: &Host) -> EndReason {
         const ONLY_INCONCLUSIVE: &str = "no threshold failed, but one was inconclusive";
-        let failed = |code: &str, message: String| {
-            EndReason::Failed(SourceError {
-                code: code.to_owned(),
-                message,
-            })
-        };
         let add_finding = |severity, code: &str, message| {
             host.recorder.add_final_finding(severity, code, message)
         };
@@ -215,7 +203,11 @@ impl PluginOutcome {
                     true => (
                         Severity::Info,
                         code::BENCHMARK_PASSED,
-                        "the benchmark passed",
+                        // Thresholds of the user may still fail the run.
+                        match host.benchmark.is_dry_run() {
+                            true => "the configuration is valid",
+                            false => "the benchmark's own checks passed",
+                        },
                     ),
                     false => (
                         Severity::Error,
@@ -264,15 +256,10 @@ impl PluginOutcome {
                         format!("to give {name} all the access that it declares, use {flags}");
                     add_finding(Severity::Info, code::ACCESS_WANTED, message);
                 }
-                failed(details.code, message)
-            }
-            Self::TimedOut(timeout) => {
-                let message = format!(
-                    "{name} timed out after {} s (--timeout)",
-                    timeout.as_secs_f64()
-                );
-                add_finding(Severity::Error, code::PLUGIN_TIMEOUT, message.clone());
-                failed("timeout", message)
+                EndReason::Failed(SourceError {
+                    code: details.code.to_owned(),
+                    message,
+                })
             }
             Self::Interrupted => EndReason::Interrupted,
         }

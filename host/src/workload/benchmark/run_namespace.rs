@@ -91,7 +91,11 @@ impl Host {
         match self.deferred_setup.get_or_try_init(apply).await {
             Ok(()) => Ok(()),
             Err(error) if error.exit == Exit::Interrupted => Err(interrupted()),
-            Err(error) => Err(failure("setup", error.to_string())),
+            Err(error) => {
+                let message = error.to_string();
+                *self.setup_error.lock() = Some(error);
+                Err(failure("setup", message))
+            }
         }
     }
 

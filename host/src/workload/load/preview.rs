@@ -40,14 +40,7 @@ pub fn plan(
     runners: u32,
     heading: &str,
 ) -> Result<Plan, ExitError> {
-    let cluster = match preview::dry_run_cluster(&job.target) {
-        // Only warn, because scripts check a load offline with the command line of the real run.
-        Err(error) if error.exit == Exit::Target => {
-            warn(format_args!("the target is unreachable: {error}"));
-            None
-        }
-        cluster => cluster?,
-    };
+    let cluster = preview::dry_run_cluster(&job.target)?;
     if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
         check_kinds(&job, phases, cluster)?;
     }
@@ -106,8 +99,10 @@ fn check_kinds(job: &Job, phases: &[PreparedPhase], cluster: &RunTarget) -> Resu
     let checked = kind_discovery::connect(phases, &cluster.server, defined, UnknownKind::Reject)
         .and_then(|()| required_grants::check_grants(phases, &job.access));
     match (checked, &job.target) {
-        // The result of a dry run must not depend on a context that the user did not select explicitly.
-        (Err(error), TargetChoice::Cluster(choice)) if choice.is_implicit => {
+        // The load may be meant for another cluster than that of the current context.
+        (Err(error), TargetChoice::Cluster(choice))
+            if choice.is_implicit && error.exit != Exit::Target =>
+        {
             warn(error);
             Ok(())
         }

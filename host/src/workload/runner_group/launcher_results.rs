@@ -4,7 +4,7 @@
 use anyhow::Context as _;
 use kperf_engine::request::redaction::redact_output;
 use kperf_pods::ClusterStore;
-use kperf_report::{Document, Finding, Labels, Metric, Report, Threshold};
+use kperf_report::{Document, Facts, Finding, Labels, Metric, Report, Threshold};
 use kperf_results::threshold::ThresholdSpec;
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,8 @@ pub(super) struct LauncherResults {
     /// The requests of the runners that the launcher has merged. A runner may have delivered its report later.
     sent: u64,
     ended: String,
+    #[serde(default)]
+    facts: Facts,
     environment: Labels,
     metrics: Vec<Metric>,
     documents: Vec<Document>,
@@ -32,6 +34,7 @@ impl LauncherResults {
         Self {
             sent: report.overall.sent,
             ended: report.ended.clone(),
+            facts: report.facts.clone(),
             environment: report.environment.clone(),
             metrics: report.metrics.clone(),
             documents: report.documents.clone(),
@@ -79,6 +82,7 @@ impl LauncherResults {
         report.documents = self.documents;
         report.findings = self.findings;
         report.thresholds = self.live_thresholds;
+        report.facts.merge(self.facts);
         Ok(())
     }
 }

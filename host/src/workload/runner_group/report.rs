@@ -28,31 +28,40 @@ pub(super) fn build(
     run: &mut Run,
     live: &LiveView,
 ) -> Result<Measured, ExitError> {
-    let is_interrupted = run.stop_reason() == Some(StopReason::Signal);
-    let mut measured = match result.and_then(|result| merge(result, live_results, run, live)) {
-        // Runners that are stopped before their start deliver no report.
-        Err(error) if is_interrupted && error.exit == Exit::Failure => {
-            let error = error.error.context("interrupted; nothing was measured");
-            return Err(Exit::Interrupted.with_error(error));
-        }
-        Err(error) => {
-            return Err(match run.stop_reason() {
-                Some(StopReason::Timeout(limit)) => error.exit.with_error(error.error.context(
-                    format!("timed out after {} s (--timeout)", limit.as_secs_f64()),
-                )),
-                _ => error,
-            });
-        }
-        Ok(measured) => measured,
-    };
+    let stop_reason = run.stop_reason();
+    let mut measured = result
+        .and_then(|result| merge(result, live_results, run, live))
+        .map_err(|error| explain_missing_reports(error, stop_reason))?;
     if let Some(missing) = &measured.missing {
         live.print_message(missing);
     }
-    // The signal explains the missing runners, which the findings still name.
-    if is_interrupted && measured.missing.take().is_some() && measured.report.is_completed() {
+    // A signal or a timeout explains the missing runners, which the findings still name.
+    let is_stopped = matches!(
+        stop_reason,
+        Some(StopReason::Signal | StopReason::Timeout(_))
+    );
+    if is_stopped && measured.missing.take().is_some() && measured.report.is_completed() {
         measured.report.ended = EndState::Interrupted.to_string();
     }
     Ok(measured)
+}
+
+/// Runners that are stopped before their start deliver no report, so the stop is the cause of that error.
+fn explain_missing_reports(error: ExitError, stop_reason: Option<StopReason>) -> ExitError {
+    let (exit, cause) = match stop_reason {
+        _ if error.exit != Exit::Failure => return error,
+        Some(StopReason::Signal) => (Exit::Interrupted, "interrupted".to_owned()),
+        Some(StopReason::Timeout(limit)) => (
+            Exit::NotPassed,
+            format!("timed out after {} s (--timeout)", limit.as_secs_f64()),
+        ),
+        Some(StopReason::Threshold) | None => return error,
+    };
+    exit.with_error(
+        error
+            .error
+            .context(format!("{cause}; nothing was measured")),
+    )
 }
 
 fn merge(

@@ -288,39 +288,38 @@ fn validate_and_dry_run_on_simulator_query_no_cluster() {
 }
 
 #[test]
-fn benchmark_dry_run_fails_only_if_unreachable_target_was_given_explicitly() {
+fn dry_run_fails_if_its_target_is_unreachable() {
     let production = Production::new();
-    // Accepts connections but never responds.
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let kubeconfig = std::fs::read_to_string(production.kperf.path("prod.yaml")).unwrap();
-    let url = format!("https://{}", listener.local_addr().unwrap());
-    production.kperf.write(
-        "prod.yaml",
-        &kubeconfig.replace(&production.server.url, &url),
-    );
-    let output = production
-        .run("run put.yaml delete.yml --dry-run")
-        .assert_exit_code(0);
-    output.assert_stderr_contains(&[
-        "warning: the cluster of the current kubeconfig context is unreachable",
-        "no cluster was queried",
-    ]);
-
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let closed = format!("https://{}", listener.local_addr().unwrap());
     drop(listener);
-    for (command_line, code) in [
-        ("run put.yaml", 0),
-        ("run delete.yml", 4),
-        ("search put.yaml", 4),
+    let kubeconfig = kubeconfig.replace(&production.server.url, &closed);
+    production.kperf.write("prod.yaml", &kubeconfig);
+    for command in [
+        "run put.yaml",
+        "run put.yaml --repeat 2",
+        "run delete.yml",
+        "search put.yaml",
+        "check",
+        "rg run --runnergroup group.yaml --runner-image image",
     ] {
-        let output = production
-            .run(&format!("{command_line} --dry-run"))
-            .assert_exit_code(0);
-        output.assert_stderr_contains(&[
-            "warning: the cluster of the current kubeconfig context is unreachable",
-        ]);
-        let _ = production
-            .run(&format!("{command_line} --dry-run --kubeconfig prod.yaml"))
-            .assert_exit_code(code);
+        for target in ["", "--kubeconfig prod.yaml"] {
+            let output = production.run(&format!("{command} --dry-run {target}"));
+            assert_eq!(output.code, Some(4), "{command} {target}: {output:?}");
+        }
+    }
+    let _ = production
+        .run("validate put.yaml delete.yml")
+        .assert_exit_code(0);
+
+    // Without a current context, there is no target that could be unreachable.
+    production.kperf.write("prod.yaml", "kind: Config");
+    for file in ["put.yaml", "delete.yml"] {
+        production
+            .run(&format!("run {file} --dry-run"))
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["no cluster was queried"]);
     }
 }
 

@@ -279,7 +279,7 @@ fn setup_keeps_existing_objects_and_dollar_signs() {
     let own = get(&format!("/api/v1/namespaces/operator-{run_id}"));
     assert_eq!(own["metadata"]["labels"]["team"], "a");
     // The ConfigMaps exist now.
-    testbed.run("run", &[], 5);
+    testbed.run("run", &[], 2);
     let cleanup = [
         "cleanup",
         "--run",
@@ -347,6 +347,15 @@ fn update_without_a_new_generation_has_no_latency() {
         "update_to_reconciled",
         &["metadata.generation of 6 of 6"],
     );
+}
+
+#[test]
+fn conclusion_starts_with_the_cause_of_a_failed_run() {
+    let testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    let (output, _) = testbed.run("run", &["--threshold=create_to_ready max < 1us"], 3);
+    let expected = "Conclusion\n  threshold `create_to_ready max < 1us` failed\n";
+    assert!(output.stdout.contains(expected), "{}", output.stdout);
 }
 
 #[test]

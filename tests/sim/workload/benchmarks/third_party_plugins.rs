@@ -107,8 +107,8 @@ fn stops_hostile_benchmark_and_cleans_up() {
     let sim = kperf.start_sim(&[]);
     for (misbehave, code, expected) in [
         ("trap", 5, "the moon is not full"),
-        ("loop", 5, "timed out after 3 s"),
-        ("clock", 5, "timed out after 3 s"),
+        ("loop", 3, "timed out after 3 s"),
+        ("clock", 3, "timed out after 3 s"),
         ("grow", 5, "the limit is 32 MiB"),
         ("secrets", 5, "add --grant 'list:secrets'"),
         ("own-secrets", 5, "--grant 'list:secrets@_run'"),

@@ -239,7 +239,7 @@ fn runners_stop_before_their_setup_is_deleted() {
         // Runners that never start deliver no report.
         let _ = launcher
             .wait()
-            .assert_exit_code(if ending == "signal" { 130 } else { 1 });
+            .assert_exit_code(if ending == "signal" { 130 } else { 3 });
         let deleted = testbed.deleted_resources();
         assert_eq!(deleted[0], "pods", "{ending}: {deleted:?}");
         assert!(

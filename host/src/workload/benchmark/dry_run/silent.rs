@@ -138,21 +138,24 @@ pub(super) fn silent_dry_run(
     let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
         runtime.block_on(async {
             tokio::select! {
-                result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
-                () = stop.stopped() => PluginOutcome::Interrupted,
-                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => PluginOutcome::TimedOut(SILENT_DRY_RUN_TIMEOUT),
+                result = plugin_run => Some(result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned)),
+                () = stop.stopped() => Some(PluginOutcome::Interrupted),
+                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => None,
             }
         })
     });
     let reason = match &outcome {
         // The run itself reports an invalid configuration.
-        PluginOutcome::Failed(error) if !outcome.is_invalid_config() => Some(error.to_string()),
-        PluginOutcome::TimedOut(timeout) => Some(format!(
+        Some(failed @ PluginOutcome::Failed(error)) if !failed.is_invalid_config() => {
+            Some(error.to_string())
+        }
+        Some(_) => None,
+        None => Some(format!(
             "the benchmark timed out after {} s",
-            timeout.as_secs()
+            SILENT_DRY_RUN_TIMEOUT.as_secs()
         )),
-        _ => None,
     };
+    let outcome = outcome.unwrap_or(PluginOutcome::Interrupted);
     let mut declared = host.take_declared();
     declared.has_passed = outcome.is_pass();
     if let PluginOutcome::Failed(error) = &outcome {
