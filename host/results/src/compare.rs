@@ -317,8 +317,7 @@ fn failed_thresholds_finding(after: &[&Report]) -> Option<Finding> {
         .iter()
         .flat_map(|run| {
             let thresholds = run.thresholds.iter();
-            thresholds
-                .filter(|threshold| ThresholdStatus::of(threshold, run) == ThresholdStatus::Failed)
+            thresholds.filter(|threshold| ThresholdStatus::of(threshold) == ThresholdStatus::Failed)
         })
         .map(|threshold| format!("`{}`", threshold.expression))
         .collect();

@@ -31,6 +31,7 @@ pub mod compare;
 pub mod component_metrics;
 pub mod descriptor;
 pub mod estimate;
+pub mod facts;
 pub mod histogram;
 pub mod interval_buffer;
 pub mod interval_state;

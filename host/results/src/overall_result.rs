@@ -5,16 +5,20 @@
 use kperf_engine::{phase_result::counter, request::redaction::redact_output};
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{
-    Answer, ConditionKind, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold,
+    Answer, ConditionKind, CriterionStatus, Document, EndState, Finding, LoadGeneratorStatus,
+    Outcome, Report, Threshold, labels,
 };
-use run_result::{InvalidMeasurement, ThresholdStatus, has_finding, is_comparison, rates::Rates};
+use run_result::{THRESHOLD_CODE_DOCUMENT, ThresholdStatus, is_comparison, rates::Rates};
 
 use crate::{
     names::{code, metric},
-    report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX},
-    threshold::{self, ThresholdSpec, advice},
+    report_builder::PLUGIN_FAILURE_PREFIX,
+    threshold::{self, ThresholdSpec},
     workflow_results,
 };
+
+/// Error ratio from which the result of a run without thresholds mentions the errors.
+const HIGH_ERROR_RATIO: f64 = 0.01;
 
 /// Facts that affect the result but are not in the report.
 #[derive(Clone, Debug, Default)]
@@ -40,11 +44,30 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
     for finding in &mut report.findings {
         finding.message = redact_output(&finding.message);
     }
-    InvalidMeasurement::record(report);
-    advice::remove_redundant(report);
+    for threshold in &mut report.facts.benchmark_thresholds {
+        threshold.message = redact_output(&threshold.message);
+    }
+    add_threshold_code_documents(report);
     let (outcome, message) = determine_outcome(report, inputs);
     report.answer = Answer::new(outcome, redact_output(&message));
     outcome
+}
+
+/// Repeats the causes of the thresholds, which must be final, in the documents that programs may read instead.
+fn add_threshold_code_documents(report: &mut Report) {
+    report
+        .documents
+        .retain(|document| document.name != THRESHOLD_CODE_DOCUMENT);
+    let thresholds = report.thresholds.iter().enumerate();
+    report
+        .documents
+        .extend(thresholds.filter_map(|(index, threshold)| {
+            Some(Document {
+                name: THRESHOLD_CODE_DOCUMENT.to_owned(),
+                labels: labels([("index", index.to_string())]),
+                text: threshold.cause.clone()?,
+            })
+        }));
 }
 
 /// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
@@ -55,12 +78,14 @@ pub fn is_decided_by_thresholds(report: &Report) -> bool {
     }
     let threshold_outcome =
         threshold_failure(report).map_or(Outcome::Passed, |(outcome, _)| outcome);
+    let benchmark = report.facts.benchmark_result();
+    let has_unmet_benchmark = benchmark > Some(CriterionStatus::Passed);
     let has_other_cause = match threshold_outcome {
-        Outcome::Passed => has_finding(report, code::BENCHMARK_PASSED),
-        Outcome::Failed => has_finding(report, code::BENCHMARK_FAILED),
+        Outcome::Passed => benchmark == Some(CriterionStatus::Passed),
+        Outcome::Failed => has_unmet_benchmark,
         // Only the message of a merged report shows whether one of its runs had no successful request.
         _ => {
-            has_finding(report, code::BENCHMARK_FAILED)
+            has_unmet_benchmark
                 || !report.is_completed()
                 || report.metric(metric::RUNNERS).is_some()
                 || no_success_outcome(report).is_some()
@@ -110,13 +135,42 @@ fn finding_message(report: &Report, code: &str) -> Option<String> {
     Some(finding.message.clone())
 }
 
-/// Returns `outcome` if the report has a finding with this code, which then gives the message.
-fn finding_outcome(report: &Report, code: &str, outcome: Outcome) -> Option<(Outcome, String)> {
-    Some((outcome, finding_message(report, code)?))
+/// Describes a condition if it held. The fact decides; the finding with `code` only provides the text.
+fn describe_condition(report: &Report, kind: ConditionKind, code: &str) -> Option<String> {
+    let errors = report.findings.iter().filter(|finding| finding.is_error());
+    let mut messages = errors
+        .filter(|finding| finding.code == code)
+        .map(|finding| finding.message.clone());
+    (report.facts.has(kind)).then(|| messages.next().unwrap_or_else(|| kind.to_string()))
+}
+
+/// Returns `outcome` with the description of the condition, if the condition held.
+fn condition_outcome(
+    report: &Report,
+    kind: ConditionKind,
+    code: &str,
+    outcome: Outcome,
+) -> Option<(Outcome, String)> {
+    Some((outcome, describe_condition(report, kind, code)?))
+}
+
+/// The benchmark's own result, with its message.
+fn benchmark_outcome(report: &Report) -> Option<(Outcome, String)> {
+    let result = report.facts.benchmark_result()?;
+    let (outcome, code) = match result {
+        CriterionStatus::Passed => (Outcome::Passed, code::BENCHMARK_PASSED),
+        CriterionStatus::Failed => (Outcome::Failed, code::BENCHMARK_FAILED),
+        _ => (Outcome::Inconclusive, code::BENCHMARK_FAILED),
+    };
+    let message =
+        finding_message(report, code).unwrap_or_else(|| format!("benchmark result: {result}"));
+    Some((outcome, message))
 }
 
 fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, String) {
-    let server_lost = finding_message(report, code::TARGET_AWAY).filter(|_| !report.is_completed());
+    let server_lost =
+        describe_condition(report, ConditionKind::ServerUnreachable, code::TARGET_AWAY)
+            .filter(|_| !report.is_completed());
     let has_failed_phase = report
         .phases
         .iter()
@@ -142,10 +196,11 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Unreachable, server_lost);
     }
     let unmet = threshold_failure(report);
-    let abort = finding_message(report, code::THRESHOLD_ABORTED).and_then(|message| match unmet {
-        Some((Outcome::Failed, _)) => Some((Outcome::Failed, message)),
-        _ => unmet.clone(),
-    });
+    let abort = describe_condition(report, ConditionKind::Aborted, code::THRESHOLD_ABORTED)
+        .and_then(|message| match unmet {
+            Some((Outcome::Failed, _)) => Some((Outcome::Failed, message)),
+            _ => unmet.clone(),
+        });
     let cut_short = describe_cut_short(report).filter(|_| !inputs.has_interrupted_run);
     if report.end_state() == Some(EndState::Interrupted) && abort.is_none() && cut_short.is_none() {
         return (Outcome::Interrupted, "the run was interrupted".to_owned());
@@ -167,25 +222,30 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     }
     // A failed threshold is a definite result, whatever else is unknown.
     let has_failed = matches!(unmet, Some((Outcome::Failed, _)));
-    if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
-        // A benchmark can only pass or fail, so a finding marks an inconclusive result.
-        return match (has_finding(report, code::INCONCLUSIVE), unmet) {
-            (true, Some((Outcome::Failed, failure))) => {
-                (Outcome::Failed, format!("{failure}; {message}"))
-            }
-            (true, _) => (Outcome::Inconclusive, message),
-            (false, _) => (Outcome::Failed, message),
-        };
+    let benchmark = benchmark_outcome(report);
+    match (benchmark.clone(), &unmet) {
+        (None | Some((Outcome::Passed, _)), _) => {}
+        (Some((Outcome::Inconclusive, message)), Some((Outcome::Failed, failure))) => {
+            return (Outcome::Failed, format!("{failure}; {message}"));
+        }
+        (Some(not_passed), _) => return not_passed,
     }
     abort
         .or_else(|| load_failure(report))
         .or(cut_short.filter(|_| !has_failed))
-        .or_else(|| finding_outcome(report, code::CHECK_DENIED, Outcome::Inconclusive))
+        .or_else(|| {
+            condition_outcome(
+                report,
+                ConditionKind::AllDenied,
+                code::CHECK_DENIED,
+                Outcome::Inconclusive,
+            )
+        })
         .or(no_success.filter(|_| !has_failed))
         .or(unmet)
         .or_else(|| unfinished_workflow(report))
         .or_else(|| watches_not_held(report))
-        .or_else(|| finding_outcome(report, code::BENCHMARK_PASSED, Outcome::Passed))
+        .or(benchmark)
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
 }
@@ -223,22 +283,39 @@ fn load_failure(report: &Report) -> Option<(Outcome, String)> {
                 format!("load `{}` failed{cause}", phase.name),
             )
         })
-        .or_else(|| finding_outcome(report, code::TARGET_AWAY, Outcome::Unreachable))
-        .or_else(|| finding_outcome(report, code::LOAD_RUNNERS, Outcome::Incomplete))
+        .or_else(|| {
+            condition_outcome(
+                report,
+                ConditionKind::ServerUnreachable,
+                code::TARGET_AWAY,
+                Outcome::Unreachable,
+            )
+        })
+        .or_else(|| {
+            condition_outcome(
+                report,
+                ConditionKind::MissingRunners,
+                code::LOAD_RUNNERS,
+                Outcome::Incomplete,
+            )
+        })
 }
 
-/// The result if a load did not hold all its watches. A benchmark may have turned the finding into a warning.
+/// The result if a load did not hold all its watches. A benchmark may have accepted the load nevertheless.
 fn watches_not_held(report: &Report) -> Option<(Outcome, String)> {
-    let mut errors = report.findings.iter().filter(|finding| finding.is_error());
-    let finding = errors.find(|finding| finding.code == code::LOAD_WATCHES_NOT_HELD)?;
-    Some((Outcome::Inconclusive, finding.message.clone()))
+    condition_outcome(
+        report,
+        ConditionKind::WatchesNotHeld,
+        code::LOAD_WATCHES_NOT_HELD,
+        Outcome::Inconclusive,
+    )
 }
 
 /// The result if a workflow has unfinished iterations that count against no threshold.
 pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> {
     let specs = threshold::stored_specs(report);
     // A benchmark may overload the server on purpose, and `--drain` requests that iterations are cut short.
-    let is_intended = has_finding(report, code::BENCHMARK_PASSED)
+    let is_intended = report.facts.benchmark_result() == Some(CriterionStatus::Passed)
         || report.thresholds.is_empty()
             && report
                 .phases
@@ -319,9 +396,8 @@ pub(crate) fn no_successful_request(report: &Report) -> Option<(Outcome, String)
 /// The result if any threshold failed or was not evaluated; otherwise `None`.
 fn threshold_failure(report: &Report) -> Option<(Outcome, String)> {
     let thresholds = &report.thresholds;
-    let is_unevaluated = |threshold: &&Threshold| {
-        ThresholdStatus::of(threshold, report) == ThresholdStatus::NotEvaluated
-    };
+    let is_unevaluated =
+        |threshold: &&Threshold| ThresholdStatus::of(threshold) == ThresholdStatus::NotEvaluated;
     let (unevaluated, failed): (Vec<_>, Vec<_>) = thresholds
         .iter()
         .filter(|threshold| !threshold.passed)
@@ -329,6 +405,7 @@ fn threshold_failure(report: &Report) -> Option<(Outcome, String)> {
     let total = thresholds.len();
     match (failed.as_slice(), unevaluated.as_slice()) {
         ([], []) => None,
+        ([threshold], _) if threshold.implicit => Some((Outcome::Failed, threshold.reason.clone())),
         ([threshold], _) => Some((
             Outcome::Failed,
             format!("threshold `{}` failed", threshold.expression),
@@ -380,8 +457,7 @@ fn caveat(report: &Report) -> String {
     } else if error_ratio >= HIGH_ERROR_RATIO {
         format!("{:.1} % of the requests failed", error_ratio * 100.0)
     } else {
-        finding_message(report, code::WORKFLOW_FAILURES)
-            .or_else(|| missed_rate_reason(report))
+        missed_rate_reason(report)
             .or_else(|| finding_message(report, code::TARGET_BACKLOG))
             .unwrap_or_default()
     }

@@ -22,7 +22,6 @@ pub use self::{
     failure_findings::is_derived_finding, measured_phase::MeasuredPhase, response_gaps::OpenGap,
 };
 pub(crate) use self::{
-    failure_findings::{HIGH_ERROR_RATIO, derived_findings, error_ratio_finding},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},
     totals::Totals,
 };
@@ -74,6 +73,7 @@ pub struct ExtraResults {
     pub distributions: Vec<report::Distribution>,
     pub objects: Vec<report::ObjectTable>,
     pub documents: Vec<report::Document>,
+    pub facts: report::Facts,
     pub findings: Vec<report::Finding>,
     /// The time since [`RunMetadata::start`]. By default, the report starts with its first phase, and has the total
     /// length of the phases.
@@ -114,8 +114,10 @@ pub fn build(
     let mut findings = results.findings;
     let is_load = phases.iter().all(MeasuredPhase::is_load);
     findings.extend(failure_findings::findings(&overall, is_load));
-    findings.extend(derived_findings(&overall, &phase_reports));
+    findings.extend(workflow_results::findings(&phase_reports));
+    let mut facts = results.facts;
     for phase in phases {
+        facts.merge(phase.facts.clone().attributed_to(Some(&phase.report.name)));
         findings.extend(phase.findings.iter().cloned().map(|mut finding| {
             if phases.len() > 1 && !finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
                 finding.message = format!("{}: {}", phase.report.name, finding.message);
@@ -167,6 +169,7 @@ pub fn build(
             .unwrap_or(LoadGeneratorStatus::Ok)
             .to_string(),
         answer: report::Answer::default(),
+        facts,
         findings,
         ended: ended.unwrap_or(EndState::Completed).to_string(),
         intervals: Vec::new(),

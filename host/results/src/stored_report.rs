@@ -12,6 +12,8 @@ use kperf_report::{REVISION, Report, SCHEMA};
 use kperf_text::file::Kind;
 use serde::{Deserialize, de::IgnoredAny};
 
+pub use self::migration::revision_2::migrate as infer_facts;
+
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Any file may decompress to this size in bytes.
 const BASE_SIZE_LIMIT: usize = Kind::REPORT.max_bytes() as usize;

@@ -609,7 +609,7 @@ fn abandoned_requests_fail_an_error_threshold_only_in_a_completed_run() {
     ] {
         ended.clone_into(&mut report.ended);
         let results = threshold::evaluate(&report, &[ThresholdSpec::parse(expression).unwrap()]);
-        let status = ThresholdStatus::of(&results[0], &report);
+        let status = ThresholdStatus::of(&results[0]);
         assert_eq!(status, expected, "{ended}: {results:?}");
     }
 }

@@ -104,6 +104,7 @@ impl ServerMetrics {
 pub struct ServerResults {
     /// Metrics named `server_…`.
     pub metrics: Vec<report::Metric>,
+    pub facts: report::Facts,
     /// Findings with codes `server/…`.
     pub findings: Vec<report::Finding>,
     /// The version and the feature gates, as entries of the report's `environment`.
@@ -122,6 +123,7 @@ impl ServerResults {
         let findings =
             (self.findings.iter()).filter(|finding| !(has_uneven_part && is_imbalance(finding)));
         report.metrics.extend(metrics.cloned());
+        report.facts.merge(self.facts.clone());
         report.findings.extend(findings.cloned());
         for (key, value) in self.environment.clone() {
             report.environment.entry(key).or_insert(value);
@@ -178,6 +180,7 @@ pub(crate) fn results(
     }
     ServerResults {
         metrics,
+        facts: scrape_findings::scrape_facts(observations),
         findings,
         environment: environment(observations),
     }

@@ -5,9 +5,8 @@
 
 use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_engine::phase_result::counter;
-use kperf_formats::report_names::FindingCode;
-use kperf_report::Report;
-use kperf_results::{names::code, report_builder::PLUGIN_FAILURE_PREFIX};
+use kperf_report::{ConditionKind, CriterionStatus, Report};
+use kperf_results::report_builder::PLUGIN_FAILURE_PREFIX;
 use kperf_sim::ScriptedResponse;
 use kperf_text::count;
 
@@ -62,24 +61,24 @@ pub(super) fn check(
 
 /// Returns the outcome of a run that the plugin has not completed.
 fn early_end(report: &Report, simulation: &Simulation) -> Option<Outcome> {
-    let errors = report.findings.iter().filter(|finding| finding.is_error());
-    let outcomes = errors.filter_map(|finding| {
-        let message = &finding.message;
-        let code = match &FindingCode(&finding.code) {
-            code::RUN_TIMEOUT => "timeout",
-            _ => finding.code.strip_prefix(PLUGIN_FAILURE_PREFIX)?,
-        };
-        Some(match code {
-            "timeout" => Outcome::Warning(format!(
-                "stopped after {} without a crash; to test the rest, raise --timeout or configure a shorter run",
-                kperf_text::seconds(simulation.timeout.as_secs_f64())
-            )),
-            // The plugin has returned an error, or the host could not continue.
-            "failure" | "denied" | "no-free-client" | "connect" => Outcome::Warning(message.clone()),
-            _ => Outcome::Failed(message.clone()),
-        })
-    });
-    outcomes.min_by_key(|outcome| !matches!(outcome, Outcome::Failed(_)))
+    let facts = &report.facts;
+    let errors = report
+        .findings
+        .iter()
+        .filter(|finding| finding.is_error() && finding.code.starts_with(PLUGIN_FAILURE_PREFIX));
+    let message = Vec::from_iter(errors.map(|finding| finding.message.as_str())).join("; ");
+    if facts.has(ConditionKind::PluginCrashed) {
+        Some(Outcome::Failed(message))
+    } else if facts.has(ConditionKind::TimedOut) || facts.has(ConditionKind::PluginTimedOut) {
+        Some(Outcome::Warning(format!(
+            "stopped after {} without a crash; to test the rest, raise --timeout or configure a shorter run",
+            kperf_text::seconds(simulation.timeout.as_secs_f64())
+        )))
+    } else {
+        facts
+            .has(ConditionKind::PluginFailed)
+            .then_some(Outcome::Warning(message))
+    }
 }
 
 pub(super) fn describe_load(report: &Report) -> Outcome {
@@ -110,15 +109,10 @@ pub(super) fn describe_load(report: &Report) -> Outcome {
 
 /// The result of a benchmark is about the server, so a failure is no defect of the plugin.
 pub(super) fn describe_benchmark(report: &Report) -> Outcome {
-    let mut findings = report.findings.iter();
-    match findings.find(|finding| finding.code == code::BENCHMARK_FAILED) {
-        Some(finding) => Outcome::Warning(format!(
-            "the benchmark failed on the simulator: {}",
-            finding.message
-        )),
-        None => Outcome::Passed(format!(
-            "completed on the simulator: {}",
-            report.answer.message
-        )),
+    let message = &report.answer.message;
+    if report.facts.benchmark_result() > Some(CriterionStatus::Passed) {
+        Outcome::Warning(format!("the benchmark failed on the simulator: {message}"))
+    } else {
+        Outcome::Passed(format!("completed on the simulator: {message}"))
     }
 }

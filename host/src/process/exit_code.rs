@@ -4,8 +4,7 @@ use std::{fmt, process::ExitCode};
 
 use kperf_cluster::api::{ApiFailure, Code};
 use kperf_pods::LaunchError;
-use kperf_report::{Outcome, Report};
-use kperf_results::names::code;
+use kperf_report::{ConditionKind, Outcome, Report};
 
 /// See [`Exit::TABLE`] for the meaning of each code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,8 +65,7 @@ impl Exit {
     /// The code of a concluded report. A result that only a later version knows must not count as a pass.
     #[must_use]
     pub fn from_report(report: &Report) -> Exit {
-        let mut findings = report.findings.iter();
-        let is_invalid = findings.any(|finding| finding.code == code::BENCHMARK_INVALID_CONFIG);
+        let is_invalid = report.facts.has(ConditionKind::InvalidConfig);
         match report.answer.outcome() {
             Some(Outcome::Error) if is_invalid => Exit::Usage,
             outcome => outcome.map_or(Exit::Failure, Exit::from),

@@ -107,6 +107,7 @@ fn add_server_metrics(observations: Option<&Observations>, runs: &mut [ActiveRun
         servers
             .findings
             .push(Finding::info(code::SERVER_OF_ALL_GROUPS, message));
+        servers.facts.record(ConditionKind::ScrapesCoverOtherGroups);
     }
     for measured in results {
         servers.add_to(&mut measured.report);

@@ -8,7 +8,7 @@ use kperf_cluster::{
     api::{Cluster, count_objects},
     session::cleanup,
 };
-use kperf_report::{Finding, Metric, Report};
+use kperf_report::{ConditionKind, Finding, Metric, Report};
 use kperf_results::names::{code, metric};
 
 use super::{Run, cleanup::CleanupOutcome};
@@ -198,8 +198,7 @@ pub fn take_collection_confirmations(report: &mut Report) -> bool {
     };
     let index = report.metrics.iter().position(is_confirmation);
     let confirmations = index.map(|index| report.metrics.remove(index).value);
-    let mut findings = report.findings.iter();
-    let has_dropped_metrics = findings.any(|finding| finding.code == code::MERGE_METRICS);
+    let has_dropped_metrics = report.facts.has(ConditionKind::MetricsOmitted);
     confirmations == report.metric(metric::RUNNERS) && !has_dropped_metrics
 }
 
@@ -407,9 +406,7 @@ mod tests {
             let ledger = ledger_with_kinds((0..kind_count).map(|index| format!("r{index}")));
             confirm_collections(&ledger, &mut report);
             if has_dropped_metrics {
-                report
-                    .findings
-                    .push(Finding::info(code::MERGE_METRICS, "omitted 1 metric value"));
+                report.facts.record(ConditionKind::MetricsOmitted);
             }
             assert_eq!(
                 take_collection_confirmations(&mut report),

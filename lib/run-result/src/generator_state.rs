@@ -1,8 +1,6 @@
 //! Reads the state of the load generator. The report's `verdict` has one value for all causes of invalid measurements.
 
-use kperf_report::{EndState, Finding, LoadGeneratorStatus, Phase, Report, Severity};
-
-use crate::names::code;
+use kperf_report::{Check, ConditionKind, EndState, LoadGeneratorStatus, Phase, Report};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GeneratorState {
@@ -19,9 +17,8 @@ impl GeneratorState {
     /// Returns `None` if the verdict is unknown.
     pub fn of(report: &Report) -> Option<Self> {
         let has_failed = |phase: &Phase| phase.end_state() == Some(EndState::Failed);
-        let is_from_plugin = |finding: &Finding| finding.code.starts_with("plugin/");
         let has_failed_plugin =
-            report.phases.iter().any(has_failed) && report.findings.iter().any(is_from_plugin);
+            report.phases.iter().any(has_failed) && report.facts.has(ConditionKind::PluginFailed);
         Some(match report.load_generator_status()? {
             LoadGeneratorStatus::Ok => Self::Ok,
             LoadGeneratorStatus::Degraded => Self::Degraded,
@@ -33,15 +30,11 @@ impl GeneratorState {
 
     /// The verdict also marks a load without a successful request, although its generator may have been healthy.
     fn despite_failed_requests(report: &Report) -> Self {
-        let mut findings = report.findings.iter();
-        let is_drop =
-            |finding: &Finding| finding.is_error() && finding.code == code::SELF_CHECK_DROPPED;
-        let is_warning = |finding: &Finding| {
-            finding.code.starts_with("self-check/") && finding.severity() == Some(Severity::Warning)
-        };
-        if findings.clone().any(is_drop) {
+        let facts = &report.facts;
+        let mut degrading = facts.checks_with(LoadGeneratorStatus::Degraded);
+        if facts.has_self_check(Check::Dropped, LoadGeneratorStatus::Saturated) {
             Self::ServerBehind
-        } else if findings.any(is_warning) {
+        } else if degrading.next().is_some() {
             Self::Degraded
         } else {
             Self::Ok

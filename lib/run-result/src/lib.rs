@@ -6,9 +6,10 @@ pub mod comparison;
 pub mod component;
 pub mod experiment;
 mod generator_state;
+mod histogram_bucket;
 mod impact;
-mod invalid_measurement;
 pub mod latency_by_arrival;
+mod metric_value;
 pub mod missing_objects;
 pub mod names;
 pub mod network;
@@ -22,7 +23,7 @@ pub mod time_series;
 pub mod user;
 pub mod workflow;
 
-use kperf_report::{Distribution, Document, Metric, Outcome, Report, Threshold};
+use kperf_report::{Distribution, Document, Metric, Outcome, Report, Threshold, ThresholdCause};
 
 use self::names::code;
 pub use self::{
@@ -30,8 +31,9 @@ pub use self::{
     breakdown::{Breakdown, Part},
     comparison::{Change, is_comparison},
     generator_state::GeneratorState,
+    histogram_bucket::Bucket,
     impact::{Impact, LoadImpact},
-    invalid_measurement::InvalidMeasurement,
+    metric_value::format_metric,
     relevance::{Relevance, relevant_findings},
     send_lag::{DELAYS_PER_REQUEST, send_lag_remark},
     statuses::{describe_successes, expected_statuses, failed_before_sending},
@@ -61,8 +63,8 @@ pub fn conclusion(report: &Report) -> String {
     }
 }
 
-/// The `reason` of a threshold whose value describes the load generator rather than the server.
-pub const GENERATOR_SATURATED: &str = "the load generator was saturated or late";
+/// The document that repeats the `cause` of a threshold. Its label `index` is the position of the threshold.
+pub const THRESHOLD_CODE_DOCUMENT: &str = "threshold-code";
 
 /// Returns the run-level metrics with this name.
 pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {
@@ -75,7 +77,7 @@ pub fn is_host_document(document: &Document) -> bool {
     document.name.starts_with("kperf-host.io/")
 }
 
-/// Returns whether the report has a finding with this code.
+/// Returns whether the report has a finding with this code. Only for display: decisions read `report.facts`.
 pub fn has_finding(report: &Report, code: &str) -> bool {
     report.findings.iter().any(|finding| finding.code == code)
 }
@@ -102,23 +104,6 @@ pub fn repeats_requests(distribution: &Distribution, report: &Report) -> bool {
 pub fn is_benchmark(report: &Report) -> bool {
     let mut plugins = report.plugins.iter();
     plugins.any(|plugin| plugin.world == "benchmark")
-}
-
-/// Formats the value of a metric with `format`, after a sign if the value is only a bound.
-pub fn format_with_bound(metric: &Metric, format: fn(f64, &str) -> String) -> String {
-    let sign = match metric.label("bound") {
-        Some("at-least") => "≥ ",
-        Some("at-most") => "≤ ",
-        Some("above") => "> ",
-        Some("partial") => "~ ",
-        _ => "",
-    };
-    format!("{sign}{}", format(metric.value, &metric.unit))
-}
-
-/// Like [`format_with_bound`], for a metric that may be a cost per object.
-pub fn format_cost(metric: &Metric, report: &Report, format: fn(f64, &str) -> String) -> String {
-    missing_objects::cost_sign(metric, report).to_owned() + &format_with_bound(metric, format)
 }
 
 /// Returns the run, or the statistic over many runs, that a metric of a merged report describes. Returns `None` if all runs
@@ -218,9 +203,9 @@ pub enum ThresholdStatus {
 impl ThresholdStatus {
     pub const ALL: [Self; 3] = [Self::Failed, Self::NotEvaluated, Self::Passed];
 
-    pub fn of(threshold: &Threshold, report: &Report) -> Self {
-        let is_unknown = match InvalidMeasurement::of(threshold, report) {
-            Some(cause) => cause != InvalidMeasurement::NoSuccess,
+    pub fn of(threshold: &Threshold) -> Self {
+        let is_unknown = match threshold.cause() {
+            Some(cause) => cause != ThresholdCause::NoSuccess,
             None => threshold.measured.is_none(),
         };
         if threshold.passed {

@@ -5,12 +5,9 @@
 //! cause that the output names.
 
 use kperf_formats::{finding_subjects::DETAIL, report_names::FindingCode};
-use kperf_report::{Finding, Report, Severity};
+use kperf_report::{Finding, Report, Severity, ThresholdCause};
 
-use crate::{
-    InvalidMeasurement, RunResult, component, has_finding, is_comparison, is_server_metric,
-    names::code,
-};
+use crate::{RunResult, component, has_finding, is_comparison, is_server_metric, names::code};
 
 pub struct Relevance<'a> {
     report: &'a Report,
@@ -70,10 +67,10 @@ pub(crate) fn send_lag_warning(report: &Report) -> Option<&Finding> {
     let saturation = findings.clone().find(|finding| finding.is_error());
     // The report does not record why a threshold of a search step or of an incident's load is undecided.
     let has_undecided_threshold = has_finding(report, code::BENCHMARK_THRESHOLD_INCONCLUSIVE)
-        || report.thresholds.iter().any(|threshold| {
-            InvalidMeasurement::of(threshold, report)
-                == Some(InvalidMeasurement::GeneratorSaturated)
-        });
+        || report
+            .thresholds
+            .iter()
+            .any(|threshold| threshold.cause() == Some(ThresholdCause::GeneratorSaturated));
     saturation.or(findings.next().filter(|_| has_undecided_threshold))
 }
 

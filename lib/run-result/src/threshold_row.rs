@@ -1,21 +1,21 @@
 //! Lists the thresholds of a report in the same way for all outputs.
 //!
 //! A benchmark evaluates the thresholds of its own file, such as those of a kube-burner measurement or of an incident's
-//! load. The report has no entry for such a threshold, only a finding.
+//! load. The report has such a threshold among its facts.
 
-use kperf_report::{Finding, Report, Severity, Threshold};
+use kperf_report::{BenchmarkThreshold, CriterionStatus, Finding, Report, Severity, Threshold};
 
 use crate::{
     RunResult, ThresholdStatus, comparison::threshold_title, is_benchmark, missing_value,
     names::code,
 };
 
-/// A plugin can report a failed threshold as a plain finding, which has no subject.
+/// A plugin can report a failed threshold without a name.
 const UNNAMED: &str = "benchmark threshold";
 
 #[derive(Clone, Debug)]
 pub struct ThresholdRow<'a> {
-    /// The expression, or the subject of the finding. JUnit case names contain it.
+    /// The expression, or the name that the benchmark gave. JUnit case names contain it.
     pub name: String,
     pub title: String,
     pub status: ThresholdStatus,
@@ -23,7 +23,7 @@ pub struct ThresholdRow<'a> {
     /// `None` if a benchmark evaluated the threshold.
     pub threshold: Option<&'a Threshold>,
     /// `None` if the host evaluated the threshold.
-    pub finding: Option<&'a Finding>,
+    pub benchmark_threshold: Option<&'a BenchmarkThreshold>,
 }
 
 impl<'a> ThresholdRow<'a> {
@@ -31,38 +31,38 @@ impl<'a> ThresholdRow<'a> {
         let evaluated = report.thresholds.iter().map(|threshold| Self {
             name: threshold.expression.clone(),
             title: threshold_title(threshold, report),
-            status: ThresholdStatus::of(threshold, report),
+            status: ThresholdStatus::of(threshold),
             reason: &threshold.reason,
             threshold: Some(threshold),
-            finding: None,
+            benchmark_threshold: None,
         });
-        // A benchmark learns only that a threshold has not passed.
-        let not_passed = match RunResult::of(report) {
-            RunResult::Inconclusive => ThresholdStatus::NotEvaluated,
-            _ => ThresholdStatus::Failed,
-        };
-        let findings = report.findings.iter();
-        let mut own: Vec<Self> = findings
-            .filter(|finding| Self::covers(finding, report))
-            .map(|finding| {
-                let name = finding.subject.as_deref().unwrap_or(UNNAMED);
-                Self {
-                    name: name.to_owned(),
-                    title: name.to_owned(),
-                    status: match finding.severity() {
-                        Some(Severity::Info) => ThresholdStatus::Passed,
-                        Some(Severity::Warning) => ThresholdStatus::NotEvaluated,
-                        _ => not_passed,
-                    },
-                    reason: &finding.message,
-                    threshold: None,
-                    finding: Some(finding),
-                }
-            })
+        let result = RunResult::of(report);
+        let mut own: Vec<Self> = (report.facts.benchmark_thresholds.iter())
+            .filter_map(|threshold| Self::from_benchmark(threshold, result))
             .collect();
         // JUnit numbers cases with the same name, and a failed threshold must get the name without a number.
         own.sort_by_key(|row| row.status);
         evaluated.chain(own).collect()
+    }
+
+    /// Returns `None` for a threshold that has not passed in a successful run, because the benchmark does not enforce it.
+    fn from_benchmark(threshold: &'a BenchmarkThreshold, result: RunResult) -> Option<Self> {
+        let status = match threshold.status() {
+            CriterionStatus::Passed => ThresholdStatus::Passed,
+            _ if result <= RunResult::Pass => return None,
+            // A benchmark may know only that a threshold has not passed.
+            CriterionStatus::Failed if result != RunResult::Inconclusive => ThresholdStatus::Failed,
+            _ => ThresholdStatus::NotEvaluated,
+        };
+        let name = threshold.name.as_deref().unwrap_or(UNNAMED);
+        Some(Self {
+            name: name.to_owned(),
+            title: name.to_owned(),
+            status,
+            reason: &threshold.message,
+            threshold: None,
+            benchmark_threshold: Some(threshold),
+        })
     }
 
     /// Returns the failed thresholds first, so that an output does not omit them.

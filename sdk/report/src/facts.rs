@@ -105,6 +105,12 @@ impl Facts {
             .retain(|condition| condition.kind != kind.as_str());
     }
 
+    /// Removes the conditions for which `keep` returns `false`, and those of an unknown kind.
+    pub fn retain_conditions(&mut self, keep: impl Fn(ConditionKind) -> bool) {
+        self.conditions
+            .retain(|condition| ConditionKind::parse(&condition.kind).is_some_and(&keep));
+    }
+
     /// Returns `true` if the condition held for the run or for any phase.
     #[must_use]
     pub fn has(&self, kind: ConditionKind) -> bool {

@@ -11,7 +11,7 @@ use crate::{
 pub const SCHEMA: &str = "kperf-host/report/v1";
 
 /// The revision of the reports that this version writes, which is the value of [`Report::revision`].
-pub const REVISION: u32 = 1;
+pub const REVISION: u32 = 2;
 
 /// The key in [`Report::environment`] that is set to `true` if the target was the simulator.
 pub const SIMULATOR_KEY: &str = "simulator";
@@ -190,6 +190,9 @@ pub struct Threshold {
     /// Otherwise omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// True for an implicit limit on failed work. A report has such a threshold only if it did not pass. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub implicit: bool,
 }
 
 /// The overall result of a run.
@@ -332,6 +335,13 @@ impl Threshold {
     #[must_use]
     pub fn cause(&self) -> Option<ThresholdCause> {
         ThresholdCause::parse(self.cause.as_deref()?)
+    }
+
+    /// Marks the threshold as not passed for this cause, and sets the matching `reason`.
+    pub fn set_cause(&mut self, cause: ThresholdCause) {
+        self.passed = false;
+        self.cause = Some(cause.to_string());
+        cause.reason().clone_into(&mut self.reason);
     }
 }
 

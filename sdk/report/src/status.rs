@@ -135,6 +135,19 @@ status_enum! {
     }
 }
 
+impl ThresholdCause {
+    /// Returns the `reason` of a threshold with this cause. Its wording may change.
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::GeneratorSaturated => "the load generator was saturated or late",
+            Self::GeneratorFailed => "a generator plugin failed",
+            Self::MissingSamples => "missing samples could change the result",
+            Self::NoSuccess => "all of the work failed or did not finish, so there are no samples",
+        }
+    }
+}
+
 status_enum! {
     /// A check of the load generator: the field `check` of a self-check.
     Check {
@@ -194,6 +207,8 @@ status_enum! {
         PluginTimedOut = "plugin-timed-out",
         /// A benchmark rejected its configuration.
         InvalidConfig = "invalid-config",
+        /// The error of a plugin shows a defect, such as a trap or an exceeded limit. The plugin did not return it.
+        PluginCrashed = "plugin-crashed",
         /// An API server restarted between two scrapes.
         ServerRestarted = "server-restarted",
         /// The scraped metrics also cover other runner groups.
@@ -202,6 +217,8 @@ status_enum! {
         ScrapesCoverUnmeasuredWork = "scrapes-cover-unmeasured-work",
         /// Each threshold of a merged report has the worst result of its own runs.
         SeparateThresholds = "separate-thresholds",
+        /// A merge omitted metric values, because there were too many.
+        MetricsOmitted = "metrics-omitted",
     }
 }
 

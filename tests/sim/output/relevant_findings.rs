@@ -94,7 +94,7 @@ fn send_lag_that_matters_is_one_warning() {
     undecided["thresholds"] = json!([threshold(
         "response p99 < 990ms",
         Some(0.998),
-        run_result::GENERATOR_SATURATED
+        kperf_report::ThresholdCause::GeneratorSaturated.reason()
     )]);
     undecided["answer"] = json!({"outcome": "no-answer", "message": ""});
     let mut search = with_lag(load(&[("warning", SEND_LAG)]), "suspect", 0.015);

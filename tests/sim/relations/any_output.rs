@@ -120,7 +120,7 @@ fn check_thresholds(name: &str, reading: &Reading, report: &Report, violations: 
     }
     let mut rows = reading.thresholds.clone().unwrap_or_default();
     for threshold in &report.thresholds {
-        let status = ThresholdStatus::of(threshold, report).label();
+        let status = ThresholdStatus::of(threshold).label();
         let names = [
             threshold.expression.clone(),
             threshold_title(threshold, report),
@@ -274,10 +274,9 @@ fn outputs_of_a_stored_report_agree() {
 
 #[test]
 fn outputs_of_a_comparison_or_a_table_agree() {
-    const COMPARE: &str = "compare a b --tolerance=10% --fail-on-inconclusive";
+    const COMPARE: &str = "compare a b --tolerance=10%";
     const HISTORY: &str = "compare --history a b --tolerance=10%";
-    const TABLE: &str =
-        "report a b --by=version --baseline=version=a --tolerance=10% --fail-on-inconclusive";
+    const TABLE: &str = "report a b --by=version --baseline=version=a --tolerance=10%";
     // The slowdown, and the noise.
     let [unchanged, slower, noisy] = [(1.0, 0.01), (3.0, 0.01), (1.2, 1.0)];
     let rows = [COMPARE, HISTORY, TABLE]

@@ -11,7 +11,7 @@ fn statuses(report: &Value) -> Vec<ThresholdStatus> {
     let report: kperf_report::Report = serde_json::from_value(report.clone()).unwrap();
     let thresholds = report.thresholds.iter();
     thresholds
-        .map(|threshold| ThresholdStatus::of(threshold, &report))
+        .map(|threshold| ThresholdStatus::of(threshold))
         .collect()
 }
 
@@ -234,7 +234,7 @@ fn pause_makes_a_clusterloader2_threshold_inconclusive() {
 }
 
 #[test]
-fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
+fn limit_inside_a_bucket_is_inconclusive() {
     let kperf = kperf!();
     let _ = kperf
         .run(&[
@@ -257,18 +257,31 @@ fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
     };
     let mut metrics = report["metrics"].as_array().unwrap().iter();
     let median = metrics.find(is_median).unwrap()["value"].as_f64().unwrap();
-    for (limit, expected, is_in_bucket) in [
-        (median + 0.001, Passed, true),
-        (median - 0.001, Failed, true),
-        (100.0, Passed, false),
-        (0.5, Failed, false),
+    // A busy machine may delay the requests into a later bucket than that of the planted latency.
+    let boundaries = [1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0];
+    let index = boundaries.partition_point(|boundary| *boundary < median);
+    let (lower, upper) = (boundaries[index - 1], boundaries[index]);
+    for (operator, limit, expected) in [
+        ("<", median + 0.001, NotEvaluated),
+        ("<", median - 0.001, NotEvaluated),
+        ("<", upper, NotEvaluated),
+        ("<=", upper, Passed),
+        (">", lower, Passed),
+        ("<=", lower, Failed),
     ] {
-        let threshold = format!(r#"server_latency{{resource="nodes",quantile="0.5"}} < {limit}s"#);
+        let threshold =
+            format!(r#"server_latency{{resource="nodes",quantile="0.5"}} {operator} {limit}s"#);
         let merged = evaluate(&kperf, &report, &[&threshold]);
         assert_eq!(statuses(&merged), [expected], "{threshold}");
-        let has_warning = finding(&merged, "threshold/bucket").is_some();
-        assert_eq!(has_warning, is_in_bucket, "{threshold}");
+        let has_warning = finding(&merged, "threshold/inconclusive").is_some();
+        assert_eq!(has_warning, expected == NotEvaluated, "{threshold}");
+        let reason = merged["thresholds"][0]["reason"].as_str().unwrap();
+        let bounds = format!("between {lower:.2} s and {upper:.2} s");
+        assert!(reason.contains(&bounds), "{threshold}: {reason}");
     }
+    let summary = kperf.run(&["report", "r.json"]).stdout;
+    let range = format!("{lower:.2}–{upper:.2} s");
+    assert!(summary.contains(&range), "{summary}");
 }
 
 #[test]

@@ -143,6 +143,7 @@ pub(super) fn report_from_rows(
         unit: row.unit.clone(),
         passed: !row.is_regression() && !row.is_inconclusive(),
         reason: row.describe_regression().unwrap_or_default(),
+        cause: None,
     });
     let not_measured = Vec::from_iter(inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);

@@ -6,14 +6,13 @@ mod scraped_metrics;
 
 use std::collections::BTreeMap;
 
-use kperf_formats::report_names::{FindingCode, MetricName};
-use kperf_report::{Distribution, Finding, Metric, Phase, Report, Series};
+use kperf_formats::report_names::FindingCode;
+use kperf_report::{Check, Distribution, LoadGeneratorStatus, Phase, Report, Series};
 use run_result::{
     comparison::RowKind,
     expected_statuses,
     experiment::Bound,
-    is_host_document,
-    missing_objects::{COSTS_PER_OBJECT, count_incomplete},
+    missing_objects::{count_incomplete, incomplete_ratio},
     rates::{Rates, measured},
     workflow::{self, Workflow},
 };
@@ -27,13 +26,16 @@ use super::{
 };
 use crate::{
     component_metrics::{component_of, components},
-    descriptor::{Descriptors, has_disruption, is_search},
-    estimate::{Estimate, GeneratorEffect, LatencyStatistic},
-    histogram::quantile_seconds,
+    descriptor::{
+        Descriptors, has_disruption,
+        host_metrics::{self, Source},
+        is_search,
+    },
+    estimate::{Estimate, GeneratorEffect},
     names::{code, metric},
     series_aggregation::sum_by_name,
     terminal_summary::number_format::labels as format_labels,
-    threshold::Population,
+    threshold::{Measurement, Population},
     user_results::is_user_result,
 };
 
@@ -60,7 +62,7 @@ pub(super) struct Observation {
     pub(super) name: String,
     pub(super) measure: Measure,
     pub(super) unit: String,
-    /// Has only the bounds of the load generator, of timestamps in whole seconds, or of a search.
+    /// Lacks the bounds that `bound` and `details` describe.
     pub(super) estimate: Estimate,
     /// The remaining properties of the sample.
     details: Sample,
@@ -87,6 +89,23 @@ impl Observation {
         }
     }
 
+    /// Takes the bounds and the missing work of the measured value.
+    fn set_bounds(&mut self, measurement: Measurement) {
+        self.bound = measurement.bound;
+        self.details.incomplete_share = measurement.incomplete_share;
+        self.details.missing = measurement.missing.filter(|_| self.is_primary);
+        // Values with the same kind of bound are comparable, so the test handles `bound` itself.
+        if measurement.bound.is_none() && !measurement.estimate.is_exact() {
+            // The value may be a substitute for 0.
+            let value = self.estimate.value;
+            self.estimate = Estimate {
+                value,
+                upper: measurement.estimate.upper.max(value),
+                ..measurement.estimate
+            };
+        }
+    }
+
     fn set_unit(&mut self, unit: &str) {
         // Tables print the unit without escaping it.
         self.unit = unit.replace(|c: char| !c.is_alphanumeric(), "-");
@@ -106,10 +125,10 @@ fn percentiles(tolerances: &[Tolerance]) -> Vec<(Measure, f64)> {
 /// Returns all observations of a report. A name occurs at most once per measure.
 pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Observation> {
     let percentiles = &percentiles(tolerances);
-    let mut collector = Collector(Vec::new());
+    let mut collector = Collector::default();
     collector.add_capacity(report);
     for (name, phase) in loads(report) {
-        let first = collector.0.len();
+        let first = collector.observations.len();
         collector.add_phase(&name, phase, percentiles, report);
         let is_disruption = is_disruption(phase, report);
         collector.mark_explanatory(first, |_| is_disruption);
@@ -117,7 +136,7 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
     if !has_success(report) {
         // Without a successful request, the latencies only show when requests were abandoned.
         collector
-            .0
+            .observations
             .retain(|observation| observation.measure == Measure::ErrorRatio);
     }
     // The results by user repeat the requests of the loads, and further metrics would widen all confidence intervals.
@@ -128,7 +147,7 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
         let labels = format_labels(&distribution.labels);
         let name = format!("{}{labels}", distribution.name);
         let population = Population::from_distribution(distribution, report);
-        let first = collector.0.len();
+        let first = collector.observations.len();
         let generator = generator_of(distribution, report);
         collector.add_quantiles(&name, &population, percentiles, generator, true);
         collector.mark_explanatory(first, |_| {
@@ -149,9 +168,9 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
         collector.add_error_ratio(&name, failed, total, true);
         collector.mark_explanatory(first, |_| is_threshold_copy(distribution));
     }
-    let first = collector.0.len();
+    let first = collector.observations.len();
     collector.add_bulks(percentiles, report);
-    let first_scraped = collector.0.len();
+    let first_scraped = collector.observations.len();
     collector.add_server_metrics(report);
     // The bulks of an incident are disruptions, and the server's latencies and costs include those of the disruptions.
     let has_disruption = has_disruption(report);
@@ -159,12 +178,12 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
         has_disruption && measure != Measure::Memory
     });
     collector.add_named_rows(report, &descriptors);
-    collector.add_component_metrics(report);
+    collector.add_component_metrics(report, |_| true);
     // These values cover all steps, and a search takes higher steps on a better server.
     let is_search = is_search(report);
     collector.mark_explanatory(first_scraped, |_| is_search);
     collector.add_benchmark_results(report);
-    collector.0
+    collector.observations
 }
 
 /// The gated metrics that a healthy later run has too, whatever their values. The `newest` run decides which components
@@ -175,37 +194,26 @@ pub(super) fn required_metrics(
     tolerances: &[Tolerance],
 ) -> Vec<Observation> {
     let observed = Vec::from_iter(components(&newest.metrics));
-    let metrics = report.metrics.iter().filter(|metric| {
-        component_of(metric, &report.metrics).is_none_or(|name| observed.contains(&name))
-    });
     // A cost of 0 has no row, but it was measured.
-    let nonzero = Report {
-        metrics: metrics
-            .map(|metric| Metric {
-                value: 1.0,
-                ..metric.clone()
-            })
-            .collect(),
-        documents: Vec::from_iter(
-            report
-                .documents
-                .iter()
-                .filter(|document| is_host_document(document))
-                .cloned(),
-        ),
-        ..Report::default()
+    let mut collector = Collector {
+        keeps_zeros: true,
+        ..Collector::default()
     };
-    let mut collector = Collector(Vec::new());
-    collector.add_named_rows(&nonzero, &Descriptors::from_report(report));
-    collector.add_component_metrics(&nonzero);
-    // An error counter may not exist until the first error, and the throughput is not scraped.
-    collector.0.retain(|Observation { measure, .. }| {
-        !is_search(report)
-            && !matches!(measure, Measure::ErrorRatio | Measure::Throughput)
-            && !measure.is_informational(tolerances)
+    collector.add_named_rows(report, &Descriptors::from_report(report));
+    collector.add_component_metrics(report, |metric| {
+        component_of(metric, &report.metrics).is_some_and(|name| observed.contains(&name))
     });
+    collector.keeps_zeros = false;
+    // An error counter may not exist until the first error, and the throughput is not scraped.
+    collector
+        .observations
+        .retain(|Observation { measure, .. }| {
+            !is_search(report)
+                && !matches!(measure, Measure::ErrorRatio | Measure::Throughput)
+                && !measure.is_informational(tolerances)
+        });
     collector.add_benchmark_results(report);
-    collector.0
+    collector.observations
 }
 
 /// The measures of the rows that a comparison of this report has.
@@ -220,44 +228,29 @@ pub(super) fn is_capacity(row_name: &str) -> bool {
 }
 
 fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {
-    let generator = match &MetricName(&distribution.name) {
-        metric::WORKFLOW | metric::API_CALL_LATENCY => GeneratorEffect::of(report),
-        _ => GeneratorEffect::on_objects(report),
+    let generator = match host_metrics::has(Source::LoadDistribution, &distribution.name) {
+        true => GeneratorEffect::of(report),
+        false => GeneratorEffect::on_objects(report),
     };
     generator.filter(|_| !has_only_jitter(report))
 }
 
 /// False if requests were scheduled and none succeeded in any load.
 pub(super) fn has_success(report: &Report) -> bool {
-    let is_failure = |finding: &Finding| {
-        let is_server_failure = matches!(
-            &FindingCode(&finding.code),
-            code::SELF_CHECK_DROPPED | code::SELF_CHECK_NO_SUCCESS
-        );
-        finding.is_error() && is_server_failure
+    let has_failed = |check| {
+        report
+            .facts
+            .has_self_check(check, LoadGeneratorStatus::Saturated)
     };
-    !report.findings.iter().any(is_failure)
+    !(has_failed(Check::Dropped) || has_failed(Check::NoSuccess))
         || loads(report).any(|(_, load)| load.overall.succeeded > 0)
-}
-
-/// For a cost per object, see [`Sample::incomplete_share`]. `is_metric` tests whether the metric has a given name.
-pub(crate) fn incomplete_share_of_cost(is_metric: impl Fn(&str) -> bool, report: &Report) -> f64 {
-    match COSTS_PER_OBJECT.into_iter().any(is_metric) {
-        true => incomplete_share(report),
-        false => 0.0,
-    }
 }
 
 /// The largest share of failed or unfinished objects in any distribution.
 pub(super) fn incomplete_share(report: &Report) -> f64 {
-    let shares = report.distributions.iter().map(|distribution| {
-        let total = distribution
-            .times
-            .count
-            .saturating_add(distribution.missing);
-        count_incomplete(distribution, report) as f64 / total.max(1) as f64
-    });
-    shares.fold(0.0, f64::max)
+    (report.distributions.iter())
+        .map(|distribution| incomplete_ratio(distribution, report))
+        .fold(0.0, f64::max)
 }
 
 /// The load phases with their names, excluding bulk operations. A repeated name gets a number as its suffix.
@@ -275,7 +268,12 @@ pub(crate) fn loads(report: &Report) -> impl Iterator<Item = (String, &Phase)> {
     })
 }
 
-struct Collector(Vec<Observation>);
+#[derive(Default)]
+struct Collector {
+    observations: Vec<Observation>,
+    /// Whether to keep the values that have no logarithm, although no test can use them.
+    keeps_zeros: bool,
+}
 
 impl Collector {
     fn add(
@@ -288,11 +286,15 @@ impl Collector {
         let is_duplicate =
             |existing: &Observation| existing.measure == measure && existing.name == name;
         // Skip latencies and rates of 0: they have no logarithm, and were not measured.
-        if !measure.scaled(value).is_finite() || self.0.iter().any(is_duplicate) {
+        let is_usable = self.keeps_zeros || measure.scaled(value).is_finite();
+        if !is_usable || self.observations.iter().any(is_duplicate) {
             return None;
         }
-        let is_step = self.0.first().is_some_and(|first| is_capacity(&first.name));
-        self.0.push(Observation {
+        let is_step = self
+            .observations
+            .first()
+            .is_some_and(|first| is_capacity(&first.name));
+        self.observations.push(Observation {
             name: name.to_owned(),
             measure,
             unit: measure.unit().to_owned(),
@@ -301,7 +303,7 @@ impl Collector {
             is_expected: is_primary && !is_step,
             ..Observation::default()
         });
-        self.0.last_mut()
+        self.observations.last_mut()
     }
 
     /// Returns `None` unless the run is a search.
@@ -322,33 +324,17 @@ impl Collector {
         generator: Option<GeneratorEffect>,
         is_primary: bool,
     ) {
-        let latencies = population.latencies();
         for &(measure, q) in percentiles {
-            let Some(latency) = quantile_seconds(latencies.times, q) else {
+            let Some(latency) = Measurement::from_quantile(population, q, generator.as_ref())
+            else {
                 continue;
             };
-            let substituted = (population.has_whole_seconds && latency == 0.0).then_some(latency);
-            let value = substituted.map_or(latency, |_| HALF_A_SECOND);
-            let Some(observation) = self.add(name, measure, value, is_primary) else {
-                continue;
-            };
-            observation.details.substituted = substituted;
-            if is_primary {
-                observation.details.missing = population.missing_work(q, latency);
-            }
-            if population.has_whole_seconds {
-                // The load generator does not affect the timestamps of objects.
-                observation.estimate = Estimate::exact(value).within_a_second(latency);
-            } else if let Some(generator) = generator {
-                // The server may be slower under the load that it did not receive.
-                let upper = if generator.is_load_delivered() {
-                    latency
-                } else {
-                    f64::INFINITY
-                };
-                let estimate = Estimate::exact(latency).widen(latency, upper, generator.reason);
-                observation.estimate =
-                    generator.bound_latency(estimate, latencies, LatencyStatistic::Quantile(q));
+            let measured = latency.estimate.value;
+            let substituted = (population.has_whole_seconds && measured == 0.0).then_some(measured);
+            let value = substituted.map_or(measured, |_| HALF_A_SECOND);
+            if let Some(observation) = self.add(name, measure, value, is_primary) {
+                observation.details.substituted = substituted;
+                observation.set_bounds(latency);
             }
         }
     }
@@ -419,7 +405,10 @@ impl Collector {
             sums.sort_by(|a, b| a.name.cmp(&b.name));
             sums
         };
-        let is_only_latency = !self.0.iter().any(|other| other.measure == Measure::P50);
+        let is_only_latency = !self
+            .observations
+            .iter()
+            .any(|other| other.measure == Measure::P50);
         let generator = GeneratorEffect::on_objects(report).filter(|_| !has_only_jitter(report));
         for bulk in totals(measured::phases(&report.phases).collect()) {
             let population = Population::from_series(&bulk, &bulk.service_time, report);

@@ -9,12 +9,12 @@
 use std::collections::BTreeMap;
 
 use kperf_formats::report_names::MetricName;
-use kperf_report::{Metric, Report};
+use kperf_report::{ConditionKind, Metric, Report};
 use run_result::rates::measured;
 
 use crate::{
     lower_bound::has_unscraped_server,
-    names::{code, metric},
+    names::metric,
     series_class::{Access, SeriesClass, StoredClasses, canonical_verb},
 };
 
@@ -25,11 +25,11 @@ const MIN_COUNT_RATIO: f64 = 0.05;
 const MIN_PRIORITY_LEVEL_RATIO: f64 = 0.5;
 /// A series without a class can be of a request type that counts at least this fraction of its requests.
 const MIN_NAMED_SERIES_RATIO: f64 = 0.5;
-/// Findings which show that the server's CPU time covers other requests than the report.
-const OTHER_REQUESTS: [&str; 3] = [
-    code::SERVER_OF_ALL_GROUPS.as_str(),
-    code::SERVER_WINDOW_BEGINS_EARLY.as_str(),
-    code::SERVER_INSTANCE_RESTARTED.as_str(),
+/// The conditions under which the server's CPU time covers other requests than the report.
+const OTHER_REQUESTS: [ConditionKind; 3] = [
+    ConditionKind::ScrapesCoverOtherGroups,
+    ConditionKind::ScrapesCoverUnmeasuredWork,
+    ConditionKind::ServerRestarted,
 ];
 
 /// The requests that a run sent.
@@ -70,9 +70,9 @@ impl<'a> OwnTraffic<'a> {
     }
 
     fn per_request(&self, seconds: f64) -> Option<f64> {
-        let mut findings = self.report.findings.iter();
-        let covers_other_requests = findings
-            .any(|finding| OTHER_REQUESTS.contains(&finding.code.as_str()))
+        let covers_other_requests = OTHER_REQUESTS
+            .into_iter()
+            .any(|kind| self.report.facts.has(kind))
             || has_unscraped_server(self.report);
         // Merged runs have each scraped the same server, possibly at the same time.
         let may_overlap = self

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::report_names::FindingCode;
-use kperf_report::{Finding, LoadGeneratorStatus, Outcome, Report};
+use kperf_report::{
+    Check, ConditionKind, CriterionStatus, Finding, LoadGeneratorStatus, Outcome, Report, SelfCheck,
+};
 use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::{
@@ -31,20 +32,19 @@ pub(crate) fn without_success(reports: &[Report]) -> Vec<&Report> {
 
 /// True if the server may have prevented the run from completing. The remaining runs would then be the better ones.
 pub(super) fn has_ended_early(report: &Report) -> bool {
-    let is_cause = |finding: &Finding| {
-        matches!(
-            &FindingCode(&finding.code),
-            code::TARGET_AWAY | code::THRESHOLD_ABORTED | code::RUN_TIMEOUT | code::PLUGIN_TIMEOUT
-        )
-    };
+    let causes = [
+        ConditionKind::ServerUnreachable,
+        ConditionKind::Aborted,
+        ConditionKind::TimedOut,
+        ConditionKind::PluginTimedOut,
+    ];
     report.answer.outcome() == Some(Outcome::Unreachable)
-        || !report.is_completed() && report.findings.iter().any(is_cause)
+        || !report.is_completed() && causes.into_iter().any(|cause| report.facts.has(cause))
 }
 
 /// True if a benchmark has failed, unless it has merely exceeded a threshold of its own file: the rows compare those values.
 pub(super) fn has_failed_with_incomplete_work(report: &Report) -> bool {
-    let mut findings = report.findings.iter();
-    if !findings.any(|finding| finding.code == code::BENCHMARK_FAILED) {
+    if report.facts.benchmark_result() <= Some(CriterionStatus::Passed) {
         return false;
     }
     let has_failed_bulk = report
@@ -54,7 +54,7 @@ pub(super) fn has_failed_with_incomplete_work(report: &Report) -> bool {
     let has_failed_threshold = ThresholdRow::from_report(report)
         .iter()
         .any(|row| row.threshold.is_none() && row.status == ThresholdStatus::Failed);
-    // An inconclusive benchmark, such as a search whose steps have all passed, has the same finding.
+    // An inconclusive benchmark, such as a search whose steps have all passed, has no such failure.
     let has_other_failure =
         report.answer.outcome() == Some(Outcome::Failed) && !has_failed_threshold;
     has_failed_bulk || incomplete_share(report) > 0.0 || has_other_failure
@@ -93,23 +93,27 @@ fn is_incomplete(report: &Report) -> bool {
     report.answer.outcome() == Some(Outcome::Incomplete)
 }
 
-/// Errors from the load generator's self-check. Other errors do not affect the metrics.
-fn self_check_errors(report: &Report) -> impl Iterator<Item = &Finding> {
-    report
-        .findings
-        .iter()
-        .filter(|finding| finding.is_error() && finding.code.starts_with("self-check/"))
+/// The self-checks that have saturated the load generator.
+fn self_check_errors(report: &Report) -> impl Iterator<Item = &SelfCheck> {
+    report.facts.checks_with(LoadGeneratorStatus::Saturated)
 }
 
 /// True if the report shows how much this error affected the metrics.
-fn has_known_effect(report: &Report, error: &Finding) -> bool {
-    match &FindingCode(&error.code) {
-        code::SELF_CHECK_DROPPED | code::SELF_CHECK_NO_SUCCESS | code::SELF_CHECK_SEND_LAG => true,
-        code::SELF_CHECK_SHARD_CPU => {
+fn has_known_effect(report: &Report, error: &SelfCheck) -> bool {
+    match error.check() {
+        Some(Check::Dropped | Check::NoSuccess | Check::SendLag) => true,
+        Some(Check::ShardCpu) => {
             GeneratorEffect::of(report).is_some_and(|effect| effect.is_load_delivered())
         }
         _ => false,
     }
+}
+
+fn describe_self_check(report: &Report, error: &SelfCheck) -> String {
+    let code = format!("self-check/{}", error.check);
+    let mut errors = report.findings.iter().filter(|finding| finding.is_error());
+    let finding = errors.find(|finding| finding.code == code);
+    finding.map_or(code.clone(), |finding| finding.message.clone())
 }
 
 /// True if send lag may have biased a metric of the run.
@@ -165,7 +169,7 @@ pub(crate) fn exclusion_reason(report: &Report) -> (&str, String) {
         return ("incomplete", report.answer.message.clone());
     }
     match self_check_errors(report).find(|error| !has_known_effect(report, error)) {
-        Some(error) => (&error.code, error.message.clone()),
+        Some(error) => (&error.check, describe_self_check(report, error)),
         None if !has_success(report) => ("no-success", "no request succeeded".to_owned()),
         None if has_lag_bias(report) => (
             "late",

@@ -183,6 +183,7 @@ fn lagging_runs(count: usize, seconds: f64, lag: f64, rng: &mut NormalRng) -> Ve
         let message = "requests were sent late: free a core".to_owned();
         run.findings
             .push(Finding::new("error", "self-check/send-lag", message));
+        crate::stored_report::infer_facts(run);
         let phase = &mut run.phases[0];
         let times = phase.overall.response_time.clone();
         phase.overall.service_time = delayed(&times, lag);
@@ -366,6 +367,7 @@ fn server_overload_is_regression_but_saturated_load_generator_excludes_run() {
             code,
             "all clients were busy".to_owned(),
         ));
+        crate::stored_report::infer_facts(&mut report);
         report
     };
     let mut rng = NormalRng(3);

@@ -6,16 +6,11 @@
 use std::time::Duration;
 
 use kperf_engine::phase_result::counter;
-use kperf_formats::report_names::FindingCode;
-use kperf_report::{Histogram, LoadGeneratorStatus, Metric, Phase, Report, Severity};
+use kperf_report::{Check, ConditionKind, Histogram, LoadGeneratorStatus, Phase, Report};
 use run_result::{DELAYS_PER_REQUEST, GeneratorState, rates::measured};
 
 use super::{Estimate, Uncertainty, credential_waits::CredentialWaits};
-use crate::{
-    histogram::quantile_seconds,
-    names::{code, metric},
-    threshold::never_sent_ratio,
-};
+use crate::{histogram::quantile_seconds, names::metric, threshold::never_sent_ratio};
 
 /// A shorter lag is the jitter of any machine. The self-check has the same limit for saturation.
 pub(crate) const MIN_LAG: Duration = Duration::from_millis(20);
@@ -89,24 +84,24 @@ impl GeneratorEffect {
     /// The effect on the objects of a benchmark, which depend on no load. Its bulk operations record the pauses of the process.
     pub(crate) fn on_objects(report: &Report) -> Option<Self> {
         let bulks = measured::phases(&report.phases).filter(|phase| phase.is_bulk());
-        Self::in_phases(&Report::default(), &Vec::from_iter(bulks))
+        Self::from_phases(&Vec::from_iter(bulks))
     }
 
     /// Whether a pause of the process may have raised a latency of the objects of these bulk operations above a limit.
     /// All values are in seconds.
     pub fn pause_explains(pause: f64, bulks: &[&Phase], latency: f64, limit: f64) -> bool {
         // A benchmark without bulk operations may time the objects of another program.
-        let paused = Phase {
-            metrics: vec![Metric::new(metric::SEND_LAG_MAX, pause, "seconds")],
-            ..Phase::default()
+        let mut lag = SendLag::of(bulks);
+        lag.max = match lag.max.is_finite() {
+            true => lag.max.max(pause),
+            false => pause,
         };
         let latencies = Latencies {
             times: &Histogram::default(),
             service_times: None,
             requests: 1.0,
         };
-        let effect = Self::in_phases(&Report::default(), &[bulks, &[&paused]].concat());
-        effect.is_some_and(|effect| {
+        Self::from_lag(lag, bulks).is_some_and(|effect| {
             let (estimate, statistic) = (Estimate::exact(latency), LatencyStatistic::Mean);
             effect.bound_latency(estimate, latencies, statistic).lower <= limit
         })
@@ -117,30 +112,42 @@ impl GeneratorEffect {
         let lag = SendLag::of(phases);
         let is_saturated = report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
             && !report.is_server_behind();
-        let credential_waits = CredentialWaits::of(phases);
-        let has_uncounted_drops = has_warning(report, code::SELF_CHECK_UNCOUNTED_DROPS);
+        let has_uncounted_drops = is_degraded_by(report, Check::UncountedDrops);
         let reason = if GeneratorState::of(report) == Some(GeneratorState::Failed) {
             Uncertainty::GeneratorFailed
         } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
             Uncertainty::UndeliveredLoad
         } else if lacked_streams(report, phases) {
             Uncertainty::StreamWait
-        } else if credential_waits.is_some() {
-            Uncertainty::CredentialWait
-        } else if is_saturated
-            || has_uncounted_drops
-            || (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max)
-        {
-            Uncertainty::SendLag { seconds: lag.max }
+        } else if is_saturated || has_uncounted_drops {
+            cause_of_delay(lag, phases)
         } else {
-            return None;
+            return Self::from_lag(lag, phases);
         };
+        Some(Self {
+            has_uncounted_drops,
+            ..Self::new(reason, lag, phases)
+        })
+    }
+
+    /// The effect that the metrics of these phases show, whatever the self-check has found.
+    pub(crate) fn from_phases(phases: &[&Phase]) -> Option<Self> {
+        Self::from_lag(SendLag::of(phases), phases)
+    }
+
+    fn from_lag(lag: SendLag, phases: &[&Phase]) -> Option<Self> {
+        let reason = cause_of_delay(lag, phases);
+        let is_late = (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max);
+        (is_late || reason == Uncertainty::CredentialWait).then(|| Self::new(reason, lag, phases))
+    }
+
+    fn new(reason: Uncertainty, lag: SendLag, phases: &[&Phase]) -> Self {
         let service_times = phases.iter().map(|phase| &phase.overall.service_time);
         let fastest_ns = service_times
             .filter(|times| times.count > 0)
             .map(|times| times.min_ns)
             .min();
-        Some(Self {
+        Self {
             reason,
             lag,
             length: phases
@@ -148,9 +155,10 @@ impl GeneratorEffect {
                 .map(|phase| phase.length_ns as f64 / 1e9)
                 .sum(),
             fastest: fastest_ns.unwrap_or(0) as f64 / 1e9,
-            credential_waits: credential_waits.filter(|_| reason == Uncertainty::CredentialWait),
-            has_uncounted_drops,
-        })
+            credential_waits: CredentialWaits::of(phases)
+                .filter(|_| reason == Uncertainty::CredentialWait),
+            has_uncounted_drops: false,
+        }
     }
 
     /// Why no threshold that depends on the load can pass: an unknown part of the planned load was not sent.
@@ -242,33 +250,35 @@ impl GeneratorEffect {
     }
 }
 
+fn cause_of_delay(lag: SendLag, phases: &[&Phase]) -> Uncertainty {
+    match CredentialWaits::of(phases) {
+        Some(_) => Uncertainty::CredentialWait,
+        None => Uncertainty::SendLag { seconds: lag.max },
+    }
+}
+
 /// In an open loop, only a slow server or an undelivered load causes such waits.
 fn lacked_streams(report: &Report, phases: &[&Phase]) -> bool {
-    has_warning(report, code::SELF_CHECK_STREAM_WAIT)
+    is_degraded_by(report, Check::StreamWait)
         && phases.iter().any(|phase| {
-            phase.setting("rate") == Some("0") && phase.metric(metric::STREAM_WAIT_P99) > Some(0.0)
+            phase.has_unlimited_rate() && phase.metric(metric::STREAM_WAIT_P99) > Some(0.0)
         })
 }
 
-fn has_warning(report: &Report, code: &str) -> bool {
-    let mut findings = report.findings.iter();
-    findings.any(|finding| finding.code == code && finding.severity == Severity::Warning.as_str())
+fn is_degraded_by(report: &Report, check: Check) -> bool {
+    report
+        .facts
+        .has_self_check(check, LoadGeneratorStatus::Degraded)
 }
 
 /// Whether a saturated load generator has still sent the planned load.
 fn was_only_late(report: &Report, phases: &[&Phase]) -> bool {
-    let mut findings = report.findings.iter();
-    // A closed loop has no schedule: its load is what the load generator's CPU allows.
-    let is_closed_loop = findings
-        .clone()
-        .any(|finding| finding.code == code::SELF_CHECK_CLOSED_LOOP);
-    let has_other_bottleneck = findings.any(|finding| {
-        finding.is_error()
-            && match &FindingCode(&finding.code) {
-                code::SELF_CHECK_SEND_LAG | code::SELF_CHECK_NO_SUCCESS => false,
-                code::SELF_CHECK_SHARD_CPU => is_closed_loop,
-                _ => finding.code.starts_with("self-check/"),
-            }
+    let mut saturating = report.facts.checks_with(LoadGeneratorStatus::Saturated);
+    let has_other_bottleneck = saturating.any(|result| match result.check() {
+        Some(Check::SendLag | Check::NoSuccess) => false,
+        // A closed loop has no schedule: its load is what the load generator's CPU allows.
+        Some(Check::ShardCpu) => report.facts.has(ConditionKind::ClosedLoop),
+        _ => true,
     });
     let has_kept_up = |phase: &&Phase| {
         let median_lag = phase.metric(metric::SEND_LAG_P50).unwrap_or(0.0);

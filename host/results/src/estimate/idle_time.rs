@@ -2,7 +2,7 @@
 //! above all while runners start and exit. It adds a process's idle usage to its CPU time, and it lowers the means.
 
 use kperf_formats::report_names::MetricName;
-use kperf_report::{Finding, Metric, Report};
+use kperf_report::{ConditionKind, Finding, Metric, Report};
 use run_result::{named, names::metric as observed, rates::completion_ns};
 
 use super::{Estimate, Uncertainty};
@@ -52,7 +52,7 @@ impl Effect {
 
 impl Estimate {
     /// Includes the value that `value` would have if its scrapes had covered only the work.
-    pub(crate) fn without_idle_time(self, value: &Metric, report: &Report) -> Self {
+    pub(super) fn without_idle_time(self, value: &Metric, report: &Report) -> Self {
         let Some(effect) = Effect::on(value) else {
             return self;
         };
@@ -91,9 +91,9 @@ fn coverage(value: &Metric, report: &Report) -> Option<f64> {
 
 fn scraped_seconds(value: &Metric, report: &Report) -> Option<f64> {
     if value.label("component").is_none() {
-        let has_other_groups = |finding: &Finding| finding.code == code::SERVER_OF_ALL_GROUPS;
+        let has_other_groups = report.facts.has(ConditionKind::ScrapesCoverOtherGroups);
         let times = named(report, metric::SERVER_OBSERVED_TIME).map(|time| time.value);
-        return (times.reduce(f64::max)).filter(|_| !report.findings.iter().any(has_other_groups));
+        return (times.reduce(f64::max)).filter(|_| !has_other_groups);
     }
     let has_labels_of_value = |other: &Metric| {
         let mut keys = other.labels.keys().filter(|key| *key != "statistic");

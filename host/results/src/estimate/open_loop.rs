@@ -3,10 +3,10 @@
 //! A report divides by the time until the last response. In a short run, a higher latency would thus look like a lower
 //! throughput, although the schedule determines the rate.
 
-use kperf_report::{Phase, Report};
+use kperf_report::{ConditionKind, Phase, Report};
 use run_result::rates::{arrival_ns, completion_ns, has_workflows, measured, rate};
 
-use crate::names::{code, metric};
+use crate::names::metric;
 
 /// The last response may follow the schedule by this multiple of the longest service time, which allows for send lag.
 /// A longer delay means that requests waited for a client.
@@ -48,10 +48,7 @@ fn rate_over(
 ) -> Option<f64> {
     let phases = measured::phases(&report.phases);
     let phases = Vec::from_iter(phases.filter(|phase| load.is_none_or(|name| phase.name == name)));
-    let has_backlog = report
-        .findings
-        .iter()
-        .any(|finding| finding.code == code::TARGET_BACKLOG);
+    let has_backlog = report.facts.has(ConditionKind::Backlog);
     let is_served = !has_backlog && !phases.is_empty() && phases.iter().copied().all(has_kept_up);
     is_served.then(|| rate(&phases, count, period_ns))
 }
@@ -59,8 +56,7 @@ fn rate_over(
 fn has_kept_up(phase: &Phase) -> bool {
     let drain_ns = completion_ns(phase).saturating_sub(schedule_ns(phase));
     let longest_ns = phase.overall.service_time.max_ns;
-    phase.setting("rate").is_some_and(|rate| rate != "0")
-        && drain_ns <= longest_ns.saturating_mul(MAX_DRAIN_SERVICE_TIMES)
+    phase.has_target_rate() && drain_ns <= longest_ns.saturating_mul(MAX_DRAIN_SERVICE_TIMES)
 }
 
 /// Workflows send their later steps after the last arrival.

@@ -6,10 +6,10 @@ use std::{
 };
 
 use kperf_report::{
-    Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Outcome, Phase, Plugin,
-    REVISION, Report, SCHEMA,
+    ConditionKind, CriterionStatus, Distribution, EndState, Facts, Finding, Labels,
+    LoadGeneratorStatus, Metric, Outcome, Phase, Plugin, REVISION, Report, SCHEMA,
 };
-use run_result::{InvalidMeasurement, ThresholdRow, rates::total_length_ns};
+use run_result::{ThresholdRow, rates::total_length_ns};
 
 use super::{
     Merged, Options,
@@ -29,7 +29,7 @@ use crate::{
     histogram::DecodeCache,
     names::{code, metric},
     ordered_map::OrderedMap,
-    report_builder::{Totals, derived_findings, is_derived_finding, rfc3339, subjects_document},
+    report_builder::{Totals, is_derived_finding, rfc3339, subjects_document},
     series_aggregation::HistogramSum,
     series_class::StoredClasses,
     threshold::missing_sample_documents,
@@ -73,6 +73,8 @@ pub(super) struct Accumulator {
     objects: usize,
     generator_status: WorstStatus<LoadGeneratorStatus>,
     ended: WorstStatus<EndState>,
+    /// Without the thresholds of benchmarks, of which `thresholds` keeps the worst.
+    facts: Facts,
     findings: Findings,
     intervals: Intervals,
     has_discarded_raw: bool,
@@ -115,7 +117,10 @@ impl Accumulator {
         let is_interrupted = report.answer.outcome() == Some(Outcome::Interrupted);
         let ended = report.end_state().filter(|_| !is_interrupted);
         self.ended.add(runner, ended);
-        InvalidMeasurement::restore_reasons(&mut report);
+        self.facts.merge(Facts {
+            benchmark_thresholds: Vec::new(),
+            ..report.facts.clone()
+        });
         self.thresholds.add(runner, &report);
         self.breakdown.take_from(&mut report);
         for finding in &report.findings {
@@ -171,10 +176,13 @@ impl Accumulator {
             LoadGeneratorStatus::Ok if !missing_reports.is_empty() => LoadGeneratorStatus::Degraded,
             status => status,
         };
+        if self.omitted_metrics() > 0 {
+            self.facts.record(ConditionKind::MetricsOmitted);
+        }
         let mut findings = missing_reports;
         findings.extend(self.merge_findings());
         findings.extend(self.findings.finish(self.runners.len() as u64));
-        if self.outcomes.has_failed_benchmark {
+        if self.facts.benchmark_result() == Some(CriterionStatus::Failed) {
             findings.retain(|finding| finding.code != code::INCONCLUSIVE);
         }
 
@@ -204,16 +212,17 @@ impl Accumulator {
         metrics.extend(self.metrics.finish(reports, &descriptors));
         metrics.extend(self.breakdown.finish());
         metrics.extend(workflow_results::run_metrics(&merged_phases));
-        findings.extend(derived_findings(&overall, &merged_phases));
+        findings.extend(workflow_results::findings(&merged_phases));
         let has_separate_thresholds = self
             .thresholds
             .are_separate(options.mixed && self.groups.len() > 1);
-        let (mut windows, _) = self.windows.finish();
+        let mut windows = self.windows.finish().thresholds;
         windows.retain(|_| reports > 1 && self.periods.count() == reports);
-        let (thresholds, own_thresholds) = self.thresholds.finish();
+        let worst = self.thresholds.finish();
+        self.facts.benchmark_thresholds = worst.benchmark_thresholds;
         let mut documents = self.missing_samples;
-        documents.extend(subjects_document(&own_thresholds));
-        findings.extend(own_thresholds);
+        documents.extend(subjects_document(&worst.findings));
+        findings.extend(worst.findings);
 
         let distributions =
             self.distributions
@@ -244,13 +253,14 @@ impl Accumulator {
             },
             ended: self.ended.status.to_string(),
             verdict: generator_status.to_string(),
+            facts: self.facts,
             findings,
             server: self.servers.unanimous().unwrap_or_default().to_owned(),
             environment: self.environment.finish(),
             plugins: self.plugins,
             metrics,
             distributions: distributions.collect(),
-            thresholds,
+            thresholds: worst.thresholds,
             overall,
             series,
             intervals: self.intervals.finish(&names),
@@ -281,6 +291,11 @@ impl Accumulator {
     fn has_gaps(&self) -> bool {
         let first = self.phases.entries.first();
         first.is_some_and(|(_, phase)| phase.periods.has_gaps())
+    }
+
+    fn omitted_metrics(&self) -> u64 {
+        let phases = self.phases.entries.iter();
+        self.metrics.dropped + phases.map(|(_, phase)| phase.metrics.dropped).sum::<u64>()
     }
 
     /// Findings about the merge itself.
@@ -352,8 +367,7 @@ impl Accumulator {
             );
             findings.push(Finding::info(code::MERGE_INTERVALS, message));
         }
-        let dropped_in_phases = phases().map(|phase| phase.metrics.dropped);
-        let dropped = self.metrics.dropped + dropped_in_phases.sum::<u64>();
+        let dropped = self.omitted_metrics();
         if dropped > 0 {
             let message = format!(
                 "omitted {} from the merged report: too many distinct metrics",

@@ -1,7 +1,6 @@
 //! Evaluates windows on each run, because the intervals of consecutive runs cannot be merged.
 
 use kperf_report::{Report, Threshold};
-use run_result::InvalidMeasurement;
 
 use crate::threshold::{self, ThresholdSpec};
 
@@ -14,10 +13,7 @@ pub(super) fn evaluate(runner: &str, report: &mut Report, specs: &[ThresholdSpec
         .into_iter()
         .map(|spec| {
             let mut result = threshold::evaluate_stored_intervals(report, spec);
-            if !result.passed
-                && result.measured.is_some()
-                && InvalidMeasurement::of(&result, report).is_none()
-            {
+            if !result.passed && result.measured.is_some() && result.cause.is_none() {
                 result.reason = format!("{} (in {runner})", result.reason)
                     .trim_start()
                     .to_owned();

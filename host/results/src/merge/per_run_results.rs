@@ -1,13 +1,9 @@
 //! Carries over the results of individual runs that cannot be derived from the merged metrics.
 
 use kperf_report::{Outcome, Report};
-use run_result::has_finding;
 
 use super::metadata::RunnerNames;
-use crate::{
-    names::code,
-    overall_result::{ConclusionInputs, no_success_outcome, unfinished_workflow},
-};
+use crate::overall_result::{ConclusionInputs, no_success_outcome, unfinished_workflow};
 
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
@@ -16,8 +12,6 @@ pub(super) struct Outcomes {
     no_success: Option<Runs>,
     has_interrupted_run: bool,
     has_leftovers: bool,
-    /// Whether a benchmark has failed, and was not merely inconclusive.
-    pub(super) has_failed_benchmark: bool,
 }
 
 /// The runs with one outcome.
@@ -36,8 +30,6 @@ impl Outcomes {
         let has_outcome = |outcome: Outcome| recorded == Some(outcome);
         self.has_leftovers |= has_outcome(Outcome::Leftovers);
         self.has_interrupted_run |= has_outcome(Outcome::Interrupted);
-        self.has_failed_benchmark |=
-            has_finding(report, code::BENCHMARK_FAILED) && !has_finding(report, code::INCONCLUSIVE);
         // If a run is inconclusive only because of a threshold or unfinished iterations, the merged metrics decide.
         let is_unsuccessful = || {
             no_success_outcome(report).is_some()

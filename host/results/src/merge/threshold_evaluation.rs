@@ -4,9 +4,11 @@
 //! metric that is not pooled. With `--mixed`, every stored threshold keeps its worst result if the runs all have thresholds,
 //! but not the same ones.
 //!
+//! An implicit threshold also keeps its worst result, unless a new threshold replaces it.
+//!
 //! A new window applies to the sum of concurrent runs, or to each run if the runs are consecutive.
 
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{ConditionKind, Finding, Report, Threshold};
 
 use super::{Merged, RunnerSummary, runner_summaries};
 use crate::{
@@ -42,6 +44,8 @@ impl Merged {
             let finding = Finding::info(code::MERGE_RUNNERS, message);
             report.findings.push(finding);
         }
+        let mut implicit = Vec::from_iter(report.thresholds.extract_if(.., |own| own.implicit));
+        implicit.retain(|own| !threshold::is_replaced_by(own, thresholds, &report));
         let mut specs: Vec<ThresholdSpec> = Vec::new();
         let mut stored = Vec::new();
         let mut not_passed = report.thresholds.clone();
@@ -56,7 +60,9 @@ impl Merged {
         report
             .findings
             .retain(|finding| finding.code != code::MERGE_SEPARATE_THRESHOLDS);
+        report.facts.remove(ConditionKind::SeparateThresholds);
         if !separate.is_empty() {
+            report.facts.record(ConditionKind::SeparateThresholds);
             let message = "the runs have different thresholds, so each threshold keeps the worst result of its own runs; use --threshold to evaluate the merged data";
             report
                 .findings
@@ -122,6 +128,7 @@ impl Merged {
         evaluated.evaluate();
         evaluated.warn_about_pooled_passes(&not_passed);
         evaluated.report.thresholds.extend(separate);
+        evaluated.report.thresholds.extend(implicit);
         evaluated
     }
 }

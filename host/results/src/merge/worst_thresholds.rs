@@ -2,22 +2,57 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{BenchmarkThreshold, ConditionKind, Finding, Report, Threshold};
 use run_result::{ThresholdRow, ThresholdStatus};
 
 use super::accumulator::MAX_ENTRIES;
-use crate::{names::code, ordered_map::OrderedMap, threshold::ThresholdSpec};
+use crate::{ordered_map::OrderedMap, threshold::ThresholdSpec};
 
 #[derive(Debug, Default)]
 pub(super) struct WorstThresholds {
     by_expression: OrderedMap<String, Option<(ThresholdStatus, Threshold)>>,
     /// A benchmark's own thresholds, keyed by name, and by occurrence for thresholds with the same name.
-    by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, Finding)>>,
+    by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, OwnResult)>>,
     first_expressions: Option<BTreeSet<String>>,
     has_run_without_thresholds: bool,
     differ_between_runs: bool,
     /// True if an input is a merged report whose thresholds were not pooled.
     were_separate: bool,
+}
+
+/// The result of a benchmark's own threshold in one run, and the finding that describes it.
+#[derive(Debug)]
+struct OwnResult {
+    threshold: BenchmarkThreshold,
+    finding: Option<Finding>,
+}
+
+impl OwnResult {
+    fn new(threshold: &BenchmarkThreshold, runner: &str, report: &Report) -> Self {
+        let message = format!("{} (in {runner})", threshold.message);
+        let finding = report.findings.iter().find(|finding| {
+            finding.message == threshold.message && ThresholdRow::covers(finding, report)
+        });
+        Self {
+            finding: finding.map(|finding| Finding {
+                message: message.clone(),
+                ..finding.clone()
+            }),
+            threshold: BenchmarkThreshold {
+                message,
+                ..threshold.clone()
+            },
+        }
+    }
+}
+
+/// The worst result of each threshold.
+#[derive(Debug, Default)]
+pub(super) struct WorstResults {
+    pub(super) thresholds: Vec<Threshold>,
+    pub(super) benchmark_thresholds: Vec<BenchmarkThreshold>,
+    /// The findings that describe `benchmark_thresholds`.
+    pub(super) findings: Vec<Finding>,
 }
 
 impl WorstThresholds {
@@ -32,6 +67,7 @@ impl WorstThresholds {
             report
                 .thresholds
                 .iter()
+                .filter(|threshold| !threshold.implicit)
                 .map(|threshold| threshold.expression.clone()),
         );
         self.has_run_without_thresholds |= expressions.is_empty();
@@ -39,21 +75,16 @@ impl WorstThresholds {
             .first_expressions
             .get_or_insert_with(|| expressions.clone());
         self.differ_between_runs |= *first != expressions;
-        self.were_separate |= report
-            .findings
-            .iter()
-            .any(|finding| finding.code == code::MERGE_SEPARATE_THRESHOLDS);
+        self.were_separate |= report.facts.has(ConditionKind::SeparateThresholds);
         let mut occurrences: HashMap<String, usize> = HashMap::new();
         for row in ThresholdRow::from_report(report) {
-            if let Some(finding) = row.finding {
+            if let Some(threshold) = row.benchmark_threshold {
                 let occurrence = occurrences.entry(row.name.clone()).or_default();
                 *occurrence += 1;
                 if let Some(worst) = self.by_subject.entry((row.name, *occurrence), MAX_ENTRIES)
                     && worst.as_ref().is_none_or(|(other, _)| row.status < *other)
                 {
-                    let mut finding = finding.clone();
-                    finding.message = format!("{} (in {runner})", finding.message);
-                    *worst = Some((row.status, finding));
+                    *worst = Some((row.status, OwnResult::new(threshold, runner, report)));
                 }
             } else if let Some(threshold) = row.threshold
                 && let Some(worst) = self.by_expression.entry(row.name, MAX_ENTRIES)
@@ -67,16 +98,20 @@ impl WorstThresholds {
         }
     }
 
-    /// Returns the host's thresholds, and the findings that describe those of the benchmark.
-    pub(super) fn finish(self) -> (Vec<Threshold>, Vec<Finding>) {
+    pub(super) fn finish(self) -> WorstResults {
         let thresholds = self.by_expression.entries.into_iter();
-        let findings = self.by_subject.entries.into_iter();
-        let findings =
-            findings.filter_map(|((subject, _), worst)| Some(worst?.1.with_subject(subject)));
-        (
-            thresholds.filter_map(|(_, worst)| Some(worst?.1)).collect(),
-            findings.collect(),
-        )
+        let mut results = WorstResults {
+            thresholds: thresholds.filter_map(|(_, worst)| Some(worst?.1)).collect(),
+            ..WorstResults::default()
+        };
+        for ((name, _), worst) in self.by_subject.entries {
+            let Some((_, own)) = worst else { continue };
+            results
+                .findings
+                .extend(own.finding.map(|finding| finding.with_subject(name)));
+            results.benchmark_thresholds.push(own.threshold);
+        }
+        results
     }
 }
 

@@ -1,4 +1,4 @@
-use kperf_report::{Finding, Phase, Report, Series, Threshold, counts, labels};
+use kperf_report::{Check, Finding, Phase, Report, Series, Threshold, counts, labels};
 
 use super::*;
 
@@ -33,6 +33,7 @@ fn threshold(measured: Option<f64>, passed: bool) -> Threshold {
         unit: "seconds".to_owned(),
         passed,
         reason: String::new(),
+        cause: None,
     }
 }
 
@@ -52,7 +53,7 @@ fn every_inconclusive_result_line_has_a_reason() {
     let mut report = load_report(100, "http/500");
     report.answer = Answer::new(Outcome::Inconclusive, "");
     assert_eq!(reason(&report), "a merged run has no valid result");
-    report.findings.push(error(code::BENCHMARK_FAILED, ""));
+    report.facts.benchmark_result = Some(CriterionStatus::Inconclusive.to_string());
     assert_eq!(reason(&report), "the benchmark has too little evidence");
 }
 
@@ -62,13 +63,17 @@ fn failed_requests_are_not_blamed_on_the_load_generator() {
 
     let mut report = load_report(0, "http/403");
     report.verdict = LoadGeneratorStatus::Saturated.to_string();
-    report.findings.push(error(code::SELF_CHECK_NO_SUCCESS, ""));
+    report
+        .facts
+        .record_self_check(Check::NoSuccess, LoadGeneratorStatus::Saturated);
     assert_eq!(GeneratorState::of(&report), Some(GeneratorState::Ok));
     report
-        .findings
-        .push(Finding::warning(code::SELF_CHECK_SEND_LAG, ""));
+        .facts
+        .record_self_check(Check::SendLag, LoadGeneratorStatus::Degraded);
     assert_eq!(GeneratorState::of(&report), Some(GeneratorState::Degraded));
-    report.findings.push(error(code::SELF_CHECK_DROPPED, ""));
+    report
+        .facts
+        .record_self_check(Check::Dropped, LoadGeneratorStatus::Saturated);
     assert_eq!(
         GeneratorState::of(&report),
         Some(GeneratorState::ServerBehind)
@@ -165,11 +170,12 @@ fn most_severe_outcome_takes_precedence() {
     // One runner lost its server, and another runner's plugin failed. The plugin failure takes precedence.
     let mut both = ended("failed");
     both.phases[0].ended = "failed".to_owned();
-    both.findings = vec![error("target/away", "no connection for 300 s")];
+    both.facts.record(ConditionKind::ServerUnreachable);
     assert_eq!(conclude_default(both).0, Outcome::Error);
     // The server became unreachable during a load, and during a benchmark that failed as a result.
     for end in ["interrupted", "failed"] {
         let mut report = ended(end);
+        report.facts.record(ConditionKind::ServerUnreachable);
         report.findings = vec![error("target/away", "no connection for 300 s")];
         assert_eq!(
             conclude_default(report),
@@ -180,16 +186,37 @@ fn most_severe_outcome_takes_precedence() {
 
 #[test]
 fn pass_or_fail_reported_by_benchmark_determines_result() {
-    for (code, expected) in [
-        ("benchmark/passed", Outcome::Passed),
-        ("benchmark/failed", Outcome::Failed),
+    for (result, code, expected) in [
+        (CriterionStatus::Passed, "benchmark/passed", Outcome::Passed),
+        (
+            CriterionStatus::Inconclusive,
+            "benchmark/failed",
+            Outcome::Inconclusive,
+        ),
+        (CriterionStatus::Failed, "benchmark/failed", Outcome::Failed),
     ] {
         let mut report = load_report(100, "");
+        report.facts.benchmark_result = Some(result.to_string());
         report.findings = vec![error(code, "search: 940 req/s")];
         assert_eq!(
             conclude_default(report),
             (expected, "search: 940 req/s".to_owned())
         );
+    }
+}
+
+#[test]
+fn findings_do_not_change_the_result() {
+    for code in [
+        "benchmark/failed",
+        "check/denied",
+        "load/runners",
+        "load/watches-not-held",
+        "target/away",
+    ] {
+        let mut report = load_report(100, "");
+        report.findings = vec![error(code, "text")];
+        assert_eq!(conclude_default(report).0, Outcome::Completed, "{code}");
     }
 }
 
@@ -206,7 +233,9 @@ fn server_errors_fail_thresholds_even_if_load_generator_is_saturated() {
     ] {
         let mut report = load_report(80, class);
         report.verdict = "invalid".to_owned();
-        report.findings = vec![error("self-check/send-lag", "late")];
+        report
+            .facts
+            .record_self_check(Check::SendLag, LoadGeneratorStatus::Saturated);
         let spec = ThresholdSpec::parse(expression).unwrap();
         report.thresholds = crate::threshold::evaluate(&report, &[spec]);
         assert_eq!(
@@ -233,6 +262,7 @@ fn recognises_result_decided_by_thresholds_in_any_wording() {
         let mut report = load_report(succeeded, "http/404");
         report.thresholds = vec![threshold.clone()];
         report.findings = vec![error(code, "text")];
+        crate::stored_report::infer_facts(&mut report);
         conclude(&mut report, &ConclusionInputs::default());
         report.answer.message = "the wording of another release".to_owned();
         assert_eq!(

@@ -28,7 +28,7 @@ pub(super) fn finding(phase: &Phase) -> Option<Finding> {
         let times = &series.response_time;
         times.quantile_ns(0.9) > Some(times.min_ns.saturating_mul(MIN_SLOWDOWN))
     };
-    let is_backlog = phase.setting("rate") != Some("0")
+    let is_backlog = !phase.has_unlimited_rate()
         && has_grown
         && drain_ns as f64 > load_ns as f64 * MIN_DRAIN_RATIO
         && phase.series.iter().any(has_slowed);

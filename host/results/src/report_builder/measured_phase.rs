@@ -4,7 +4,9 @@ use kperf_engine::{
     measure::{self, SelfCheckResult, SelfCheckStatus},
     phase_result::{EndReason, PhaseResult, Samples, counter},
 };
-use kperf_report::{self as report, LoadGeneratorStatus, Severity};
+use kperf_report::{
+    self as report, ConditionKind, Facts, LoadGeneratorStatus, SelfCheck, Severity,
+};
 use run_result::rates::measured;
 
 use super::{
@@ -15,18 +17,29 @@ use super::{
     series, snake_case_labels, unix_us,
 };
 use crate::{
+    facts::{record_plugin_error, record_self_check},
     histogram::histogram,
     names::{code, metric},
     series_aggregation::SeriesSum,
     workflow_results,
 };
 
-/// A phase in the report's format, with its findings.
+/// The conditions that explain why a phase ended early.
+const EARLY_ENDS: [ConditionKind; 4] = [
+    ConditionKind::ServerUnreachable,
+    ConditionKind::PluginFailed,
+    ConditionKind::PluginTimedOut,
+    ConditionKind::PluginCrashed,
+];
+
+/// A phase in the report's format, with its facts and findings.
 #[derive(Clone, Debug)]
 pub struct MeasuredPhase {
     pub report: report::Phase,
     /// The load generator's status during the phase.
     pub generator_status: LoadGeneratorStatus,
+    /// The self-checks and conditions of the phase. The report attributes them to the phase.
+    pub facts: Facts,
     /// The reasons for the status, and the reason why the phase ended early.
     pub findings: Vec<report::Finding>,
     /// Samples of the server's messages, each after its error key, such as `http/500`.
@@ -49,6 +62,7 @@ impl MeasuredPhase {
             .findings
             .iter()
             .filter(|finding| finding.code != kperf_engine::names::code::SELF_CHECK_SOURCE_FAILED);
+        let mut facts = Facts::default();
         let mut findings: Vec<report::Finding> = checks
             .map(|finding| {
                 let severity = match finding.severity {
@@ -56,29 +70,17 @@ impl MeasuredPhase {
                     measure::Severity::Warning => Severity::Warning,
                     measure::Severity::Error => Severity::Error,
                 };
+                record_self_check(&mut facts, finding.code, severity);
                 report::Finding::with_severity(severity, finding.code, &*finding.message)
             })
             .collect();
-        let early_end = match &result.end_reason {
-            EndReason::Completed | EndReason::Interrupted => None,
-            EndReason::Unreachable(time) => Some((
-                code::TARGET_AWAY.to_string(),
-                format!(
-                    "load stopped early: no connection to the server for {:.0} s (--max-outage)",
-                    time.as_secs_f64()
-                ),
-            )),
-            EndReason::Failed(error) => Some((
-                format!("{PLUGIN_FAILURE_PREFIX}{}", error.code),
-                error.message.clone(),
-            )),
-        };
-        let early_end = early_end.map(|(code, message)| report::Finding::error(&code, message));
-        findings.extend(early_end);
+        findings.extend(record_early_end(&mut facts, &result.end_reason));
         let report = phase(result, settings);
-        findings.extend(backlog::finding(&report));
+        if let Some(backlog) = backlog::finding(&report) {
+            facts.record(ConditionKind::Backlog);
+            findings.push(backlog);
+        }
         findings.extend(ended_watches(result));
-        findings.extend(stalled_watches(result));
         findings.extend(server_message_findings(&result.server_messages));
         Self {
             report,
@@ -88,6 +90,7 @@ impl MeasuredPhase {
                 SelfCheckStatus::Saturated => LoadGeneratorStatus::Saturated,
             },
             error_messages: Self::error_messages_from(&findings, ""),
+            facts,
             findings,
             users: result.users.iter().map(series).collect(),
             distributions: watch_delivery(result)
@@ -113,6 +116,9 @@ impl MeasuredPhase {
     /// an early end and the server's messages remain.
     pub fn discard_self_check(&mut self) {
         self.generator_status = LoadGeneratorStatus::Ok;
+        self.facts.self_checks.clear();
+        self.facts
+            .retain_conditions(|kind| EARLY_ENDS.contains(&kind));
         self.findings
             .retain(|finding| is_early_end(finding) || finding.code == code::TARGET_SERVER_MESSAGE);
     }
@@ -130,6 +136,14 @@ impl MeasuredPhase {
     /// Turns the errors of the self-check into warnings, for a phase whose effect is much larger than their influence.
     pub fn downgrade_self_check(&mut self) {
         self.generator_status = self.generator_status.min(LoadGeneratorStatus::Degraded);
+        let checks = std::mem::take(&mut self.facts.self_checks).into_iter();
+        self.facts
+            .self_checks
+            .extend(checks.map(|result| SelfCheck {
+                verdict: LoadGeneratorStatus::Degraded.to_string(),
+                ..result
+            }));
+        self.facts.remove(ConditionKind::WatchesNotHeld);
         for finding in &mut self.findings {
             if finding.is_error() && !is_early_end(finding) {
                 finding.severity = Severity::Warning.to_string();
@@ -149,6 +163,26 @@ impl MeasuredPhase {
     }
 }
 
+/// Records why a phase ended early, if its source or the server was the cause, and returns the finding.
+fn record_early_end(facts: &mut Facts, reason: &EndReason) -> Option<report::Finding> {
+    match reason {
+        EndReason::Completed | EndReason::Interrupted => None,
+        EndReason::Unreachable(time) => {
+            facts.record(ConditionKind::ServerUnreachable);
+            let message = format!(
+                "load stopped early: no connection to the server for {:.0} s (--max-outage)",
+                time.as_secs_f64()
+            );
+            Some(report::Finding::error(code::TARGET_AWAY, message))
+        }
+        EndReason::Failed(error) => {
+            record_plugin_error(facts, &error.code);
+            let code = format!("{PLUGIN_FAILURE_PREFIX}{}", error.code);
+            Some(report::Finding::error(&code, &error.message))
+        }
+    }
+}
+
 fn is_early_end(finding: &report::Finding) -> bool {
     finding.code.starts_with(PLUGIN_FAILURE_PREFIX) || finding.code == code::TARGET_AWAY
 }
@@ -165,16 +199,6 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
             kperf_text::count_as(ended, "watch", "watches")
         );
         report::Finding::info(code::TARGET_WATCHES_ENDED, message)
-    })
-}
-
-fn stalled_watches(result: &PhaseResult) -> Option<report::Finding> {
-    (result.missing_watch_events > 0).then(|| {
-        let message = format!(
-            "watches stalled, skipped events or were closed early: at least {} never arrived. Missing events count as slow in `watch_delivery`. Check the server's watch cache and any proxy in front of the server",
-            kperf_text::count_as(result.missing_watch_events, "event", "events")
-        );
-        report::Finding::with_severity(Severity::Warning, code::TARGET_WATCHES_STALLED, message)
     })
 }
 

@@ -3,11 +3,12 @@
 //! To add a revision, increment [`REVISION`] and append its step to [`STEPS`].
 
 pub(crate) mod revision_1;
+pub(super) mod revision_2;
 
 use kperf_report::{REVISION, Report};
 
 /// The step at index N migrates a report from revision N to revision N + 1.
-const STEPS: [fn(&mut Report); REVISION as usize] = [revision_1::migrate];
+const STEPS: [fn(&mut Report); REVISION as usize] = [revision_1::migrate, revision_2::migrate];
 
 /// The report must not have a later revision than [`REVISION`].
 pub(super) fn migrate(report: &mut Report) {

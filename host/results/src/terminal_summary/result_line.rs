@@ -1,7 +1,7 @@
 //! The last line of the output, such as `RESULT: FAIL (1 of 2 thresholds failed, exit code 3)`.
 
-use kperf_report::{EndState, Outcome, Report};
-use run_result::{RunResult, ThresholdRow, ThresholdStatus, has_finding, is_benchmark};
+use kperf_report::{ConditionKind, CriterionStatus, EndState, Outcome, Report};
+use run_result::{RunResult, ThresholdRow, ThresholdStatus, is_benchmark};
 
 use super::{
     layout::{Style, Tone},
@@ -138,15 +138,15 @@ fn degraded_loads(report: &Report) -> Option<String> {
 fn inconclusive_reason(report: &Report) -> &'static str {
     if report.end_state() == Some(EndState::Interrupted) {
         "the run was cut short"
-    } else if has_finding(report, code::CHECK_DENIED) {
+    } else if report.facts.has(ConditionKind::AllDenied) {
         "every operation is denied"
     } else if no_successful_request(report).is_some() {
         "no request succeeded"
     } else if is_search(report) {
         "the search did not find the capacity"
-    } else if has_finding(report, code::BENCHMARK_FAILED) {
+    } else if report.facts.benchmark_result() > Some(CriterionStatus::Passed) {
         "the benchmark has too little evidence"
-    } else if has_finding(report, code::LOAD_WATCHES_NOT_HELD) {
+    } else if report.facts.has(ConditionKind::WatchesNotHeld) {
         "the watches were not held"
     } else if no_success_outcome(report).is_some() {
         "a workflow never succeeded"
@@ -164,7 +164,7 @@ fn inconclusive_reason(report: &Report) -> &'static str {
 fn error_reason(report: &Report) -> &'static str {
     match report.answer.outcome() {
         Some(Outcome::Incomplete) => "results are missing",
-        _ if has_finding(report, code::PLUGIN_TIMEOUT) => "timed out",
+        _ if report.facts.has(ConditionKind::PluginTimedOut) => "timed out",
         // The cause may be the server or the set-up instead of the plugin.
         Some(Outcome::Error) if is_benchmark(report) => "the benchmark could not finish",
         _ => "",

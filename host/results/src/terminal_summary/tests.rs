@@ -87,6 +87,7 @@ fn forged_report() -> report::Report {
         unit: forged(),
         passed: false,
         reason: String::new(),
+        cause: None,
     }];
     report.ended = forged();
     report
@@ -109,6 +110,7 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> report::T
         unit: "seconds".to_owned(),
         passed,
         reason: String::new(),
+        cause: None,
     }
 }
 
@@ -189,7 +191,10 @@ fn unevaluated_thresholds_are_not_shown_as_failed() {
         verdict: "invalid".to_owned(),
         thresholds: vec![
             report::Threshold {
-                reason: run_result::GENERATOR_SATURATED.to_owned(),
+                reason: report::ThresholdCause::GeneratorSaturated
+                    .reason()
+                    .to_owned(),
+                cause: Some(report::ThresholdCause::GeneratorSaturated.to_string()),
                 ..threshold("response p99 <= 100ms", Some(1.91), false)
             },
             threshold("pod_startup p99 <= 100ms", None, false),

@@ -1,10 +1,9 @@
 //! Evaluates the values of a threshold, and converts the result to the report's format.
 
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{Finding, Report, Threshold, ThresholdCause};
 use kperf_text::Amount;
-use run_result::InvalidMeasurement;
 
-use super::{Failures, Measurement, Operator, ThresholdSpec, Unit, api_slos};
+use super::{Failures, Measurement, Operator, Population, ThresholdSpec, Unit, api_slos};
 use crate::{
     estimate::{Decision, Estimate, GeneratorEffect, MissingCause, Uncertainty},
     names::code,
@@ -36,7 +35,7 @@ impl ThresholdSpec {
     }
 
     pub(super) fn evaluate_with(&self, report: &Report, failures: Failures) -> Evaluation {
-        let mut values = self.bound_costs(self.measurements(report, failures), report);
+        let mut values = self.measurements(report, failures);
         values.extend(self.omitted_measurements(report));
         // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
         if self.unit == Unit::Cores && self.has_statistic() && !values.is_empty() {
@@ -54,6 +53,17 @@ impl ThresholdSpec {
         )
     }
 
+    /// Evaluates the latency of some of a benchmark's objects. A finished `run` supplies the pauses of the process.
+    pub(super) fn evaluate_objects(
+        &self,
+        objects: &Population<'_>,
+        run: Option<&Report>,
+    ) -> Evaluation {
+        let generator = run.and_then(GeneratorEffect::on_objects);
+        let latency = self.latency(objects, Failures::CountAsSlow, generator.as_ref());
+        self.evaluate_values(Vec::from_iter(latency), None)
+    }
+
     /// The value with the worst result decides. `generator` is set if the values depend on the load.
     pub(super) fn evaluate_values(
         &self,
@@ -62,7 +72,8 @@ impl ThresholdSpec {
     ) -> Evaluation {
         let mut evaluation = self.without_value(None);
         let counts = |value: &Measurement| !value.value().is_nan() || value.lacks_all_samples();
-        for mut measurement in values.into_iter().filter(counts) {
+        let values = values.into_iter().filter(counts);
+        for mut measurement in values.map(Measurement::with_incomplete_cost) {
             let Some(divisor) = self.unit.divisor_for(&measurement.unit) else {
                 evaluation.problem = Some(self.unit.describe_mismatch(&measurement.unit));
                 continue;
@@ -105,11 +116,7 @@ impl ThresholdSpec {
 
     /// A value that fails every finite limit.
     pub(super) fn worst_value(&self) -> f64 {
-        if self.is_upper_bound() {
-            f64::INFINITY
-        } else {
-            f64::NEG_INFINITY
-        }
+        self.operator.worst_value(self.limit)
     }
 
     pub(super) fn without_value(&self, problem: Option<String>) -> Evaluation {
@@ -167,8 +174,8 @@ impl Evaluation {
                 // This reason is recorded only if it exceeds the effect of the send lag.
                 Uncertainty::LastResponse => 1,
                 Uncertainty::MissingSamples { .. } | Uncertainty::UnfinishedObjects => 3,
-                // Idle time widens the bounds only slightly, so any other reason is more likely to be decisive.
-                Uncertainty::IdleTime => 4,
+                // These reasons widen the bounds only slightly, so any other reason is more likely to be decisive.
+                Uncertainty::IdleTime | Uncertainty::HistogramBucket => 4,
                 _ => 2,
             }),
         }
@@ -183,6 +190,7 @@ impl Evaluation {
             unit: spec.unit.as_str().to_owned(),
             passed: self.decision == Decision::Pass,
             reason: String::new(),
+            cause: None,
         };
         let Some(measurement) = &self.measurement else {
             threshold.reason = self.problem.clone().unwrap_or_default();
@@ -190,17 +198,23 @@ impl Evaluation {
         };
         threshold.unit.clone_from(&measurement.unit);
         threshold.reason = match self.uncertainty() {
-            // Without a reason, a lower bound would look like the true value.
-            None if self.decision == Decision::Fail && measurement.is_lower_bound() => {
+            // Without a reason, a lower bound or an interpolated quantile would look like the true value.
+            None if self.decision == Decision::Fail && measurement.is_lower_bound()
+                || (measurement.estimate.reasons).contains(&Uncertainty::HistogramBucket) =>
+            {
                 describe_bounds(measurement, spec.limit)
             }
             None => String::new(),
             Some(_) if self.decision == Decision::Fail && self.value.is_none() => {
-                InvalidMeasurement::NoSuccess.reason().to_owned()
+                threshold.set_cause(ThresholdCause::NoSuccess);
+                return threshold;
             }
             Some(missing) if self.decision == Decision::Fail => describe_missing(spec, missing),
-            Some(reason) => match invalid_measurement(reason) {
-                Some(invalid) => invalid.reason().to_owned(),
+            Some(reason) => match threshold_cause(reason) {
+                Some(cause) => {
+                    threshold.set_cause(cause);
+                    return threshold;
+                }
                 // A bound of a scraped metric is not a measured value.
                 None => {
                     threshold.measured = None;
@@ -214,7 +228,7 @@ impl Evaluation {
         threshold
     }
 
-    /// Explains an inconclusive result, or a result that depends on the interpolation within a bucket.
+    /// Explains an inconclusive result.
     pub(super) fn finding(&self, report: &Report) -> Option<Finding> {
         let expression = &self.spec.expression;
         let Some(measurement) = &self.measurement else {
@@ -232,52 +246,26 @@ impl Evaluation {
             let finding = Finding::warning(code::THRESHOLD_INCONCLUSIVE, message);
             return self.problem.is_none().then_some(finding);
         };
-        let (code, problem, measurement, reason) = if self.decision == Decision::Inconclusive {
-            let (measurement, reason) = (measurement.clone(), self.uncertainty()?);
-            (
-                code::THRESHOLD_INCONCLUSIVE,
-                "is inconclusive",
-                measurement,
-                reason,
-            )
-        } else {
-            let estimate = measurement.estimate.clone().within(measurement.bucket);
-            // A bucket excludes its lower boundary.
-            let mut open = estimate.clone();
-            open.lower = estimate.lower.next_up().min(measurement.estimate.lower);
-            if self.spec.decide(&open) == self.decision {
-                return None;
-            }
-            let measurement = Measurement {
-                estimate,
-                ..measurement.clone()
-            };
-            let problem = "uses an interpolated value";
-            (
-                code::THRESHOLD_BUCKET,
-                problem,
-                measurement,
-                Uncertainty::HistogramBucket,
-            )
-        };
+        let reason = (self.uncertainty()).filter(|_| self.decision == Decision::Inconclusive)?;
         let (bounds, remedy) = (
-            describe_bounds(&measurement, self.spec.limit),
+            describe_bounds(measurement, self.spec.limit),
             reason.remedy(),
         );
-        let message =
-            format!("threshold `{expression}` {problem}: {bounds}, because {reason}; {remedy}");
-        Some(Finding::warning(code, message))
+        let message = format!(
+            "threshold `{expression}` is inconclusive: {bounds}, because {reason}; {remedy}"
+        );
+        Some(Finding::warning(code::THRESHOLD_INCONCLUSIVE, message))
     }
 }
 
-/// The report's code for an inconclusive threshold that has a measured value.
-pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurement> {
+/// The cause of an inconclusive threshold that has a measured value.
+pub(super) fn threshold_cause(reason: Uncertainty) -> Option<ThresholdCause> {
     match reason {
         Uncertainty::SendLag { .. }
         | Uncertainty::UndeliveredLoad
-        | Uncertainty::UncountedDrops => Some(InvalidMeasurement::GeneratorSaturated),
-        Uncertainty::GeneratorFailed => Some(InvalidMeasurement::GeneratorFailed),
-        Uncertainty::MissingSamples { .. } => Some(InvalidMeasurement::MissingSamples),
+        | Uncertainty::UncountedDrops => Some(ThresholdCause::GeneratorSaturated),
+        Uncertainty::GeneratorFailed => Some(ThresholdCause::GeneratorFailed),
+        Uncertainty::MissingSamples { .. } => Some(ThresholdCause::MissingSamples),
         Uncertainty::HistogramBucket
         | Uncertainty::StreamWait
         | Uncertainty::CredentialWait
@@ -317,8 +305,15 @@ fn describe_bounds(measurement: &Measurement, limit: f64) -> String {
         upper,
         ..
     } = measurement.estimate;
-    let format =
-        |value| number_format::amount(&Amount::distinct_from(value, limit, &measurement.unit));
+    // An exclusive bound lies just above its boundary, which may be the limit.
+    let format = |value: f64| {
+        let value = if value == limit.next_up() {
+            limit
+        } else {
+            value
+        };
+        number_format::amount(&Amount::distinct_from(value, limit, &measurement.unit))
+    };
     let subject = match &measurement.component {
         Some(component) => format!("the value for {component}"),
         None => "the value".to_owned(),

@@ -1,9 +1,8 @@
 //! Combines the results of windows and aborts with those of the whole run.
 
-use kperf_report::{Finding, Report, Threshold};
-use run_result::InvalidMeasurement;
+use kperf_report::{Finding, Report, Threshold, ThresholdCause};
 
-use super::{Evaluation, ThresholdSpec, evaluate_run, evaluation::invalid_measurement};
+use super::{Evaluation, ThresholdSpec, evaluate_run, evaluation::threshold_cause};
 use crate::{
     estimate::{Decision, GeneratorEffect, Uncertainty},
     names::code,
@@ -45,9 +44,9 @@ pub fn add_part_results(
 
 /// Removes the findings of [`add_results`]. Those about the own thresholds of a benchmark have another code.
 pub(crate) fn remove_findings(report: &mut Report) {
-    report.findings.retain(|finding| {
-        finding.code != code::THRESHOLD_INCONCLUSIVE && finding.code != code::THRESHOLD_BUCKET
-    });
+    report
+        .findings
+        .retain(|finding| finding.code != code::THRESHOLD_INCONCLUSIVE);
 }
 
 /// Passing windows do not outweigh the work that the whole run has left without a latency.
@@ -75,13 +74,14 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
         .and_then(|generator| generator.incomplete_load_reason())
         .filter(|_| spec.is_load_threshold() && live.measured.is_some())
         .filter(|_| live.passed || !is_certain_failure(&spec, scope))
-        .and_then(|reason| Some((reason, invalid_measurement(reason)?)));
+        .and_then(|reason| Some((reason, threshold_cause(reason)?)));
     let explanation = match undelivered {
-        Some((reason, invalid)) => {
-            (live.passed, live.reason) = (false, invalid.reason().to_owned());
+        Some((reason, cause)) => {
+            live.set_cause(cause);
             Some(format!("{reason}; {}", reason.remedy()))
         }
-        None => InvalidMeasurement::of(&live, report)
+        None => live
+            .cause()
             .and_then(|cause| remedy(cause, generator))
             .map(|remedy| format!("{}; {remedy}", live.reason)),
     };
@@ -95,18 +95,18 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
     (live, finding)
 }
 
-/// The result of a window has only this code instead of its bounds. `None` if the threshold has failed.
-fn remedy(cause: InvalidMeasurement, generator: Option<GeneratorEffect>) -> Option<&'static str> {
+/// The result of a window has only this cause instead of its bounds. `None` if the threshold has failed.
+fn remedy(cause: ThresholdCause, generator: Option<GeneratorEffect>) -> Option<&'static str> {
     Some(match cause {
-        InvalidMeasurement::GeneratorSaturated => match generator.map(|effect| effect.reason) {
+        ThresholdCause::GeneratorSaturated => match generator.map(|effect| effect.reason) {
             Some(reason @ Uncertainty::CredentialWait) => reason.remedy(),
             _ => Uncertainty::SendLag { seconds: 0.0 }.remedy(),
         },
-        InvalidMeasurement::GeneratorFailed => Uncertainty::GeneratorFailed.remedy(),
-        InvalidMeasurement::MissingSamples => {
+        ThresholdCause::GeneratorFailed => Uncertainty::GeneratorFailed.remedy(),
+        ThresholdCause::MissingSamples => {
             "fix the errors, or allow more time for the work to finish"
         }
-        InvalidMeasurement::NoSuccess => return None,
+        _ => return None,
     })
 }
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use kperf_report::{Distribution, EndState, Finding, Phase, Report};
+use kperf_report::{Distribution, EndState, Phase, Report};
 use run_result::rates::measured;
 
 use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
@@ -87,18 +87,6 @@ impl ThresholdSpec {
         let borrowed = Vec::from_iter(&phases);
         let totals = Totals::from_phases(&borrowed);
         let metrics = [workflow_results::run_metrics(&borrowed), totals.rates].concat();
-        // The self-check of another phase does not apply to this one. A finding starts with the name of its phase.
-        let is_about = |finding: &Finding, phase: &str| {
-            let rest = finding.message.strip_prefix(phase);
-            rest.is_some_and(|rest| rest.starts_with(": "))
-        };
-        let findings = report.findings.iter().filter(|finding| {
-            is_about(finding, load)
-                || !report
-                    .phases
-                    .iter()
-                    .any(|phase| is_about(finding, &phase.name))
-        });
         Cow::Owned(Report {
             overall: totals.overall,
             series: totals.series,
@@ -107,7 +95,7 @@ impl ThresholdSpec {
             phases,
             ended: report.ended.clone(),
             verdict: report.verdict.clone(),
-            findings: findings.cloned().collect(),
+            facts: report.facts.for_phase(load),
             documents: Vec::from_iter(StoredClasses::from_report(report).to_document()),
             ..Report::default()
         })

@@ -1,42 +1,51 @@
-//! Finds the values that a threshold applies to, and their bounds.
+//! Reads values from a report, with their units, bounds and missing samples. Thresholds, the columns of tables and the rows
+//! of comparisons all use this reader.
+//!
+//! They differ only in what they do with missing work. A threshold counts that work against its limit. Tables and comparisons
+//! keep it apart from the other bounds, because the work that both sides lack may cancel out.
 
-use kperf_report::{Distribution, Histogram, Metric, Phase, Report, Series};
-use run_result::missing_objects::count_absent;
+use kperf_report::{Check, Distribution, LoadGeneratorStatus, Metric, Phase, Report, Series};
+use run_result::{
+    experiment::Bound,
+    missing_objects::{count_absent, incomplete_share},
+};
 
 use super::{
     Statistic, Subject, ThresholdSpec,
-    missing_samples::{Failures, Population, never_sent_ratio},
+    missing_samples::{Failures, MissingWork, Population, never_sent_ratio},
     server_errors::may_have_caused_failures,
     workflows,
 };
 use crate::{
-    compare::metric_extraction::incomplete_share_of_cost,
-    estimate::{
-        Bucket, Estimate, GeneratorEffect, LatencyStatistic, MissingCause, Uncertainty, steady_rate,
-    },
-    histogram::quantile_seconds,
-    lower_bound::{AT_MOST, BOUND_LABEL, lacks_time_before_restart},
+    estimate::{Estimate, GeneratorEffect, MissingCause, Uncertainty, steady_rate},
     names::{code, metric},
 };
 
-#[derive(Clone, Debug)]
-pub(super) struct Measurement {
-    pub(super) estimate: Estimate,
-    pub(super) unit: String,
-    /// The bucket of an interpolated quantile. As in Prometheus, a threshold uses the interpolated value, so the bucket is
-    /// not part of `estimate`.
-    pub(super) bucket: Option<Bucket>,
+/// One value of a report.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Measurement {
+    pub(crate) estimate: Estimate,
+    pub(crate) unit: String,
+    /// Set if the value is only a bound, such as a peak that was not sampled throughout the run.
+    pub(crate) bound: Option<Bound>,
+    /// The work that a latency lacks, if `estimate` does not include it.
+    pub(crate) missing: Option<MissingWork>,
+    /// For a cost per object, the share of the objects that did not finish. `estimate` does not include it.
+    pub(crate) incomplete_share: f64,
     /// The observed component or the load that the value describes.
     pub(super) component: Option<String>,
 }
 
 impl Measurement {
     pub(super) fn new(value: f64, unit: &str) -> Self {
+        Self::from_estimate(Estimate::exact(value), unit)
+    }
+
+    fn from_estimate(estimate: Estimate, unit: &str) -> Self {
         Self {
-            estimate: Estimate::exact(value),
+            estimate,
             unit: unit.to_owned(),
-            bucket: None,
-            component: None,
+            ..Self::default()
         }
     }
 
@@ -58,33 +67,66 @@ impl Measurement {
         measurement
     }
 
-    pub(super) fn from_metric(metric: &Metric, report: &Report) -> Self {
-        let mut measurement = Self::new(metric.value, &metric.unit);
-        measurement.bucket = Bucket::of(metric, &report.metrics);
-        // The upper boundary of a server's first bucket stands for its interpolated value.
-        if metric.name.starts_with("server_") && metric.label(BOUND_LABEL) == Some(AT_MOST) {
-            let (lower, upper) = (0.0, metric.value);
-            measurement.bucket = Some(Bucket { lower, upper });
-        } else {
-            measurement.estimate =
-                Estimate::from_bound_label(metric, report).without_idle_time(metric, report);
+    pub(crate) fn from_metric(metric: &Metric, report: &Report) -> Self {
+        Self {
+            bound: Bound::from_metric(metric),
+            incomplete_share: incomplete_share(metric, report),
+            ..Self::from_estimate(Estimate::from_metric(metric, report), &metric.unit)
         }
-        // A bucket excludes its lower boundary.
-        if Bucket::is_overflow(metric) {
-            measurement.estimate.lower = metric.value.next_up();
+    }
+
+    /// Returns the quantile `q` of a latency, or `None` without samples.
+    pub(crate) fn from_quantile(
+        population: &Population<'_>,
+        q: f64,
+        generator: Option<&GeneratorEffect>,
+    ) -> Option<Self> {
+        let populations = std::slice::from_ref(population);
+        Self::from_latencies(populations, Statistic::Quantile(q), generator)
+    }
+
+    /// Returns the highest of these latencies, with the work that any of them lacks. Returns `None` without samples.
+    pub(super) fn from_latencies(
+        populations: &[Population<'_>],
+        statistic: Statistic,
+        generator: Option<&GeneratorEffect>,
+    ) -> Option<Self> {
+        let mut estimate = populations
+            .iter()
+            .filter_map(|population| population.estimate(statistic, generator))
+            .max_by(|a, b| a.value.total_cmp(&b.value))?;
+        let value = estimate.value;
+        // The server may be slower under the load that it did not receive.
+        if let Some(generator) = generator.filter(|generator| !generator.is_load_delivered()) {
+            estimate = estimate.widen(value, f64::INFINITY, generator.reason);
         }
-        if lacks_time_before_restart(metric, report) {
-            let estimate = std::mem::take(&mut measurement.estimate);
-            measurement.estimate =
-                estimate.widen(metric.value, f64::INFINITY, Uncertainty::Restart);
-        }
-        measurement
+        let missing = populations
+            .iter()
+            .map(|population| population.missing_work(statistic, value))
+            .reduce(MissingWork::combine);
+        Some(Self {
+            missing,
+            ..Self::from_estimate(estimate, "seconds")
+        })
+    }
+
+    /// A cost per object may be as high as the cost per finished object.
+    pub(super) fn with_incomplete_cost(mut self) -> Self {
+        let finished = 1.0 - self.incomplete_share;
+        let upper = match finished > 0.0 {
+            true => self.estimate.upper / finished,
+            false => f64::INFINITY,
+        };
+        let lower = self.estimate.lower;
+        self.estimate = (self.estimate).widen(lower, upper, Uncertainty::UnfinishedObjects);
+        self
     }
 
     fn plus(mut self, other: Self) -> Self {
         self.estimate.value += other.estimate.value;
         self.estimate.lower += other.estimate.lower;
         self.estimate.upper += other.estimate.upper;
+        self.bound = Bound::combine(self.bound, other.bound);
         if self.estimate.reasons.is_empty() {
             self.estimate.reasons = other.estimate.reasons;
         }
@@ -113,10 +155,11 @@ impl Measurement {
 /// Whether a benchmark that missed its rate may have limited a rate of objects. A rate below half of what its largest bulk
 /// operation has delivered has another bottleneck.
 fn is_limited_by_generator(rate: f64, report: &Report) -> bool {
-    let mut findings = report.findings.iter();
     let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
     let largest = bulks.max_by_key(|bulk| (bulk.overall.sent, bulk.length_ns));
-    findings.any(|finding| finding.code == code::SELF_CHECK_BULK_RATE)
+    report
+        .facts
+        .has_self_check(Check::BulkRate, LoadGeneratorStatus::Degraded)
         && largest
             .is_none_or(|bulk| 2.0 * rate * bulk.length_ns as f64 / 1e9 >= bulk.overall.sent as f64)
 }
@@ -128,15 +171,17 @@ impl ThresholdSpec {
         if self.load.is_some() && report.phases.is_empty() {
             return Vec::new();
         }
-        let generator = match self.is_load_threshold() {
-            true => GeneratorEffect::of(report),
-            false => GeneratorEffect::on_objects(report).filter(|_| !self.is_server_threshold()),
-        };
+        let generator = self.generator_effect(report);
         if self.is_latency() {
             let populations = self.populations(report).into_iter();
             return populations
                 .filter_map(|population| {
-                    self.latency(&population, failures, generator.as_ref(), report)
+                    let mut latency = self.latency(&population, failures, generator.as_ref())?;
+                    // Slow work moves both bounds, so it must count before anything removes the upper bound.
+                    if failures == Failures::CountAsSlow && !latency.value().is_nan() {
+                        latency.estimate = self.bound_by_failures(latency.estimate, report);
+                    }
+                    Some(latency)
                 })
                 .collect();
         }
@@ -168,23 +213,11 @@ impl ThresholdSpec {
         measurements
     }
 
-    /// A cost per object may be as high as the cost per finished object. Tables and comparisons apply this bound in their test.
-    pub(super) fn bound_costs(
-        &self,
-        mut values: Vec<Measurement>,
-        report: &Report,
-    ) -> Vec<Measurement> {
-        let finished = 1.0 - incomplete_share_of_cost(|name| self.is_on(name), report);
-        for Measurement { estimate, .. } in &mut values {
-            let upper = match finished > 0.0 {
-                true => estimate.upper / finished,
-                false => f64::INFINITY,
-            };
-            let lower = estimate.lower;
-            *estimate =
-                std::mem::take(estimate).widen(lower, upper, Uncertainty::UnfinishedObjects);
+    pub(super) fn generator_effect(&self, report: &Report) -> Option<GeneratorEffect> {
+        match self.is_load_threshold() {
+            true => GeneratorEffect::of(report),
+            false => GeneratorEffect::on_objects(report).filter(|_| !self.is_server_threshold()),
         }
-        values
     }
 
     /// Without a backlog, the rates of an open loop may be as high as those of its schedule.
@@ -207,74 +240,19 @@ impl ThresholdSpec {
         estimate
     }
 
-    fn latency(
+    /// Returns a latency whose bounds include its missing work. Returns `None` if there was no work.
+    pub(super) fn latency(
         &self,
         population: &Population<'_>,
         failures: Failures,
         generator: Option<&GeneratorEffect>,
-        report: &Report,
     ) -> Option<Measurement> {
-        let estimate = match self.measured_latency(population, generator) {
-            Some(estimate) => {
-                // Slow work moves both bounds, so it must count before anything removes the upper bound.
-                let estimate = self.add_missing_samples(estimate, population, failures, generator);
-                match failures {
-                    Failures::CountAsSlow => self.bound_by_failures(estimate, report),
-                    Failures::EvaluatedElsewhere => estimate,
-                }
-            }
-            None => self.estimate_without_samples(population, failures, generator)?,
+        let limit = self.latency_limit();
+        let estimate = match population.estimate(self.statistic, generator) {
+            Some(estimate) => limit.add_missing_samples(estimate, population, failures, generator),
+            None => limit.estimate_without_samples(population, failures, generator)?,
         };
-        Some(Measurement {
-            estimate,
-            ..Measurement::new(0.0, "seconds")
-        })
-    }
-
-    /// The statistic of the samples, with the bounds that the load generator and the resolution of timestamps cause.
-    pub(super) fn measured_latency(
-        &self,
-        population: &Population<'_>,
-        generator: Option<&GeneratorEffect>,
-    ) -> Option<Estimate> {
-        let mut estimate = Estimate::exact(self.latency_seconds(population.latencies.times)?);
-        if let Some(generator) = generator {
-            let statistic = match self.statistic {
-                Statistic::Quantile(q) => LatencyStatistic::Quantile(q),
-                Statistic::Min => LatencyStatistic::Quantile(0.0),
-                Statistic::Max => LatencyStatistic::Quantile(1.0),
-                _ => LatencyStatistic::Mean,
-            };
-            estimate = generator.bound_latency(estimate, population.latencies, statistic);
-        }
-        if population.has_whole_seconds {
-            let measured = estimate.value;
-            estimate = estimate.within_a_second(measured);
-        }
-        let delays_ns = population
-            .start_delays
-            .iter()
-            .map(|delay| match self.statistic {
-                Statistic::Quantile(q) => delay.quantile_ns(q),
-                Statistic::Min => delay.quantile_ns(0.0),
-                Statistic::Max => delay.quantile_ns(1.0),
-                _ => delay.mean_ns,
-            });
-        if let Some(delay_ns) = delays_ns.max() {
-            let (lower, upper) = (estimate.lower, estimate.value + delay_ns as f64 / 1e9);
-            estimate = estimate.widen(lower, upper, Uncertainty::LateFirstEvent);
-        }
-        Some(estimate)
-    }
-
-    fn latency_seconds(&self, times: &Histogram) -> Option<f64> {
-        match self.statistic {
-            _ if times.count == 0 => None,
-            Statistic::Quantile(q) => quantile_seconds(times, q),
-            Statistic::Min => Some(times.min_ns as f64 / 1e9),
-            Statistic::Max => Some(times.max_ns as f64 / 1e9),
-            _ => Some(times.mean_ns / 1e9),
-        }
+        Some(Measurement::from_estimate(estimate, "seconds"))
     }
 
     /// Extends the bounds of a count, a ratio or a rate towards the value that a punctual load generator would have measured.

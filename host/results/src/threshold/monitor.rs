@@ -11,7 +11,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::Interval;
-use kperf_report::{Finding, Labels, Metric, Report, Threshold};
+use kperf_report::{ConditionKind, Finding, Labels, Metric, Report, Threshold};
 
 use self::{
     concurrent_loads::ConcurrentLoads,
@@ -202,7 +202,7 @@ impl Monitor {
     pub fn observe_objects(&mut self, progress: &ObjectProgress<'_>, elapsed: Duration) -> bool {
         let failure = self
             .aborting_specs(elapsed)
-            .filter(|spec| spec.is_on_objects() && spec.is_on(progress.name))
+            .filter(|spec| spec.selects_objects(progress.name, progress.labels))
             .find_map(|spec| spec.early_failure(progress));
         self.abort_on(failure.map(|failure| (failure, elapsed)))
     }
@@ -303,6 +303,7 @@ impl Monitor {
             report
                 .findings
                 .push(Finding::error(code::THRESHOLD_ABORTED, message));
+            report.facts.record(ConditionKind::Aborted);
             results.push(failure);
         }
         for MonitoredThreshold {

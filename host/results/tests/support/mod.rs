@@ -190,6 +190,7 @@ pub(crate) fn document(run: &Run<'_>) -> Value {
         "length_ns": run.length_ns,
         "ended": "completed",
         "verdict": "certified",
+        "facts": {"conditions": [{"kind": "closed-loop"}]},
         "findings": [{"severity": "info", "code": "self-check/closed-loop", "message": "a closed loop: service time only"}],
         "server": "https://10.0.0.1:443",
         "environment": {"arch": "x86_64", "cores": "2", "kernel": "6.1.0", "os": "linux", "target": "in-cluster"},

@@ -16,7 +16,7 @@
 //!   is not compared for an in-process simulator, which shares the client's CPU cores.
 
 use kperf_cluster::server_metrics::{Origin, RequestKey, ScrapeDelta, ScrapeError};
-use kperf_report::{Finding, Severity};
+use kperf_report::{ConditionKind, Facts, Finding, Severity};
 
 use super::{
     Observations,
@@ -35,6 +35,22 @@ const MIN_DIFFERENCE_SECONDS: f64 = 0.010;
 const CPU_SATURATION: f64 = 0.9;
 const MAX_WEBHOOK_FINDINGS: usize = 10;
 
+/// Returns the conditions under which the server's metrics do not match the measured work.
+pub(super) fn scrape_facts(observations: &Observations) -> Facts {
+    let mut facts = Facts::default();
+    if covers_setup(observations) {
+        facts.record(ConditionKind::ScrapesCoverUnmeasuredWork);
+    }
+    if !observations.changes.restarted().is_empty() {
+        facts.record(ConditionKind::ServerRestarted);
+    }
+    facts
+}
+
+fn covers_setup(observations: &Observations) -> bool {
+    observations.includes_setup && !observations.before.samples.is_empty()
+}
+
 /// Returns findings about the scrapes and about the server's own metrics.
 pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = failure_findings(observations);
@@ -44,7 +60,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
         let message = "the API server's metrics have too many time series, so some request types are missing from the server-side metrics";
         findings.push(Finding::warning(code::SERVER_METRICS_CUT, message));
     }
-    if observations.includes_setup && !observations.before.samples.is_empty() {
+    if covers_setup(observations) {
         let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent during the warm-up or while the runners were starting";
         findings.push(Finding::info(code::SERVER_WINDOW_BEGINS_EARLY, message));
     }

@@ -16,7 +16,7 @@ use std::{
 };
 
 use kperf_cluster::api::ApiFailure;
-use kperf_report::Severity;
+use kperf_report::{ConditionKind, Severity};
 use kperf_results::names::code;
 use kperf_runtime::Failure;
 use parking_lot::Mutex;
@@ -201,6 +201,8 @@ impl Host {
         if self.period.is_monitored()
             && (is_only_setup || self.work.has_unmeasured_work.load(Relaxed))
         {
+            self.recorder
+                .record(ConditionKind::ScrapesCoverUnmeasuredWork);
             let message = "the scraped metrics of the whole run also cover unmeasured work, such as a warm-up or a deletion";
             self.recorder.add_finding_once(
                 Severity::Info,

@@ -20,7 +20,7 @@ use kperf_cluster::{
     object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
     session::stall_diagnosis::Selection,
 };
-use kperf_report::Severity;
+use kperf_report::{Check, LoadGeneratorStatus, Severity};
 use kperf_results::names::code;
 use kperf_runtime::{
     Failure, Label, async_trait,
@@ -187,6 +187,9 @@ async fn record_backlog(
     );
     while backlog.changed().await.is_ok() {
         recorder.pauses.add_backlog(*backlog.borrow());
+        recorder.update_facts(|facts| {
+            facts.record_self_check(Check::TrackerCpu, LoadGeneratorStatus::Degraded);
+        });
         recorder.add_finding_once(Severity::Warning, code::SELF_CHECK_TRACKER_CPU, &message);
     }
 }

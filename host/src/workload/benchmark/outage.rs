@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kperf_cluster::api::Code;
-use kperf_report::Severity;
+use kperf_report::{ConditionKind, Severity};
 use kperf_results::names::code;
 use tokio::time::{sleep, timeout};
 
@@ -26,6 +26,7 @@ impl Host {
                 );
                 self.recorder
                     .add_final_finding(Severity::Error, code::TARGET_AWAY, message);
+                self.recorder.record(ConditionKind::ServerUnreachable);
                 self.session.stop().stop();
             }
             sleep(PROBE_INTERVAL).await;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{Finding, Report, Threshold, ThresholdCause};
 use parking_lot::Mutex;
-use run_result::{InvalidMeasurement, ThresholdStatus};
+use run_result::ThresholdStatus;
 
 /// A plugin chooses the names of its parts.
 const MAX_PARTS: usize = 4096;
@@ -39,15 +39,15 @@ impl PartResults {
             return;
         }
         for (threshold, explanation) in report.thresholds.iter().zip(explanations) {
-            match (ThresholdStatus::of(threshold, report), explanation) {
+            match (ThresholdStatus::of(threshold), explanation) {
                 (ThresholdStatus::Failed, _) => {
                     parts.insert(part.to_owned(), PartResult::Failed);
                 }
                 (ThresholdStatus::NotEvaluated, Some(finding)) if has_value(threshold) => {
                     let result = PartResult::Inconclusive(Explanation {
                         message: finding.message.clone(),
-                        is_generator_limited: InvalidMeasurement::of(threshold, report)
-                            == Some(InvalidMeasurement::GeneratorSaturated),
+                        is_generator_limited: threshold.cause()
+                            == Some(ThresholdCause::GeneratorSaturated),
                     });
                     parts.entry(part.to_owned()).or_insert(result);
                 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_report::{Finding, LoadGeneratorStatus};
+use kperf_report::{Check, Finding, LoadGeneratorStatus};
 use kperf_results::{
     estimate::Uncertainty,
     names::{code, metric},
@@ -116,6 +116,9 @@ impl PauseDetector {
             phase
                 .findings
                 .push(Finding::warning(code::SELF_CHECK_SEND_LAG, message));
+            phase
+                .facts
+                .record_self_check(Check::SendLag, LoadGeneratorStatus::Degraded);
         }
     }
 }

@@ -8,8 +8,8 @@ use std::{
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
 use kperf_formats::report_names::KEEP_LABEL;
-use kperf_report::Severity;
-use kperf_results::names::code;
+use kperf_report::{ConditionKind, CriterionStatus, Severity};
+use kperf_results::{facts::record_plugin_error, names::code};
 use kperf_runtime::{
     PluginError,
     benchmark::{BenchmarkHost, RunContext, Verdict},
@@ -176,6 +176,10 @@ impl PluginOutcome {
         let add_finding = |severity, code: &str, message| {
             host.recorder.add_final_finding(severity, code, message)
         };
+        let record_result = |result: CriterionStatus| {
+            host.recorder
+                .update_facts(|facts| facts.benchmark_result = Some(result.to_string()));
+        };
         if !host.benchmark.is_dry_run() {
             host.recorder.report_pending_thresholds();
         }
@@ -197,6 +201,7 @@ impl PluginOutcome {
                         code::INCONCLUSIVE,
                         ONLY_INCONCLUSIVE.to_owned(),
                     );
+                    record_result(CriterionStatus::Inconclusive);
                     return EndReason::Completed;
                 }
                 let (severity, code, default_message) = match verdict.passed {
@@ -220,10 +225,19 @@ impl PluginOutcome {
                     message => message,
                 };
                 add_finding(severity, code, format!("{name}: {message}"));
-                let inconclusive = host.thresholds.parts.only_inconclusive();
-                if let Some(explanation) = inconclusive
-                    .filter(|_| !verdict.passed && host.recorder.failed_threshold().is_none())
-                {
+                let inconclusive = host
+                    .thresholds
+                    .parts
+                    .only_inconclusive()
+                    .filter(|_| !verdict.passed && host.recorder.failed_threshold().is_none());
+                record_result(if verdict.passed {
+                    CriterionStatus::Passed
+                } else if inconclusive.is_some() || host.recorder.is_inconclusive() {
+                    CriterionStatus::Inconclusive
+                } else {
+                    CriterionStatus::Failed
+                });
+                if let Some(explanation) = inconclusive {
                     let recorder = &host.recorder;
                     recorder.add_finding_once(
                         Severity::Info,
@@ -240,7 +254,10 @@ impl PluginOutcome {
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
                 add_finding(Severity::Error, &code, message.clone());
+                host.recorder
+                    .update_facts(|facts| record_plugin_error(facts, details.code));
                 if self.is_invalid_config() {
+                    host.recorder.record(ConditionKind::InvalidConfig);
                     let message = format!("{name} rejected its configuration");
                     add_finding(Severity::Info, code::BENCHMARK_INVALID_CONFIG, message);
                 }

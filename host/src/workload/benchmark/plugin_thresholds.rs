@@ -127,7 +127,7 @@ impl PluginThresholds {
         if !part.is_empty() {
             self.parts.record(part, &report, &explanations, has_value);
         }
-        let status = |result: &Threshold| ThresholdStatus::of(result, &report);
+        let status = |result: &Threshold| ThresholdStatus::of(result);
         // A preset has several results.
         let worst_results = specs.iter().filter_map(|spec| {
             let expanded = spec.expand(&report);

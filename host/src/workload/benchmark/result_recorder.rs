@@ -10,8 +10,9 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_engine::phase_result::EndReason;
 use kperf_formats::{finding_subjects::NEXT_SUBJECT, missing_samples::MissingSamples};
-use kperf_report::{self as report, Severity};
+use kperf_report::{self as report, ConditionKind, Facts, Severity};
 use kperf_results::{
+    facts,
     names::code,
     report_builder::{ExtraResults, MeasuredPhase, subjects_document},
 };
@@ -79,6 +80,8 @@ struct RecorderState {
     failed_threshold: Option<String>,
     /// Likewise, of the first that has neither passed nor failed. Both outlast the limit on findings.
     unevaluated_threshold: Option<String>,
+    /// The plugin has reported that its failure is only an inconclusive result.
+    is_inconclusive: bool,
     values: usize,
     rows: usize,
     /// Per-second records, each with the name of its phase.
@@ -107,6 +110,8 @@ impl RecorderState {
         }
         if self.admit_entry(|state| state.results.findings.len()) {
             finding.subject = subject.map(|subject| truncate(subject, MAX_TEXT_BYTES));
+            let thresholds = &mut self.results.facts.benchmark_thresholds;
+            thresholds.extend(facts::benchmark_threshold(&finding));
             self.results.findings.push(finding);
         }
     }
@@ -200,7 +205,26 @@ impl Recorder {
     ) {
         let mut state = self.state.lock();
         let subject = subject.or(state.next_subject.take());
-        state.add_finding(truncated_finding(severity, code, message), subject);
+        let finding = truncated_finding(severity, code, message);
+        // The plugin interface has no other way to report these facts.
+        state.is_inconclusive |= finding.code == code::INCONCLUSIVE;
+        if state.results.findings.len() < MAX_ENTRIES {
+            facts::record_self_check(&mut state.results.facts, &finding.code, severity);
+        }
+        state.add_finding(finding, subject);
+    }
+
+    /// Returns whether the plugin has reported that its failure is only an inconclusive result.
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        self.state.lock().is_inconclusive
+    }
+
+    pub(crate) fn record(&self, kind: ConditionKind) {
+        self.update_facts(|facts| facts.record(kind));
+    }
+
+    pub(crate) fn update_facts(&self, update: impl FnOnce(&mut Facts)) {
+        update(&mut self.state.lock().results.facts);
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {

@@ -13,7 +13,7 @@ use kperf_cluster::{
     server_metrics::connection_times,
 };
 use kperf_generator::SharedInstances;
-use kperf_report::{Finding, Metric, Report};
+use kperf_report::{ConditionKind, Facts, Finding, Metric, Report};
 use kperf_results::names::{code, metric};
 use kperf_runtime::OpenContext;
 use run_result::READ_ONLY_SUFFIX;
@@ -137,7 +137,9 @@ impl Probes {
         }));
         if self.is_everything_denied {
             run.job.thresholds.clear();
-            // The other findings describe the one denied request.
+            // The other facts and findings describe the one denied request.
+            report.facts = Facts::default();
+            report.facts.record(ConditionKind::AllDenied);
             report.findings.clone_from(&self.findings);
         }
     }

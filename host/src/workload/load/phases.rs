@@ -18,6 +18,7 @@ use kperf_engine::{
     measure::{busy_clients::ClientShortageDetector, self_check},
     phase_result::{Interval, PhaseResult},
 };
+use kperf_report::ConditionKind;
 use kperf_results::report_builder::{MeasuredPhase, OpenGap};
 
 use crate::{
@@ -370,7 +371,10 @@ impl PhaseRunner {
             settings.push((run_result::rates::CONCURRENT.to_owned(), true.to_string()));
         }
         let mut measured = MeasuredPhase::new(&result, &settings, &health);
-        measured.findings.extend(watches.finding(&result));
+        if let Some(finding) = watches.finding(&result) {
+            measured.facts.record(ConditionKind::WatchesNotHeld);
+            measured.findings.push(finding);
+        }
         measured
             .report
             .metrics

@@ -176,6 +176,7 @@ fn to_threshold(check: &net::ToleranceCheck, fail_on_inconclusive: bool) -> repo
         measured: check.measured_ratio().filter(|_| !is_inconclusive),
         limit: check.threshold,
         unit: "ratio".to_owned(),
+        cause: None,
         passed: check.passed() && !is_inconclusive,
         reason: if is_inconclusive {
             describe_outcome(check)

@@ -5,7 +5,7 @@ use anyhow::Context as _;
 use kperf_engine::request::redaction::redact_output;
 use kperf_pods::ClusterStore;
 use kperf_report::{Document, Facts, Finding, Labels, Metric, Report, Threshold};
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{stored_report, threshold::ThresholdSpec};
 use serde::{Deserialize, Serialize};
 
 /// The parts of a report that replace those of the runners' merged report.
@@ -19,6 +19,9 @@ pub(super) struct LauncherResults {
     environment: Labels,
     metrics: Vec<Metric>,
     documents: Vec<Document>,
+    /// Absent if an earlier release has stored the results.
+    #[serde(default)]
+    facts: Option<Facts>,
     findings: Vec<Finding>,
     live_thresholds: Vec<Threshold>,
     /// The expressions that the conclusion evaluates.
@@ -38,6 +41,7 @@ impl LauncherResults {
             environment: report.environment.clone(),
             metrics: report.metrics.clone(),
             documents: report.documents.clone(),
+            facts: Some(report.facts.clone()),
             findings,
             live_thresholds: report.thresholds.clone(),
             thresholds: thresholds
@@ -82,6 +86,11 @@ impl LauncherResults {
         report.documents = self.documents;
         report.findings = self.findings;
         report.thresholds = self.live_thresholds;
+        let is_complete = self.facts.is_some();
+        report.facts = self.facts.unwrap_or_default();
+        if !is_complete {
+            stored_report::infer_facts(report);
+        }
         report.facts.merge(self.facts);
         Ok(())
     }

@@ -62,6 +62,7 @@ fn stalled_report() -> Report {
             unit: "seconds".to_owned(),
             passed: false,
             reason: String::new(),
+            cause: None,
         }],
         ..Report::default()
     }
@@ -163,6 +164,10 @@ fn slow_server_is_not_reported_as_saturated_load_generator() {
     let mut report = stalled_report();
     report.thresholds.clear();
     report.verdict = "invalid".to_owned();
+    report.facts.record_self_check(
+        report::Check::Dropped,
+        report::LoadGeneratorStatus::Saturated,
+    );
     report.findings.push(report::Finding {
         severity: "error".to_owned(),
         code: "self-check/dropped".to_owned(),
@@ -213,7 +218,7 @@ fn threshold_without_samples_or_with_saturated_generator_is_not_evaluated() {
     no_samples.thresholds[0].measured = None;
     let mut saturated = stalled_report();
     saturated.verdict = "invalid".to_owned();
-    saturated.thresholds[0].reason = run_result::GENERATOR_SATURATED.to_owned();
+    saturated.thresholds[0].set_cause(report::ThresholdCause::GeneratorSaturated);
     for report in [no_samples, saturated] {
         let page = render_html(report, Vec::new());
         assert_contains(&page, &[">NOT EVALUATED</span>"]);

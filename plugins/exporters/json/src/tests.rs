@@ -46,6 +46,7 @@ fn threshold(measured: Option<f64>, limit: f64) -> Threshold {
         unit: "seconds".to_owned(),
         passed: measured.is_some(),
         reason: String::new(),
+        cause: None,
     }
 }
 

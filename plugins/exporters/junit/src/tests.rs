@@ -39,6 +39,7 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> report::T
         unit: "seconds".to_owned(),
         passed,
         reason: String::new(),
+        cause: None,
     }
 }
 

@@ -1,5 +1,7 @@
 use kperf_sdk::{
-    report::{Answer, Finding, Metric, Outcome, Quantiles, Threshold, counts, labels},
+    report::{
+        Answer, Finding, Metric, Outcome, Quantiles, Threshold, ThresholdCause, counts, labels,
+    },
     testing,
 };
 
@@ -50,6 +52,7 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> Threshold
         unit: "seconds".to_owned(),
         passed,
         reason: String::new(),
+        cause: None,
     }
 }
 
@@ -203,7 +206,8 @@ fn saturated_load_generator_leaves_threshold_unevaluated() {
     let report = Report {
         verdict: "invalid".to_owned(),
         thresholds: vec![Threshold {
-            reason: run_result::GENERATOR_SATURATED.to_owned(),
+            reason: ThresholdCause::GeneratorSaturated.reason().to_owned(),
+            cause: Some(ThresholdCause::GeneratorSaturated.to_string()),
             ..threshold("a", Some(0.01), false)
         }],
         ..load_report()

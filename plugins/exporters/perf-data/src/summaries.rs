@@ -62,7 +62,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | "whole-seconds"
                 | kperf_formats::finding_subjects::DOCUMENT
                 | kperf_formats::missing_samples::DOCUMENT
-                | run_result::InvalidMeasurement::DOCUMENT
+                | run_result::THRESHOLD_CODE_DOCUMENT
         ) && !run_result::is_host_document(document)
             && run_result::time_series::Timeline::from_document(document).is_none()
     });

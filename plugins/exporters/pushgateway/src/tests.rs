@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::{
     report,
-    report::{Finding, Plugin, counts, labels},
+    report::{Plugin, counts, labels},
     testing,
 };
 use kperf_test_support::Pushgateway as RealGateway;
@@ -88,6 +88,7 @@ fn threshold(expression: &str, measured: Option<f64>) -> report::Threshold {
         unit: "seconds".to_owned(),
         passed: false,
         reason: String::new(),
+        cause: None,
     }
 }
 
@@ -231,7 +232,11 @@ fn check_format(text: &str) {
 fn push_contains_the_thresholds_of_a_benchmark() {
     let mut report = build_report();
     report.plugins[0].world = "benchmark".to_owned();
-    report.findings = vec![Finding::error("threshold-exceeded", "too slow")];
+    report.facts.benchmark_thresholds = vec![report::BenchmarkThreshold {
+        name: None,
+        status: report::CriterionStatus::Failed.to_string(),
+        message: "too slow".to_owned(),
+    }];
     testing::reset();
     start_exporter("http", &json!({})).finish(report).unwrap();
     let text = String::from_utf8(testing::deliveries("gateway").remove(0).body).unwrap();

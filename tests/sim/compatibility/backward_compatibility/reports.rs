@@ -91,6 +91,28 @@ fn migration_changes_nothing_in_a_complete_report() {
 }
 
 #[test]
+fn inferred_facts_equal_the_recorded_facts() {
+    let kperf = kperf!();
+    let aborts = "--threshold=response p50 < 1ns over 1s abort";
+    for arguments in [
+        &["stale_get", "--total=20", "--rate=0"][..],
+        &["stale_get", "--duration=60s", "--rate=50", aborts],
+        &["stale_get", "--duration=60s", "--rate=5", "--timeout=1s"],
+        &["pod_startup_latency"],
+    ] {
+        let command = ["run", "--sim", "--output=json=now.json", "--plugin"];
+        let _ = kperf.run(&[&command, arguments].concat());
+        let mut report = kperf.json("now.json");
+        let recorded = load(&report).facts.attributed_to(None);
+        assert!(!recorded.is_empty(), "{arguments:?}");
+        report["revision"] = json!(1);
+        report.as_object_mut().unwrap().remove("facts");
+        let inferred = load(&report).facts.attributed_to(None);
+        assert_eq!(inferred, recorded, "{arguments:?}");
+    }
+}
+
+#[test]
 fn every_command_rejects_a_later_revision() {
     let kperf = kperf!();
     let mut report = read_json(&reports()[0]);

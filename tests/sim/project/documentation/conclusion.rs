@@ -4,8 +4,8 @@
 //! its effect: contention delays some requests, but it neither speeds up a request nor makes the server reject one.
 
 use anyhow::{Result, bail, ensure};
+use kperf_report::ThresholdCause;
 use kperf_tests::report_assertions::{finding, metrics};
-use run_result::InvalidMeasurement;
 use serde_json::Value;
 
 /// The exit code of a failed threshold, a regression or an inconclusive result.
@@ -58,7 +58,7 @@ pub(super) fn check_run(outcome: Outcome, report: &Value) -> Result<()> {
         }
     }
     // A pause that is too short to saturate the load generator can still make an error ratio inconclusive.
-    let late = InvalidMeasurement::GeneratorSaturated.reason();
+    let late = ThresholdCause::GeneratorSaturated.reason();
     let depends_on_speed =
         |threshold: &&Value| threshold["unit"] != "ratio" || threshold["reason"] == late;
     ensure!(

@@ -194,7 +194,7 @@ fn wait_for_streams_in_a_closed_loop_bounds_the_response_time() {
     let statuses = report
         .thresholds
         .iter()
-        .map(|result| ThresholdStatus::of(result, &report));
+        .map(|result| ThresholdStatus::of(result));
     // A saturated load generator decides nothing in a closed loop.
     if report.verdict != "invalid" {
         assert_eq!(

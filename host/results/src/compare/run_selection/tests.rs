@@ -1,4 +1,4 @@
-use kperf_report::{Histogram, Metric, Outcome, Phase, Quantiles, Series};
+use kperf_report::{Facts, Histogram, Metric, Outcome, Phase, Quantiles, Series, Severity};
 
 use super::*;
 use crate::compare::{Comparison, compare};
@@ -9,13 +9,14 @@ fn run(succeeded: u64, errors: &[&str]) -> Report {
         percentiles_ns: Quantiles::new(&[(0.5, 10_000_000), (0.99, 10_000_000)]),
         ..Histogram::default()
     };
-    let errors = errors.iter();
+    let mut facts = Facts::default();
+    for code in errors {
+        crate::facts::record_self_check(&mut facts, code, Severity::Error);
+    }
     Report {
         ended: "completed".to_owned(),
         verdict: "invalid".to_owned(),
-        findings: errors
-            .map(|code| Finding::new("error", code, "details"))
-            .collect(),
+        facts,
         phases: vec![Phase {
             name: "load".to_owned(),
             overall: Series {
@@ -88,8 +89,7 @@ fn cpu_saturated_run_is_valid_if_it_delivered_its_load() {
     let lag = Metric::new("send_lag_max", 0.004, "seconds");
     busy.phases[0].metrics.push(lag);
     assert_eq!(valid(std::slice::from_ref(&busy)).len(), 1);
-    let closed_loop = Finding::info("self-check/closed-loop", "details");
-    busy.findings.push(closed_loop);
+    busy.facts.record(ConditionKind::ClosedLoop);
     assert_eq!(valid(&[busy]).len(), 0);
 }
 

@@ -234,6 +234,7 @@ fn two_consecutive_runs_without_successful_requests_are_a_regression() {
         run.verdict = "invalid".to_owned();
         run.findings
             .push(Finding::new("error", "self-check/no-success", "none"));
+        crate::stored_report::infer_facts(run);
         for phase in &mut run.phases {
             phase.overall.failed = phase.overall.sent;
         }

@@ -9,7 +9,7 @@ mod pod_documents;
 use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_report::{Metric, Outcome, Report, SIMULATOR_KEY, labels};
 use run_result::{
-    InvalidMeasurement, Step, ThresholdStatus,
+    Step, ThresholdStatus,
     experiment::Table,
     has_finding, is_comparison, named,
     names::metric::{HIGHEST_COUNT, HIGHEST_RATE, LOWEST_COUNT_MISSED, LOWEST_RATE_MISSED},
@@ -30,8 +30,8 @@ pub(super) fn migrate(report: &mut Report) {
     add_search_steps(report);
     intervals::migrate(report);
     pod_documents::migrate(report);
-    // The result depends on the codes of the thresholds.
-    add_threshold_codes(report);
+    // The result depends on the facts.
+    super::revision_2::migrate(report);
     derive_missing_result(report);
     correct_inconclusive_benchmark(report);
     correct_inconclusive_comparison(report);
@@ -121,22 +121,6 @@ fn add_search_steps(report: &mut Report) {
     report.metrics.extend(steps);
 }
 
-/// Only the reason of a threshold showed that the load generator was saturated.
-fn add_threshold_codes(report: &mut Report) {
-    const REASONS: [&str; 2] = [
-        "the load generator was saturated",
-        "the load generator was the limit, not the server",
-    ];
-    for (index, threshold) in report.thresholds.iter().enumerate() {
-        if REASONS.contains(&threshold.reason.as_str())
-            && InvalidMeasurement::of(threshold, report).is_none()
-        {
-            let document = InvalidMeasurement::GeneratorSaturated.to_document(index);
-            report.documents.push(document);
-        }
-    }
-}
-
 /// The first release stored no result.
 fn derive_missing_result(report: &mut Report) {
     if report.answer.is_empty() {
@@ -153,7 +137,7 @@ fn correct_inconclusive_benchmark(report: &mut Report) {
         && !is_comparison(report)
         && Table::from_report(report).is_none()
         && (report.thresholds.iter())
-            .all(|threshold| ThresholdStatus::of(threshold, report) != ThresholdStatus::Failed);
+            .all(|threshold| ThresholdStatus::of(threshold) != ThresholdStatus::Failed);
     if is_inconclusive {
         report.answer.outcome = Outcome::Inconclusive.to_string();
     }

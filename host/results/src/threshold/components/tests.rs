@@ -43,11 +43,7 @@ fn assert_statuses(more_metrics: &str, cases: &[(&str, ThresholdStatus)]) {
     let report = report(&format!("{HEALTHY}\n{more_metrics}"));
     for (expression, expected) in cases {
         let result = &evaluate(&report, &[ThresholdSpec::parse(expression).unwrap()])[0];
-        assert_eq!(
-            ThresholdStatus::of(result, &report),
-            *expected,
-            "{result:?}"
-        );
+        assert_eq!(ThresholdStatus::of(result), *expected, "{result:?}");
     }
 }
 

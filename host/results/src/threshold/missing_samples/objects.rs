@@ -9,7 +9,7 @@
 //! request. The bound is at most 1 s above the difference of the object's own timestamps, which includes the node's clock skew.
 
 use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
-use kperf_report::{Distribution, Document, EndState, Metric, Report, labels};
+use kperf_report::{ConditionKind, Distribution, Document, EndState, Metric, Report, labels};
 use run_result::missing_objects::{INFERRED_LABEL, descriptions};
 
 use super::{MAJORITY, Population};
@@ -32,14 +32,9 @@ impl<'a> Population<'a> {
             .find(is_about_latency)
             .filter(|bound| run_result::run_of(bound).is_none())
             .map(|bound| bound.value);
-        let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
-        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
-        let was_cut_short =
-            report.end_state() == Some(EndState::Interrupted) || has_finding(code::PLUGIN_TIMEOUT);
         let mut population = Self {
-            max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
-            was_cut_short,
-            has_whole_seconds: has_whole_seconds(latency, report),
+            max_untimed: reported_bound.unwrap_or_else(|| run_seconds(report)),
+            has_whole_seconds: has_whole_seconds(latency, &report.documents),
             ..Self::new("objects", &latency.times)
         };
         let descriptions = descriptions(latency, report);
@@ -52,10 +47,35 @@ impl<'a> Population<'a> {
         } else {
             population.add_descriptions(descriptions, latency.missing);
         }
-        if population.unfinished > 0 && (was_cut_short || has_finding(code::THRESHOLD_ABORTED)) {
-            population.noun = "planned objects, including any that were not yet created when the run ended early,";
+        population.record_ending(report);
+        population
+    }
+
+    /// For some of the objects of a benchmark, such as those of a window. `run` is `None` while the benchmark runs.
+    pub(in crate::threshold) fn from_description(
+        latency: &'a Distribution,
+        description: MissingSamples,
+        run: Option<&Report>,
+    ) -> Self {
+        let mut population = Self {
+            max_untimed: run.map_or(f64::INFINITY, run_seconds),
+            has_whole_seconds: has_whole_seconds(latency, &[]),
+            ..Self::new("objects", &latency.times)
+        };
+        population.add_descriptions(vec![description], latency.missing);
+        if let Some(run) = run {
+            population.record_ending(run);
         }
         population
+    }
+
+    fn record_ending(&mut self, run: &Report) {
+        self.was_cut_short = run.end_state() == Some(EndState::Interrupted)
+            || run.facts.has(ConditionKind::TimedOut)
+            || run.facts.has(ConditionKind::PluginTimedOut);
+        if self.unfinished > 0 && (self.was_cut_short || run.facts.has(ConditionKind::Aborted)) {
+            self.noun = "planned objects, including any that were not yet created when the run ended early,";
+        }
     }
 
     fn add_descriptions(&mut self, descriptions: Vec<MissingSamples>, missing: u64) {
@@ -84,14 +104,22 @@ impl<'a> Population<'a> {
     }
 }
 
+/// Infinite if the report lacks the length of the run.
+fn run_seconds(report: &Report) -> f64 {
+    match report.length_ns {
+        0 => f64::INFINITY,
+        length_ns => length_ns as f64 / 1e9,
+    }
+}
+
 /// Most timestamps of API objects have whole seconds.
-fn has_whole_seconds(latency: &Distribution, report: &Report) -> bool {
+fn has_whole_seconds(latency: &Distribution, documents: &[Document]) -> bool {
     let selects = |document: &Document| {
         document.name == WHOLE_SECONDS_DOCUMENT
             && (document.labels.iter()).all(|(key, value)| latency.label(key) == Some(value))
     };
     let extremes = [latency.times.min_ns, latency.times.max_ns];
-    (latency.label("clock") == Some("api") || report.documents.iter().any(selects))
+    (latency.label("clock") == Some("api") || documents.iter().any(selects))
         && extremes.iter().all(|ns| ns.is_multiple_of(1_000_000_000))
 }
 

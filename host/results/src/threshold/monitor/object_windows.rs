@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use kperf_engine::histogram::TimeHistogram;
-use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
-use kperf_report::{Distribution, Document, Finding, Labels, Report, Threshold};
+use kperf_formats::missing_samples::MissingSamples;
+use kperf_report::{Distribution, Finding, Report, Threshold};
 use kperf_text::Amount;
 
 use super::objects::without_pause;
@@ -13,7 +13,7 @@ use crate::{
     histogram::histogram,
     names::code,
     terminal_summary::number_format,
-    threshold::{Evaluation, ThresholdSpec, missing_samples::Failures},
+    threshold::{Evaluation, Population, ThresholdSpec},
 };
 
 /// The objects of one distribution that arrived in one window.
@@ -31,29 +31,16 @@ pub struct ObjectWindow {
 }
 
 impl ObjectWindow {
-    /// `run` supplies the pauses of the process, and the way in which the run ended.
-    pub(super) fn evaluate(&self, spec: &ThresholdSpec, run: &Report) -> Evaluation {
-        let description = Document {
-            name: DOCUMENT.to_owned(),
-            labels: Labels::new(),
-            text: serde_json::to_string(&[&self.description]).unwrap_or_default(),
-        };
+    /// A finished `run` supplies the pauses of the process, and the way in which it ended.
+    pub(super) fn evaluate(&self, spec: &ThresholdSpec, run: Option<&Report>) -> Evaluation {
         let latency = Distribution {
             name: self.description.distribution.clone(),
             labels: self.description.labels.clone(),
             times: histogram(&self.times),
             missing: self.missing,
         };
-        let report = Report {
-            distributions: vec![latency],
-            documents: vec![description],
-            phases: run.phases.clone(),
-            findings: run.findings.clone(),
-            ended: run.ended.clone(),
-            length_ns: run.length_ns,
-            ..Report::default()
-        };
-        spec.evaluate_with(&report, Failures::CountAsSlow)
+        let objects = Population::from_description(&latency, self.description.clone(), run);
+        spec.evaluate_objects(&objects, run)
     }
 
     /// Returns the failure, unless a pause of the process can explain it.
@@ -66,13 +53,12 @@ impl ObjectWindow {
             times: without_pause(&self.times, pause),
             ..self.clone()
         };
-        let run = Report::default();
-        (lower_bound.evaluate(spec, &run).decision == Decision::Fail)
-            .then(|| self.result(spec, &run).0)
+        (lower_bound.evaluate(spec, None).decision == Decision::Fail)
+            .then(|| self.result(spec, None).0)
     }
 
     /// The period is in the reason of a failure, and otherwise in the returned note.
-    fn result(&self, spec: &ThresholdSpec, run: &Report) -> (Threshold, Option<Finding>) {
+    fn result(&self, spec: &ThresholdSpec, run: Option<&Report>) -> (Threshold, Option<Finding>) {
         let evaluation = self.evaluate(spec, run);
         let mut threshold = evaluation.to_threshold();
         let [start, end] = [self.start, self.start + self.length].map(|time| time.as_secs_f64());
@@ -107,7 +93,7 @@ pub(super) struct WorstObjectWindow(Option<(Evaluation, ObjectWindow)>);
 
 impl WorstObjectWindow {
     pub(super) fn observe(&mut self, spec: &ThresholdSpec, window: &ObjectWindow) {
-        let evaluation = window.evaluate(spec, &Report::default());
+        let evaluation = window.evaluate(spec, None);
         // A window without any latency is the worst of its result.
         let value = |evaluation: &Evaluation| evaluation.value().unwrap_or(spec.worst_value());
         let is_worst = self.0.as_ref().is_none_or(|(worst, _)| {
@@ -127,7 +113,7 @@ impl WorstObjectWindow {
         run: &Report,
     ) -> Option<(Threshold, Option<Finding>)> {
         if let Some((_, window)) = &self.0 {
-            return Some(window.result(spec, run));
+            return Some(window.result(spec, Some(run)));
         }
         let reason = "the benchmark does not report when these objects arrived; remove the window";
         (spec.evaluate(run).decision == Decision::Pass).then(|| {

@@ -74,6 +74,7 @@ fn not_evaluated(report: &Report, spec: &ThresholdSpec, reason: String) -> Thres
         measured: None,
         passed: false,
         reason,
+        cause: None,
         ..spec.evaluate(&spec.scope(report)).to_threshold()
     }
 }

@@ -1,8 +1,8 @@
 use std::{iter, time::UNIX_EPOCH};
 
 use kperf_engine::phase_result::{Counters, LoadState, Series, counter};
-use kperf_report::EndState;
-use run_result::{GENERATOR_SATURATED, ThresholdStatus};
+use kperf_report::{EndState, ThresholdCause};
+use run_result::ThresholdStatus;
 
 use super::{
     window::{Rounding, Slice, Window},
@@ -300,7 +300,7 @@ fn idle_windows_and_held_watches_do_not_fail() {
 fn window_in_which_every_request_fails_does_not_pass() {
     let load = [healthy(3), seconds(1, 0, 100, 0), healthy(3)];
     let latency = result("response p99 < 1s over 1s", &load);
-    let status = ThresholdStatus::of(&latency, &Report::default());
+    let status = ThresholdStatus::of(&latency);
     assert_eq!(status, ThresholdStatus::Failed, "{latency:?}");
 }
 
@@ -313,7 +313,10 @@ fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
     };
     let (report, aborted) = run("response p99 < 100ms over 5s abort", &with_pause(450));
     assert_eq!(aborted, None);
-    assert_eq!(report.thresholds[0].reason, GENERATOR_SATURATED);
+    assert_eq!(
+        report.thresholds[0].cause(),
+        Some(ThresholdCause::GeneratorSaturated)
+    );
     assert_eq!(
         aborted_after("response p99 < 100ms over 5s abort", &with_pause(3000)),
         Some(11)
@@ -345,7 +348,10 @@ fn rate_does_not_pass_across_a_pause_that_is_longer_than_the_window() {
     paused[1].max_send_lag = Duration::from_millis(1500);
     let load = [healthy(5), paused, healthy(5)];
     let short_window = result("achieved_rate > 90 over 1s", &load);
-    assert_eq!(short_window.reason, GENERATOR_SATURATED);
+    assert_eq!(
+        short_window.cause(),
+        Some(ThresholdCause::GeneratorSaturated)
+    );
     assert!(result("achieved_rate > 90 over 5s", &load).passed);
 }
 

@@ -102,7 +102,7 @@ impl WindowResult {
             }
             _ => {}
         }
-        // Without a value, only the unchanged reason shows that the threshold has failed.
+        // Without a value, the reason already describes the cause.
         let Some(value) = threshold.measured else {
             return (threshold, Some(note(worst_window)));
         };

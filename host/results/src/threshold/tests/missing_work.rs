@@ -234,7 +234,7 @@ fn failed_writes_do_not_excuse_missing_watch_events() {
         ..Report::default()
     };
     let spec = ThresholdSpec::parse("watch_delivery p99 < 1s").unwrap();
-    let status = run_result::ThresholdStatus::of(&evaluate(&report, &[spec])[0], &report);
+    let status = run_result::ThresholdStatus::of(&evaluate(&report, &[spec])[0]);
     assert_eq!(status, run_result::ThresholdStatus::Failed);
 }
 

@@ -1,5 +1,7 @@
 //! Thresholds on values that have bounds.
 
+use kperf_report::{Check, Facts, LoadGeneratorStatus};
+
 use super::*;
 use crate::{
     estimate::Decision,
@@ -21,10 +23,11 @@ fn lagging_report(service_ms: u64, lag_ms: u64) -> Report {
     ];
     let mut load = phase(&[], lags);
     (load.overall, load.length_ns) = (overall.clone(), 10_000_000_000);
-    let late = kperf_report::Finding::error("self-check/send-lag", "late".to_owned());
+    let mut facts = Facts::default();
+    facts.record_self_check(Check::SendLag, LoadGeneratorStatus::Saturated);
     Report {
         verdict: "invalid".to_owned(),
-        findings: vec![late],
+        facts,
         overall,
         phases: vec![load],
         metrics: vec![metric("server_cores_used", 0.5, "cores", &[])],
@@ -37,7 +40,7 @@ fn lagging_report(service_ms: u64, lag_ms: u64) -> Report {
 fn assert_statuses(report: &Report, cases: &[(&str, run_result::ThresholdStatus)]) {
     for (expression, expected) in cases {
         let result = &evaluate(report, &[ThresholdSpec::parse(expression).unwrap()])[0];
-        let status = run_result::ThresholdStatus::of(result, report);
+        let status = run_result::ThresholdStatus::of(result);
         assert_eq!(status, *expected, "{result:?}");
     }
 }
@@ -78,7 +81,7 @@ fn send_lag_voids_only_a_failure_that_it_explains() {
 fn few_waits_for_credentials_void_only_a_failure_that_they_explain() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
     let mut report = lagging_report(100, 900);
-    (report.verdict, report.findings) = ("certified".to_owned(), Vec::new());
+    (report.verdict, report.facts) = ("certified".to_owned(), Facts::default());
     report.phases[0].metrics = lagging_report(100, 0).phases.remove(0).metrics;
     assert_statuses(&report, &[("response p99 < 500ms", Failed)]);
 
@@ -108,7 +111,7 @@ fn few_waits_for_credentials_void_only_a_failure_that_they_explain() {
 fn wait_for_credentials_does_not_void_a_failed_workflow_latency() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated};
     let mut report = lagging_report(100, 0);
-    (report.verdict, report.findings) = ("certified".to_owned(), Vec::new());
+    (report.verdict, report.facts) = ("certified".to_owned(), Facts::default());
     report.phases[0].overall.counters = counts([("credential_waits", 1)]);
     let wait = metric("credential_wait_max", 5.0, "seconds", &[]);
     report.phases[0].metrics.push(wait);
@@ -167,11 +170,9 @@ fn saturation_in_one_phase_voids_no_threshold_of_another() {
     report.phases[0].series = vec![report.overall.clone()];
     report.phases.push(report.phases[0].clone());
     (report.phases[0].name, report.phases[1].name) = ("reads".to_owned(), "peak".to_owned());
-    let message = "peak: requests waited for a stream".to_owned();
-    report.findings = vec![kperf_report::Finding::error(
-        "self-check/stream-wait",
-        message,
-    )];
+    let mut facts = Facts::default();
+    facts.record_self_check(Check::StreamWait, LoadGeneratorStatus::Saturated);
+    report.facts = facts.attributed_to(Some("peak"));
     assert_statuses(
         &report,
         &[
@@ -185,7 +186,7 @@ fn saturation_in_one_phase_voids_no_threshold_of_another() {
 fn brief_lag_does_not_excuse_requests_that_a_slow_server_kept_from_being_sent() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated};
     let mut report = lagging_report(30, 100);
-    (report.verdict, report.findings) = ("suspect".to_owned(), Vec::new());
+    (report.verdict, report.facts) = ("suspect".to_owned(), Facts::default());
     for (dropped, expected) in [(15, NotEvaluated), (300, Failed)] {
         report.phases[0].counters = counts([("dropped", dropped)]);
         assert_statuses(
@@ -208,7 +209,7 @@ fn few_drops_count_unless_they_are_the_last_arrivals_or_lag_explains_them() {
         (8, 25, Failed),
     ] {
         let mut report = lagging_report(30, lag_ms);
-        (report.verdict, report.findings) = ("suspect".to_owned(), Vec::new());
+        (report.verdict, report.facts) = ("suspect".to_owned(), Facts::default());
         report.phases[0].counters = counts([("dropped", dropped)]);
         let expressions = [
             "errors count == 0",
@@ -426,10 +427,9 @@ fn rate_that_the_load_generator_limited_does_not_fail() {
         ..Report::default()
     };
     assert_statuses(&report, &[("creation_rate >= 400", Failed)]);
-    report.findings.push(kperf_report::Finding::warning(
-        crate::names::code::SELF_CHECK_BULK_RATE,
-        "too slow",
-    ));
+    report
+        .facts
+        .record_self_check(Check::BulkRate, LoadGeneratorStatus::Degraded);
     assert_statuses(
         &report,
         &[

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use kperf_report as report;
+use kperf_report::{self as report, Check, ConditionKind, LoadGeneratorStatus};
 use kperf_results::{
     names::{code, metric},
     report_builder::{ExtraResults, MeasuredPhase},
@@ -154,7 +154,18 @@ pub(super) fn discard_other_self_checks(phases: &mut [MeasuredPhase], part: &str
                 || is_concurrent && finding.code == code::LOAD_WATCHES_NOT_HELD
         };
         let retained = Vec::from_iter(other.findings.iter().filter(still_matters).cloned());
+        let degraded = LoadGeneratorStatus::Degraded;
+        let has_uncounted_drops = other.facts.has_self_check(Check::UncountedDrops, degraded);
+        let lacks_watches = is_concurrent && other.facts.has(ConditionKind::WatchesNotHeld);
         other.discard_self_check();
+        if has_uncounted_drops {
+            other
+                .facts
+                .record_self_check(Check::UncountedDrops, degraded);
+        }
+        if lacks_watches {
+            other.facts.record(ConditionKind::WatchesNotHeld);
+        }
         other.findings.extend(retained);
     }
 }

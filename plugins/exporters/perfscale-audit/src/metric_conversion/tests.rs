@@ -11,6 +11,7 @@ fn limit(expression: &str, measured: f64, limit: f64) -> Threshold {
         unit: String::new(),
         passed: measured <= limit,
         reason: String::new(),
+        cause: None,
     }
 }
 

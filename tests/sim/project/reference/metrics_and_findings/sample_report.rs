@@ -64,6 +64,7 @@ pub(super) fn build(values: impl IntoIterator<Item = (Metric, u64)>) -> Report {
         unit: "seconds".to_owned(),
         passed: true,
         reason: String::new(),
+        cause: None,
     }];
     report
 }

@@ -143,7 +143,7 @@ fn saturation_in_a_reason_becomes_a_code() {
         thresholds: vec![threshold(false, ""), threshold(false, reason)],
         ..completed_run()
     });
-    let status = |index: usize| ThresholdStatus::of(&report.thresholds[index], &report);
+    let status = |index: usize| ThresholdStatus::of(&report.thresholds[index]);
     assert_eq!(status(0), ThresholdStatus::Failed);
     assert_eq!(status(1), ThresholdStatus::NotEvaluated);
 }
@@ -182,7 +182,7 @@ fn comparison_with_too_few_runs_has_no_passed_metric() {
         thresholds: vec![threshold(true, "")],
         ..completed_run()
     });
-    let status = ThresholdStatus::of(&report.thresholds[0], &report);
+    let status = ThresholdStatus::of(&report.thresholds[0]);
     assert_eq!(status, ThresholdStatus::NotEvaluated);
     assert_eq!(report.metrics[0].label("verdict"), Some("cannot tell"));
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kperf_cluster::Session;
 use kperf_engine::StopSignal;
 use kperf_formats::report_names::MetricName;
-use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
+use kperf_report::{self as report, ConditionKind, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
     names::{code, metric},
     report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX, is_derived_finding},
@@ -93,6 +93,7 @@ impl GroupLoad {
             let message = format!("{}: {failed}", self.name);
             self.recorder
                 .add_finding(Severity::Error, code::LOAD_RUNNERS, message);
+            self.recorder.record(ConditionKind::MissingRunners);
         }
         if result.is_ok() {
             // All runners have exited, so the plugin may start as many new runners as soon as it has the outcome. After
@@ -188,6 +189,7 @@ impl GroupLoad {
             let message = format!("{}: {LOST_INTERVALS}", self.name);
             self.recorder
                 .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
+            self.recorder.record(ConditionKind::MissingRunners);
         }
         // The report derives the results of workflows and the warnings about errors from the phases of the whole run.
         merged
@@ -223,6 +225,7 @@ impl GroupLoad {
             let message = format!("{}: {}", self.name, outcome.reason);
             self.recorder
                 .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
+            self.recorder.record(ConditionKind::MissingRunners);
         }
         self.recorder.add_runner_group(RunnerGroupInfo {
             load: self.name.clone(),
@@ -303,6 +306,7 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
             generator_status: merged
                 .load_generator_status()
                 .unwrap_or(LoadGeneratorStatus::Degraded),
+            facts: merged.facts.for_phase(&phase.name).attributed_to(None),
             findings: {
                 // In a load with several phases, only failures can be attributed to a phase.
                 let phase_findings = merged.findings.iter().filter(|finding| {
