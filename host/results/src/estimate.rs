@@ -5,13 +5,12 @@
 
 mod credential_waits;
 mod generator;
-mod histogram_bucket;
 mod idle_time;
 mod open_loop;
 mod uncertainty;
 
 use kperf_report::{Metric, Report};
-use run_result::experiment::Bound;
+use run_result::{Bucket, experiment::Bound};
 
 pub(crate) use self::{
     generator::MIN_LAG,
@@ -19,13 +18,12 @@ pub(crate) use self::{
 };
 pub use self::{
     generator::{GeneratorEffect, Latencies, LatencyStatistic},
-    histogram_bucket::{Bucket, bucket_boundaries},
     idle_time::idle_time_note,
     uncertainty::{MissingCause, Uncertainty},
 };
 use crate::{
     descriptor::{Descriptors, MetricRole},
-    lower_bound::has_restarted,
+    lower_bound::{has_restarted, lacks_time_before_restart},
 };
 
 /// A measured value, and the bounds of the true value. Most values are exact.
@@ -58,13 +56,22 @@ impl Estimate {
         }
     }
 
-    /// Has the bounds of the metric's label `bound`, and of the bucket from which a quantile was interpolated.
-    pub fn from_metric(metric: &Metric, report: &Report) -> Self {
-        Self::from_bound_label(metric, report).within(Bucket::of(metric, &report.metrics))
+    /// Has the bounds of the metric's label `bound`, of the bucket of a quantile, of idle time, and of a server's restart.
+    pub(crate) fn from_metric(metric: &Metric, report: &Report) -> Self {
+        let mut estimate = Self::from_bound_label(metric, report).without_idle_time(metric, report);
+        // A bucket excludes its lower boundary.
+        if let Some(Bucket { lower, upper }) = Bucket::of(metric, &report.metrics) {
+            estimate = estimate.widen(lower.next_up(), upper, Uncertainty::HistogramBucket);
+        } else if Bucket::is_overflow(metric) {
+            estimate.lower = metric.value.next_up();
+        }
+        if lacks_time_before_restart(metric, report) {
+            estimate = estimate.widen(metric.value, f64::INFINITY, Uncertainty::Restart);
+        }
+        estimate
     }
 
-    /// Has only the bounds of the metric's label `bound`.
-    pub(crate) fn from_bound_label(metric: &Metric, report: &Report) -> Self {
+    fn from_bound_label(metric: &Metric, report: &Report) -> Self {
         let (value, estimate) = (metric.value, Self::exact(metric.value));
         let restart_or = |reason| match has_restarted(metric, report) {
             true => Uncertainty::Restart,
@@ -117,14 +124,6 @@ impl Estimate {
             self.reasons.push(reason);
         }
         self
-    }
-
-    #[must_use]
-    pub(crate) fn within(self, bucket: Option<Bucket>) -> Self {
-        match bucket {
-            Some(Bucket { lower, upper }) => self.widen(lower, upper, Uncertainty::HistogramBucket),
-            None => self,
-        }
     }
 
     /// Widens a latency that is the difference of two timestamps in whole seconds.

@@ -28,19 +28,19 @@
 use kperf_report::{Histogram, Report, Series, Threshold};
 
 use self::{
-    evaluation::Evaluation, load_metric_names::status_of, measurement::Measurement,
-    missing_samples::Failures, parse::Limit, selector::Selector, unit::Unit,
+    evaluation::Evaluation, load_metric_names::status_of, missing_samples::Failures, parse::Limit,
+    selector::Selector, unit::Unit,
 };
 use crate::descriptor::{
     Descriptors, MetricDescriptor,
     host_metrics::{self, Kind, Source},
 };
 
-pub(crate) mod advice;
 mod api_slos;
 mod column;
 mod components;
 mod evaluation;
+mod failed_work;
 mod live_results;
 mod load_metric_names;
 mod load_scope;
@@ -61,12 +61,14 @@ mod unit;
 mod workflows;
 
 pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
-pub(crate) use column::ColumnValue;
+pub(crate) use failed_work::is_replaced_by;
+pub use failed_work::{FailureLimit, add_implicit_results};
 pub(crate) use live_results::remove_findings;
 pub use live_results::{add_part_results, add_results};
 pub use load_metric_names::{is_series_counter, is_workflow_result};
 pub(crate) use load_scope::is_load_distribution;
 pub use load_scope::{add_load_distributions, load_distributions};
+pub(crate) use measurement::Measurement;
 pub(crate) use missing_samples::{
     MissingKind, MissingWork, Population, missing_sample_documents, never_sent_ratio,
 };
@@ -195,7 +197,7 @@ impl ThresholdSpec {
         let column = self
             .column
             .as_ref()
-            .filter(|_| report.is_completed() && self.column_value(report).is_none())?;
+            .filter(|_| report.is_completed() && self.worst_measurement(report).is_none())?;
         let reason = self
             .missing_load_reason(report)
             .unwrap_or_else(|| "no result matches it".to_owned());
@@ -260,10 +262,11 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     evaluations.iter().map(Evaluation::to_threshold).collect()
 }
 
-/// The thresholds of which the report has results.
+/// The user's thresholds of which the report has results.
 pub(crate) fn stored_specs(report: &Report) -> Vec<ThresholdSpec> {
     let thresholds = report.thresholds.iter();
     thresholds
+        .filter(|threshold| !threshold.implicit)
         .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
         .collect()
 }
@@ -309,6 +312,18 @@ impl Operator {
             Self::AtLeast => value >= limit,
             Self::Above => value > limit,
             Self::Equal => value == limit,
+        }
+    }
+
+    fn is_upper_bound(self, limit: f64) -> bool {
+        matches!(self, Self::AtMost | Self::Below) || (self == Self::Equal && limit == 0.0)
+    }
+
+    /// A value that fails `limit`, however wide its margin is.
+    fn worst_value(self, limit: f64) -> f64 {
+        match self.is_upper_bound(limit) {
+            true => f64::INFINITY,
+            false => f64::NEG_INFINITY,
         }
     }
 

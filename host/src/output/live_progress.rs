@@ -245,12 +245,12 @@ impl LiveView {
                 text.push_str(&format!("  {}", kperf_text::bytes(bytes as u64)));
             }
             if let Some(p99) = point.latency.quantile(0.99) {
-                let sign = match p99.bound_side() {
-                    Some(BoundSide::AtMost) => "≤ ",
-                    Some(BoundSide::Above) => "> ",
-                    None => "",
+                // The histogram shows only the bucket of a quantile.
+                let (sign, boundary) = match p99.bound_side() {
+                    Some(BoundSide::Above) => (">", p99.lower_bound),
+                    _ => ("≤", p99.upper_bound),
                 };
-                text.push_str(&format!("  p99 {sign}{}", seconds(p99.value)));
+                text.push_str(&format!("  p99 {sign} {}", seconds(boundary)));
             }
             match &self.dashboard {
                 Some(dashboard) => dashboard

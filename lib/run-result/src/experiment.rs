@@ -66,24 +66,15 @@ impl Table {
         levels.collect()
     }
 
-    /// The bounds of the cell and of its baseline.
-    fn bounds(&self, row: &Row, column: usize) -> Vec<Bound> {
-        let baseline = row.baseline_row.and_then(|index| self.rows.get(index));
-        let rows = baseline.into_iter().chain([row]);
-        rows.filter_map(|row| row.cells.get(column)?.bound)
-            .collect()
-    }
-
     /// Returns true if the cell or its baseline is not exact.
     pub fn compares_bound(&self, row: &Row, column: usize) -> bool {
-        !self.bounds(row, column).is_empty()
-    }
-
-    /// Returns true if a significant change is at least as large as measured, because of lower or upper bounds.
-    pub fn compares_one_sided_bound(&self, row: &Row, column: usize) -> bool {
-        let bounds = self.bounds(row, column);
-        let is_same_bound = matches!(bounds[..], [baseline, own] if baseline == own);
-        !bounds.is_empty() && !is_same_bound && !bounds.contains(&Bound::Partial)
+        let baseline = row.baseline_row.and_then(|index| self.rows.get(index));
+        let mut rows = baseline.into_iter().chain([row]);
+        rows.any(|row| {
+            row.cells
+                .get(column)
+                .is_some_and(|cell| cell.bound.is_some())
+        })
     }
 
     /// Returns `cache=true, objects=1000`.
@@ -186,6 +177,18 @@ pub struct Cell {
 pub struct Interval {
     pub low: f64,
     pub high: f64,
+}
+
+impl Interval {
+    /// For a relative change that the bounds of its values leave open at one end, returns the other end. JSON cannot
+    /// represent infinity, so an open upper end is the largest number.
+    pub fn closed_end(self) -> Option<f64> {
+        match (self.low <= -1.0, self.high >= f64::MAX) {
+            (false, true) => Some(self.low),
+            (true, false) => Some(self.high),
+            _ => None,
+        }
+    }
 }
 
 /// Marks an estimate that is not the true value.

@@ -7,29 +7,30 @@ use crate::names::metric;
 
 /// Marks a document whose descriptions do not come from the benchmark.
 pub const INFERRED_LABEL: &str = "inferred";
-pub const COSTS_PER_OBJECT: [&str; 4] = [
+const COSTS_PER_OBJECT: [&str; 4] = [
     metric::CONTROLLER_CPU_PER_OBJECT.as_str(),
     metric::CONTROLLER_REQUESTS_PER_OBJECT.as_str(),
     metric::COMPONENT_CPU_PER_OBJECT.as_str(),
     metric::COMPONENT_MEMORY_PER_OBJECT.as_str(),
 ];
 
-/// Marks a cost per object that is a lower bound, unless a label already marks the value.
-pub fn cost_sign(metric: &Metric, report: &Report) -> &'static str {
-    match metric.label("bound") {
-        None if is_incomplete_cost(metric, report) => "≥ ",
-        _ => "",
+/// For a cost per object, returns the largest share of unfinished objects in its run or in its step of a search. These
+/// objects may not have incurred their cost, but no label marks this lower bound. Returns 0 for any other metric.
+pub fn incomplete_share(metric: &Metric, report: &Report) -> f64 {
+    if !COSTS_PER_OBJECT.contains(&&*metric.name) {
+        return 0.0;
     }
+    let part = metric.label("part");
+    (report.distributions.iter())
+        .filter(|latency| part.is_none() || latency.label("part") == part)
+        .map(|latency| incomplete_ratio(latency, report))
+        .fold(0.0, f64::max)
 }
 
-/// True for a cost per object whose run, or whose step of a search, has unfinished objects. No label marks this lower bound.
-fn is_incomplete_cost(metric: &Metric, report: &Report) -> bool {
-    let part = metric.label("part");
-    COSTS_PER_OBJECT.contains(&&*metric.name)
-        && report.distributions.iter().any(|latency| {
-            (part.is_none() || latency.label("part") == part)
-                && count_incomplete(latency, report) > 0
-        })
+/// The result of [`count_incomplete`] as a fraction of the objects of the distribution.
+pub fn incomplete_ratio(latency: &Distribution, report: &Report) -> f64 {
+    let total = latency.times.count.saturating_add(latency.missing);
+    count_incomplete(latency, report) as f64 / total.max(1) as f64
 }
 
 /// Counts the missing samples of a distribution, except for objects that are known to have finished without a timestamp.

@@ -494,6 +494,48 @@ fn unreliable_series_leave_bounds_and_warnings() {
 }
 
 #[test]
+fn counter_without_a_series_for_an_outcome_has_counted_zero() {
+    let endpoint = MetricsEndpoint::start(|request| {
+        let first_error = match request.index {
+            0 => "",
+            _ => "calls_total{code=\"500\",method=\"PUT\"} 2\n",
+        };
+        process(1000, 1)
+            + "calls_total{code=\"200\",method=\"PUT\"} 7\nqueue{result=\"ok\"} 1\n"
+            + "sync_seconds_sum{result=\"ok\"} 1\nsync_seconds_count{result=\"ok\"} 1\n"
+            + first_error
+    });
+    let cases = [
+        (r#"calls_total{code="409"}"#, Some(0.0)),
+        (r#"calls_total{code="409",method="PUT"}"#, Some(0.0)),
+        (r#"sync_seconds{result="error"}"#, Some(0.0)),
+        (r#"calls_total{code="500"}"#, Some(2.0)),
+        (r#"calls_total{code="409",method="PUTT"}"#, None),
+        (r#"calls_total{result="409"}"#, None),
+        (r#"queue{result="error"}"#, None),
+    ];
+    let selectors = cases.map(|(selector, _)| selector);
+    let run = Run::with_sim(
+        &kperf!(),
+        &json!([{"name": "app", "url": endpoint.url(), "metrics": selectors}]),
+    );
+    for (selector, expected) in cases {
+        let count = metrics(&run.report, "component_metric")
+            .into_iter()
+            .find(|metric| {
+                let labels = serde_json::from_value(metric["labels"].clone()).unwrap();
+                run_result::component::selector(&labels).as_deref() == Some(selector)
+            });
+        let count = count.inspect(|count| assert_eq!(count["labels"]["statistic"], "count"));
+        assert_eq!(
+            count.and_then(|count| count["value"].as_f64()),
+            expected,
+            "{selector}"
+        );
+    }
+}
+
+#[test]
 fn counter_reset_and_stale_gauge_leave_bounds() {
     let counter = |later: u32| {
         MetricsEndpoint::start(move |request| {

@@ -102,6 +102,28 @@ fn tables_show_each_value_once_and_mark_lower_bounds() {
 }
 
 #[test]
+fn tables_show_the_bucket_of_an_interpolated_quantile() {
+    let mut report = report();
+    let metrics = report["metrics"].as_array_mut().unwrap();
+    for (name, value, mut labels) in [
+        ("metric", 5.5, json!({"statistic": "p50"})),
+        ("bucket_boundary", 1.0, json!({"le": "1"})),
+        ("bucket_boundary", 10.0, json!({"le": "10"})),
+    ] {
+        (labels["component"], labels["metric"]) = (json!(NAME), json!("wait"));
+        let name = format!("component_{name}");
+        metrics.push(json!({"name": name, "value": value, "unit": "seconds", "labels": labels}));
+    }
+    let kperf = kperf!();
+    kperf.write("r.json", &report.to_string());
+    let args = ["report", "r.json", "-o", "r.html", "-o", "markdown=r.md"];
+    let summary = kperf.run(&args).assert_exit_code(0).stdout;
+    for text in [summary, read(&kperf, "r.html"), read(&kperf, "r.md")] {
+        assert_contains(&text, &["1.00 s", "1.00–10.0 s"]);
+    }
+}
+
+#[test]
 fn charts_show_peaks_gaps_limits_events_and_the_leader() {
     let kperf = kperf!();
     kperf.write("r.json", &report().to_string());

@@ -25,6 +25,8 @@ const START_TIME: &str = "process_start_time_seconds";
 const LEADER: [&str; 2] = ["leader_election_master_status", "etcd_server_is_leader"];
 /// Identify a counter that has no `# TYPE` line.
 const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_sum", "_count", "_bucket"];
+/// client-go and controller-runtime create the series for a value of these labels only with its first event.
+const OUTCOME_LABELS: [&str; 2] = ["code", "result"];
 pub(super) const MAX_SAMPLES: usize = 50_000;
 const RETRY_DURATION: Duration = Duration::from_secs(1);
 
@@ -155,11 +157,21 @@ impl Scrape {
             _ => {}
         }
         for (index, selector) in selectors.iter().enumerate() {
-            let mut labels = selector.labels.iter();
             let Some(suffix) = name.strip_prefix(&selector.name) else {
                 continue;
             };
-            if !labels.all(|(key, value)| sample.label(key) == value) {
+            let mut mismatches = (selector.labels.iter())
+                .filter(|(key, value)| sample.label(key) != value)
+                .peekable();
+            if mismatches.peek().is_some() {
+                let has_other_outcome = mismatches.all(|(key, value)| {
+                    OUTCOME_LABELS.contains(&key.as_str())
+                        && !value.is_empty()
+                        && !sample.label(key).is_empty()
+                });
+                if has_other_outcome {
+                    self.record_zero(Quantity::Metric(index), suffix, sample);
+                }
                 continue;
             }
             if sample.label("quantile").is_empty() {
@@ -167,6 +179,26 @@ impl Scrape {
             } else if suffix.is_empty() && selector.selects_quantile() {
                 self.record_quantile(Quantity::Metric(index), sample);
             }
+        }
+    }
+
+    /// Adds a series that stays 0, because `sample` shows that the counter exists and would have counted the selected outcome.
+    fn record_zero(&mut self, quantity: Quantity, suffix: &str, sample: &Sample<'_>) {
+        let zero = match suffix {
+            "" if is_counter(sample) => Value::Increase(0.0),
+            "_count" if is_counter(sample) => Value::Histogram(Buckets::default()),
+            _ => return,
+        };
+        // No selected series has the hash of an empty set of labels.
+        let key = (quantity, 0);
+        self.record_timestamp(key, sample);
+        self.series.entry(key).or_insert(zero);
+    }
+
+    fn record_timestamp(&mut self, key: SeriesKey, sample: &Sample<'_>) {
+        if let Some(timestamp_ms) = sample.timestamp_ms {
+            let latest_ms = self.timestamps_ms.entry(key).or_insert(timestamp_ms);
+            *latest_ms = timestamp_ms.max(*latest_ms);
         }
     }
 
@@ -187,11 +219,7 @@ impl Scrape {
     }
 
     fn record_selected(&mut self, quantity: Quantity, suffix: &str, sample: &Sample<'_>) {
-        let Sample { name, value, .. } = *sample;
-        let is_counter = match sample.metric_type {
-            MetricType::Untyped => COUNTER_SUFFIXES.iter().any(|end| name.ends_with(end)),
-            declared => declared == MetricType::Cumulative,
-        };
+        let (value, is_counter) = (sample.value, is_counter(sample));
         let initial = match suffix {
             "" if is_counter => Value::Increase(value),
             "" => Value::Gauge(value),
@@ -233,10 +261,14 @@ impl Scrape {
         }
         let bound_label = matches!(new, Value::Histogram(_)).then_some("le");
         let key = (quantity, sample.labels_hash(bound_label));
-        if let Some(timestamp_ms) = sample.timestamp_ms {
-            let latest_ms = self.timestamps_ms.entry(key).or_insert(timestamp_ms);
-            *latest_ms = timestamp_ms.max(*latest_ms);
-        }
+        self.record_timestamp(key, sample);
         Some(self.series.entry(key).or_insert(new))
+    }
+}
+
+fn is_counter(sample: &Sample<'_>) -> bool {
+    match sample.metric_type {
+        MetricType::Untyped => (COUNTER_SUFFIXES.iter()).any(|end| sample.name.ends_with(end)),
+        declared => declared == MetricType::Cumulative,
     }
 }

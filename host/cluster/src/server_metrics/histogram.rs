@@ -170,9 +170,9 @@ impl Buckets {
                     Some(BoundSide::AtMost) => *bound,
                     Some(BoundSide::Above) => lower_bound,
                     None => {
-                        lower_bound
-                            + (bound - lower_bound)
-                                * ((rank - count_below) / (cumulative - count_below)).max(0.0)
+                        let fraction = ((rank - count_below) / (cumulative - count_below)).max(0.0);
+                        // Rounding must not move the value into the next bucket.
+                        (lower_bound + (bound - lower_bound) * fraction).min(*bound)
                     }
                 };
                 return Some(estimate);

@@ -62,7 +62,7 @@ pub(super) struct Observation {
     pub(super) name: String,
     pub(super) measure: Measure,
     pub(super) unit: String,
-    /// Lacks the bounds that `bound` and `details` describe.
+    /// The bounds include neither missing work nor the sampling of a peak of memory.
     pub(super) estimate: Estimate,
     /// The remaining properties of the sample.
     details: Sample,
@@ -94,8 +94,9 @@ impl Observation {
         self.bound = measurement.bound;
         self.details.incomplete_share = measurement.incomplete_share;
         self.details.missing = measurement.missing.filter(|_| self.is_primary);
-        // Values with the same kind of bound are comparable, so the test handles `bound` itself.
-        if measurement.bound.is_none() && !measurement.estimate.is_exact() {
+        // As in tables, peaks that were sampled alike are comparable, so the test handles their bound.
+        let is_sampled_peak = self.measure == Measure::Memory && measurement.bound.is_some();
+        if !is_sampled_peak {
             // The value may be a substitute for 0.
             let value = self.estimate.value;
             self.estimate = Estimate {

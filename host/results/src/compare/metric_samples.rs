@@ -9,7 +9,7 @@ use super::{
     effect::{Criteria, EQUIVALENCE_MARGIN},
     metric_extraction::{Observation, Role, is_capacity, observations},
     pass_margin, repetition,
-    samples::{Sample, Samples, is_quorum},
+    samples::{Sample, Samples, is_quorum, is_wide},
     significance::{self, Sampling},
     tolerance, tolerates_failures,
 };
@@ -27,7 +27,8 @@ pub(super) struct MetricSamples {
     role: Role,
     /// Whether a value is the difference of two timestamps in whole seconds.
     has_whole_seconds: bool,
-    has_stream_wait: bool,
+    /// Why the values have bounds, if the reason is not the send lag.
+    cause: Option<Cause>,
     pub(super) bound: Option<Bound>,
     pub(super) before: Samples,
     pub(super) after: Samples,
@@ -57,7 +58,16 @@ impl MetricSamples {
     fn add(&mut self, side: usize, run: usize, observation: &Observation, report: &Report) {
         let reasons = &observation.estimate.reasons;
         self.has_whole_seconds |= reasons.contains(&Uncertainty::TimestampResolution);
-        self.has_stream_wait |= reasons.contains(&Uncertainty::StreamWait);
+        let cause = reasons.iter().find_map(|reason| match reason {
+            Uncertainty::StreamWait => Some(Cause::StreamWait),
+            Uncertainty::LateFirstEvent if is_wide(&observation.estimate) => {
+                Some(Cause::LateFirstEvent)
+            }
+            Uncertainty::IdleTime => Some(Cause::IdleTime),
+            Uncertainty::Restart => Some(Cause::Sampling),
+            _ => observation.bound.map(|_| Cause::Sampling),
+        });
+        self.cause = self.cause.or(cause);
         self.bound = Bound::combine(self.bound, observation.bound);
         let samples = match side {
             0 => &mut self.before,
@@ -158,8 +168,8 @@ impl MetricSamples {
         }
         let cause = match (self.measure, self.bound) {
             _ if is_capacity(&self.name) => Cause::SearchRange,
-            _ if self.has_stream_wait && verdict.cause() == Some(Cause::SendLag) => {
-                Cause::StreamWait
+            _ if self.cause.is_some() && verdict.cause() == Some(Cause::SendLag) => {
+                self.cause.unwrap_or(Cause::SendLag)
             }
             _ if !self.before.has_mixed_bounds(&self.after) => return verdict,
             (Measure::Size, Some(Bound::AtMost)) => Cause::ErrorResponses,
@@ -216,7 +226,7 @@ fn mean_latency(latencies: &[&MetricSamples]) -> Option<MetricSamples> {
         unit: Measure::OverallLatency.unit().to_owned(),
         is_primary: true,
         is_expected: latencies.iter().any(|metric| metric.is_expected),
-        has_stream_wait: latencies.iter().any(|metric| metric.has_stream_wait),
+        cause: latencies.iter().find_map(|metric| metric.cause),
         ..MetricSamples::default()
     })
 }

@@ -47,6 +47,10 @@ pub enum Cause {
     SearchRange,
     /// The latency is the difference of two timestamps in whole seconds.
     WholeSeconds,
+    /// The latency starts at a watch event that arrived late.
+    LateFirstEvent,
+    /// The scrapes also cover time before and after the work.
+    IdleTime,
     /// A benchmark has computed the value, with an unknown resolution.
     Resolution,
     /// Some runs have only a bound, such as a peak that they did not sample.
@@ -132,6 +136,8 @@ impl Cause {
             Self::MissingSamples => "fix the errors, or allow more time for the work to finish",
             Self::SearchRange => "let every search reach the server's limit, or lower --precision",
             Self::WholeSeconds => "measure a latency between watch events",
+            Self::LateFirstEvent => Uncertainty::LateFirstEvent.remedy_without_limit(),
+            Self::IdleTime => Uncertainty::IdleTime.remedy_without_limit(),
             Self::Resolution => "gate on the metric with a column of a table",
             Self::Sampling => "sample all runs alike, and fix any restarts and failed scrapes",
         }
@@ -149,6 +155,8 @@ impl fmt::Display for Cause {
             Self::MissingSamples => "failed or unfinished work has no latency",
             Self::SearchRange => "the searches found only wide ranges",
             Self::WholeSeconds => "the timestamps have only whole seconds",
+            Self::LateFirstEvent => "the first watch events of the objects were late",
+            Self::IdleTime => "the scrapes include idle time",
             Self::Resolution => "only a large change of a benchmark's own metric counts",
             Self::Sampling => "some runs have only a bound, after gaps or restarts",
             Self::ErrorResponses => "the size includes the responses to failed requests",

@@ -138,6 +138,7 @@
     - {name: watches_ended, in: [series-counters], kind: series-counter, meaning: "Held watches that the server or a proxy closed, except at their own `timeoutSeconds`."}
     - {name: uncompressed_bytes, in: [series-counters], kind: series-counter, meaning: "Size of the response bodies after decompression."}
     - {name: extra_pages, in: [series-counters], kind: series-counter, meaning: "Pages of paginated lists after the first page."}
+    - {name: unknown_field_writes, in: [series-counters], kind: series-counter, meaning: "Successful writes from which the server dropped an unknown field, according to its `Warning` header."}
     - {name: failed_service_us, in: [series-counters], meaning: "Total service time, in microseconds, of requests that failed with an HTTP status other than 401, 403 and 429, and of the `connection_errors`. Excludes the `slow_failures`."}
     - {name: slow_failures, in: [series-counters], meaning: "Requests that got a 5xx status or lost their connection after 3 s or more. They count as timeouts, so latencies include them."}
     - {name: connection_errors, in: [series-counters], meaning: "Requests that lost their connection or stream after they were sent, or whose dial timed out."}
@@ -197,13 +198,14 @@
     A metric is absent if the [server version](../plugins/compatibility.md) does not expose it. Each breakdown has at
     most 40 rows. A finding reports where client and server disagree.
 
-    Quantiles are interpolated within histogram buckets, as in Prometheus. The label `quantile` is `0.5`, `0.9`, `0.99`
-    or `mean`. The label `bound` marks a quantile in the first bucket (`at-most`) or beyond the last (`above`).
+    The value of a quantile is interpolated as in Prometheus, and the boundaries of its bucket are its
+    [bounds](bounds.md#quantiles-of-histograms). The label `quantile` is `0.5`, `0.9`, `0.99` or `mean`.
+    The label `bound` marks a quantile in the first bucket (`at-most`) or beyond the last (`above`).
   metrics:
     - {name: server_requests, unit: requests, labels: [verb, resource], kind: total, meaning: "Requests that the server completed."}
     - {name: server_requests_failed, unit: requests, labels: [verb, resource, code], kind: total, meaning: "Responses with status 400 or higher."}
     - {name: server_latency, unit: seconds, labels: [verb, resource, quantile, bound], kind: server-latency, meaning: "Request latency, as the server measures it. A threshold skips the verbs `WATCH` and `CONNECT` unless it names them."}
-    - {name: server_bucket_boundary, unit: seconds, labels: [metric, le], meaning: "A boundary of a bucket from which a quantile of `metric` was interpolated."}
+    - {name: server_bucket_boundary, unit: seconds, labels: [metric, type, le], meaning: "A boundary of a bucket from which a quantile of `metric` was interpolated. Only webhooks have a `type`."}
     - {name: server_answered, unit: requests, labels: [instance, bound], kind: total, meaning: "Requests that an instance completed."}
     - {name: server_observed_time, unit: seconds, labels: [instance], kind: instant, meaning: "Time between the scrapes."}
     - {name: server_cores, unit: cores, labels: [instance], kind: instant, meaning: "Available CPU cores."}

@@ -22,9 +22,7 @@ use crate::{
     compare::{
         Measure,
         capacity::{Capacity, CapacityMetrics},
-        metric_extraction::{
-            benchmark_results::is_benchmark_metric, incomplete_share_of_cost, loads,
-        },
+        metric_extraction::{benchmark_results::is_benchmark_metric, loads},
         samples::{Sample, has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
@@ -32,7 +30,7 @@ use crate::{
     estimate::{Estimate, Uncertainty, served_rate},
     lower_bound::is_lower_bound,
     names::metric::{ITERATION_RATE, SERVER_TOTAL_CORES_USED},
-    threshold::{ColumnValue, ThresholdSpec, quote},
+    threshold::{Measurement, ThresholdSpec, quote},
     user_results::is_user_result,
 };
 
@@ -160,14 +158,16 @@ impl ColumnSpec {
         if spec.is_on(RUN_DURATION) && report.metric(RUN_DURATION).is_none() {
             return Some(Reading::exact(measured_seconds(report), "seconds"));
         }
-        let ColumnValue {
-            value,
+        let (measurement, matches) = spec.worst_measurement(report)?;
+        let Measurement {
+            estimate,
             unit,
             bound,
-            caveat,
-            mut estimate,
-        } = spec.column_value(report)?;
-        estimate = without_jitter(estimate, report);
+            missing,
+            incomplete_share,
+            ..
+        } = measurement;
+        let mut estimate = without_jitter(estimate, report);
         let is_throughput = spec.is_on(metric::REQUEST_THROUGHPUT);
         let is_rate = is_throughput || spec.is_on(ITERATION_RATE);
         let planned_rate = is_rate.then(|| planned_rate(report, spec.load()));
@@ -180,24 +180,25 @@ impl ColumnSpec {
                 ..Reading::exact(rate, &unit)
             });
         }
-        if bound == Some(Bound::AtLeast) && estimate.is_exact() {
+        if bound == Some(Bound::AtLeast) && estimate.is_exact() && missing.is_none() {
             // One of several matching series has no value.
+            let value = estimate.value;
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap);
         }
         let is_interpolated = estimate.reasons.contains(&Uncertainty::HistogramBucket);
-        let reason = estimate
-            .reasons
-            .iter()
-            .max_by_key(|reason| !matches!(reason, Uncertainty::SendLag { .. }));
-        let reason = reason.filter(|_| is_interpolated || is_wide(&estimate));
-        let (latency, missing) = spec.latency_and_missing_work(report).unzip();
+        let reason = (estimate.reasons.iter().copied())
+            .max_by_key(|reason| !matches!(reason, Uncertainty::SendLag { .. }))
+            .filter(|_| is_interpolated || is_wide(&estimate));
+        let reason = missing.and_then(|missing| missing.reason).or(reason);
+        let caveat = (matches > 1)
+            .then(|| format!("the worst of {matches} matching values; labels select one"));
         let footnote = match (reason, caveat) {
             // Most runs have idle time, which must not hide that the value is the worst of several.
             (Some(reason @ Uncertainty::IdleTime), Some(caveat)) => {
                 Some(Footnote::Text(format!("{caveat}. Also, {reason}")))
             }
             (Some(reason), _) => Some(Footnote::from_reason(
-                *reason,
+                reason,
                 [estimate.lower, estimate.upper],
             )),
             (None, caveat) => caveat.map(Footnote::Text),
@@ -207,7 +208,7 @@ impl ColumnSpec {
             footnote,
             details: Sample {
                 trials: spec.trials(report),
-                incomplete_share: incomplete_share_of_cost(|name| spec.is_on(name), report),
+                incomplete_share,
                 missing,
                 ..Sample::default()
             },
@@ -215,7 +216,7 @@ impl ColumnSpec {
             is_scheduled_rate,
             planned_rate,
             unit,
-            estimate: latency.map_or(estimate, |latency| without_jitter(latency, report)),
+            estimate,
         })
     }
 }

@@ -3,7 +3,7 @@
 use kperf_report::Report;
 use run_result::{
     component::{Column, Component, STATISTICS},
-    format_cost, format_with_bound,
+    format_metric,
     names::metric,
 };
 
@@ -28,7 +28,7 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     ];
     let rows = components.iter().map(|component| {
         let cell = |(_, name, statistic): Column| match component.metric(name, statistic) {
-            Some(metric) => format_cost(metric, report, format_value),
+            Some(metric) => format_metric(metric, report, format_value),
             None => NO_VALUE.to_owned(),
         };
         let mut row = Row::new(component.title(), columns.map(cell));
@@ -41,14 +41,16 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     let headers = columns.map(|(header, ..)| header);
     out.limited_table(Table::new("Components", &headers, rows), MAX_ROWS);
     components.retain(|component| component.part.is_none() || out.is_verbose());
-    let rows = components.iter().flat_map(metric_rows);
+    let rows = components
+        .iter()
+        .flat_map(|component| metric_rows(component, report));
     out.limited_table(Table::new("Component metrics", &[], rows), MAX_ROWS);
 }
 
-fn metric_rows(component: &Component<'_>) -> impl Iterator<Item = Row> {
+fn metric_rows(component: &Component<'_>, report: &Report) -> impl Iterator<Item = Row> {
     component.named_metrics().map(|(selector, metrics)| {
         let values = STATISTICS.iter().zip(metrics).filter_map(|(name, metric)| {
-            let value = format_with_bound(metric?, format_value);
+            let value = format_metric(metric?, report, format_value);
             Some(format!("{name} {value}"))
         });
         Row {

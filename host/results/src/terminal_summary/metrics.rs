@@ -3,11 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{
-    Breakdown, Impact, Step, component,
-    missing_objects::{cost_sign, count_absent},
-    workflow,
-};
+use run_result::{Breakdown, Impact, Step, component, missing_objects::count_absent, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -127,8 +123,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         })
         .take(out.limit(MAX_METRICS))
         .map(|metric| {
-            let sign = bound_sign(&metric.labels).unwrap_or_else(|| cost_sign(metric, report));
-            let value = sign.to_owned() + &number_format::value(metric.value, &metric.unit);
+            let value = run_result::format_metric(metric, report, number_format::value);
             Row::new(namer.name(&metric.name, &metric.labels), [value])
         })
         .collect();
@@ -136,14 +131,6 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     out.table(&Table::new("Metrics", &["value"], rows));
     out.omitted(metrics.len(), shown);
     out.end_block();
-}
-
-fn bound_sign(labels: &Labels) -> Option<&'static str> {
-    match labels.get("bound")?.as_str() {
-        "at-least" => Some("≥ "),
-        "at-most" => Some("≤ "),
-        _ => None,
-    }
 }
 
 /// True if a distribution or metric covers only a subset of the objects.

@@ -35,8 +35,8 @@ fn has_labels(metric: &report::Metric, labels: &[(&str, &str)]) -> bool {
 }
 
 /// Looks the server-side metrics up by name and labels.
-#[derive(Default)]
 struct Metrics<'a> {
+    report: &'a report::Report,
     by_name: HashMap<&'a str, Vec<&'a report::Metric>>,
     /// The key is the metric's name, and the name and value of one of its labels.
     by_label: HashMap<[&'a str; 3], Vec<&'a report::Metric>>,
@@ -44,7 +44,11 @@ struct Metrics<'a> {
 
 impl<'a> Metrics<'a> {
     fn new(report: &'a report::Report) -> Self {
-        let mut index = Self::default();
+        let mut index = Self {
+            report,
+            by_name: HashMap::new(),
+            by_label: HashMap::new(),
+        };
         for metric in report
             .metrics
             .iter()
@@ -106,15 +110,14 @@ impl<'a> Metrics<'a> {
             let q = q.to_string();
             let labels = [labels, &[("quantile", q.as_str())]].concat();
             self.find(name, &labels)
-                .map_or_else(|| NO_VALUE.to_owned(), format_quantile)
+                .map_or_else(|| NO_VALUE.to_owned(), |metric| self.format(metric))
         };
         quantiles.iter().map(cell).collect()
     }
-}
 
-/// Formats a quantile, or its bound if the server's histogram is too coarse for a value.
-fn format_quantile(metric: &report::Metric) -> String {
-    run_result::format_with_bound(metric, |seconds, _| number_format::seconds(seconds))
+    fn format(&self, metric: &report::Metric) -> String {
+        run_result::format_metric(metric, self.report, number_format::value)
+    }
 }
 
 fn format_number(value: f64) -> String {
@@ -308,11 +311,7 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
         let peak = find(metric::SERVER_MEMORY, "max");
         // Without scrapes during the run, the peak only repeats one of the two values.
         if let Some(peak) = peak.filter(|_| value(metric::SERVER_INTERVAL_MEMORY).is_some()) {
-            let sign = peak.label(BOUND_LABEL).map_or("", |_| "≥ ");
-            parts.push(format!(
-                "peak {sign}{}",
-                number_format::value(peak.value, "bytes")
-            ));
+            parts.push(format!("peak {}", metrics.format(peak)));
         }
         if verbose || parts.is_empty() {
             parts.extend(
@@ -364,7 +363,7 @@ fn queue_waits(metrics: &Metrics<'_>) -> Vec<String> {
         .map(|wait| {
             format!(
                 "p99 {} in the queues of priority level {}{}",
-                format_quantile(wait),
+                metrics.format(wait),
                 label(wait, "priority_level"),
                 match label(wait, "executed") {
                     "true" => "",

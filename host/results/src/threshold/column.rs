@@ -3,25 +3,15 @@
 use kperf_report::Report;
 use run_result::{experiment::Bound, workflow::Workflow};
 
-use super::{Failures, Limit, ParseError, Statistic, Subject, ThresholdSpec, parse};
+use super::{
+    Failures, Limit, Measurement, ParseError, Population, Statistic, Subject, ThresholdSpec,
+    missing_samples::NEGLIGIBLE_INCREASE, parse,
+};
 use crate::{
     compare::Measure,
     descriptor::MetricDescriptor,
     estimate::{Estimate, Uncertainty},
 };
-
-/// A latency is only a lower bound if the work without a latency could raise it by more than this factor.
-pub(super) const MISSING_SAMPLES_MARGIN: f64 = 1.05;
-
-/// The value of a column in one run.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ColumnValue {
-    pub(crate) value: f64,
-    pub(crate) unit: String,
-    pub(crate) bound: Option<Bound>,
-    pub(crate) caveat: Option<String>,
-    pub(crate) estimate: Estimate,
-}
 
 impl ThresholdSpec {
     /// Parses an expression that has neither a limit nor options.
@@ -102,70 +92,74 @@ impl ThresholdSpec {
             .map(|count| count as f64)
     }
 
-    /// Returns the worst matching value.
-    pub(crate) fn column_value(&self, report: &Report) -> Option<ColumnValue> {
+    /// Returns the worst matching value, and the number of matching values. A match without a value makes the worst value
+    /// a lower bound.
+    pub(crate) fn worst_measurement(&self, report: &Report) -> Option<(Measurement, usize)> {
         let report = &*self.scope(report);
-        let statistic = self.statistic_label();
-        let metrics = report.metrics.iter().filter(|metric| {
-            self.selector().matches_metric(metric)
-                && metric.label("statistic").unwrap_or_default() == statistic
-        });
-        let is_on_components = self.applies_to_components(report);
-        let measurements = |spec: &Self| match is_on_components {
-            true => spec.component_measurements(report),
-            false => spec.measurements(report, Failures::CountAsSlow),
+        let values = if self.applies_to_components(report) {
+            self.component_measurements(report)
+        } else if self.is_latency() {
+            return self.worst_latency(report);
+        } else {
+            self.measurements(report, Failures::CountAsSlow)
         };
-        let mut values = measurements(self);
-        let matches = values.len();
-        values.retain(|measurement| measurement.value().is_finite());
-        let has_unknown = values.len() < matches;
-        let sign = self
-            .measure(&self.descriptor(report), &values.first()?.unit)
-            .sign();
-        let worst = values
-            .into_iter()
-            .max_by(|a, b| (sign * a.value()).total_cmp(&(sign * b.value())))?;
+        let known = || values.iter().filter(|other| other.value().is_finite());
+        let sign = (self.measure(&self.descriptor(report), &known().next()?.unit)).sign();
+        let worst = known().max_by(|a, b| (sign * a.value()).total_cmp(&(sign * b.value())))?;
         let value = worst.value();
-        // Whether timeouts hide a higher latency depends on the limit.
-        let mut threshold = self.clone();
-        threshold.limit = value * MISSING_SAMPLES_MARGIN;
-        let mut estimate = Estimate::exact(value).within(worst.bucket);
-        for other in measurements(&threshold) {
-            for reason in &other.estimate.reasons {
-                // Unlike a threshold, a column does not count missing work as slow.
-                let (lower, upper) = match other.value().total_cmp(&value).is_eq() {
-                    true => (other.estimate.lower, other.estimate.upper),
-                    false if sign > 0.0 => (value, other.estimate.upper),
-                    false => (other.estimate.lower, value),
-                };
+        // Unlike a threshold, a column does not count missing work as failed, so its bounds include the value.
+        let mut estimate = Estimate {
+            lower: worst.estimate.lower.min(value),
+            upper: worst.estimate.upper.max(value),
+            ..worst.estimate.clone()
+        };
+        // Within their bounds, the other values may be worse.
+        for other in values.iter().map(|other| &other.estimate) {
+            let (lower, upper) = match sign > 0.0 {
+                true => (value, other.upper),
+                false => (other.lower, value),
+            };
+            for reason in &other.reasons {
                 estimate = estimate.widen(lower, upper, *reason);
                 if !estimate.is_exact() && !estimate.reasons.contains(reason) {
                     estimate.reasons.push(*reason);
                 }
             }
         }
-        let mut unit = worst.unit;
-        // Counters have no unit.
-        if self.infer_measure(&unit) == Measure::Size && unit == "count" {
-            "bytes".clone_into(&mut unit);
-        }
-        let bound = metrics.clone().find_map(|metric| {
-            Bound::from_metric(metric)
-                .filter(|bound| *bound != Bound::AtMost || metric.value == value)
+        let bound = values.iter().find_map(|other| {
+            (other.bound).filter(|bound| *bound != Bound::AtMost || other.value() == value)
         });
-        let missing = (estimate.reasons.iter())
-            .find(|reason| matches!(reason, Uncertainty::MissingSamples { .. }))
-            .filter(|_| estimate.upper > threshold.limit)
-            .map(|missing| format!("{missing}, so their latency is unknown"));
-        Some(ColumnValue {
-            value,
-            unit,
-            bound: bound.or((has_unknown || missing.is_some()).then_some(Bound::AtLeast)),
-            caveat: missing.or_else(|| {
-                (matches > 1)
-                    .then(|| format!("the worst of {matches} matching values; labels select one"))
-            }),
+        let is_incomplete = known().count() < values.len() || missing_samples(&estimate).is_some();
+        let mut worst = Measurement {
             estimate,
-        })
+            bound: bound.or(is_incomplete.then_some(Bound::AtLeast)),
+            ..worst.clone()
+        };
+        // Counters have no unit.
+        if worst.unit == "count" && self.infer_measure(&worst.unit) == Measure::Size {
+            "bytes".clone_into(&mut worst.unit);
+        }
+        Some((worst, values.len()))
     }
+
+    fn worst_latency(&self, report: &Report) -> Option<(Measurement, usize)> {
+        let mut populations = self.populations(report);
+        populations.retain(Population::has_work);
+        let generator = self.generator_effect(report);
+        let mut worst =
+            Measurement::from_latencies(&populations, self.statistic, generator.as_ref())?;
+        let with_failures = self.bound_by_failures(Estimate::exact(worst.value()), report);
+        if let Some(missing) = &mut worst.missing {
+            missing.reason = missing_samples(&with_failures).or(missing.reason);
+            worst.bound = missing.reason.map(|_| Bound::AtLeast);
+        }
+        Some((worst, populations.len()))
+    }
+}
+
+/// Returns the reason if missing samples make the value only a lower bound.
+fn missing_samples(estimate: &Estimate) -> Option<Uncertainty> {
+    (estimate.reasons.iter().copied())
+        .find(|reason| matches!(reason, Uncertainty::MissingSamples { .. }))
+        .filter(|_| estimate.upper > estimate.value * (1.0 + NEGLIGIBLE_INCREASE))
 }

@@ -148,7 +148,7 @@ impl ThresholdSpec {
         if let Some(problem) = self.component_problem().or(self.type_problem(metrics)) {
             return self.without_value(Some(problem));
         }
-        let values = self.bound_costs(self.component_measurements(report), report);
+        let values = self.component_measurements(report);
         // In a merged report, a component may lack data in only one of the runs.
         let has_no_data = |name| {
             metrics.iter().any(|metric| {

@@ -191,6 +191,7 @@ impl Evaluation {
             passed: self.decision == Decision::Pass,
             reason: String::new(),
             cause: None,
+            implicit: false,
         };
         let Some(measurement) = &self.measurement else {
             threshold.reason = self.problem.clone().unwrap_or_default();

@@ -5,6 +5,7 @@
 
 mod failure_limits;
 mod failure_metrics;
+mod latency;
 mod missing_work;
 mod never_sent;
 mod objects;
@@ -17,11 +18,11 @@ use run_result::{
 };
 
 pub(crate) use self::{
-    missing_work::{MissingKind, MissingWork},
+    missing_work::{MissingKind, MissingWork, NEGLIGIBLE_INCREASE},
     never_sent::{never_sent_ratio, never_started_ratio},
     objects::missing_sample_documents,
 };
-use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
+use super::{Operator, Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{
     estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
     histogram,
@@ -44,11 +45,11 @@ pub(super) enum Failures {
 /// The work that one histogram should describe.
 pub(crate) struct Population<'a> {
     noun: &'static str,
-    pub(super) latencies: Latencies<'a>,
+    latencies: Latencies<'a>,
     /// The samples are differences of timestamps in whole seconds.
     pub(crate) has_whole_seconds: bool,
     /// A merged report has one for each run.
-    pub(super) start_delays: Vec<StartDelay>,
+    start_delays: Vec<StartDelay>,
     /// Samples that are only a lower bound of the latency.
     timed_out: u64,
     /// Failures without a sample.
@@ -67,6 +68,15 @@ pub(crate) struct Population<'a> {
     never_sent_ratio: f64,
     /// The run was stopped early, so objects without a sample may not have been due, or may still have been on time.
     was_cut_short: bool,
+}
+
+/// A limit on a statistic of a latency. Whether missing work can raise the statistic beyond a limit depends on that limit.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LatencyLimit {
+    statistic: Statistic,
+    operator: Operator,
+    /// In seconds.
+    limit: f64,
 }
 
 /// The fractions of the planned work that have no latency, and that count against a threshold.
@@ -193,9 +203,8 @@ impl<'a> Population<'a> {
         included.map(|(_, count)| count).sum()
     }
 
-    /// Returns `count` as a fraction of the planned work.
-    fn ratio(&self, count: u64) -> f64 {
-        let started = [
+    fn count_started(&self) -> u64 {
+        [
             self.latencies.times.count,
             self.failed,
             self.possibly_failed,
@@ -204,8 +213,16 @@ impl<'a> Population<'a> {
             self.untimed,
         ]
         .into_iter()
-        .fold(0, u64::saturating_add);
-        count as f64 / started.max(1) as f64 * (1.0 - self.never_sent_ratio)
+        .fold(0, u64::saturating_add)
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.count_started() > 0 || self.never_sent_ratio > 0.0
+    }
+
+    /// Returns `count` as a fraction of the planned work.
+    fn ratio(&self, count: u64) -> f64 {
+        count as f64 / self.count_started().max(1) as f64 * (1.0 - self.never_sent_ratio)
     }
 
     /// Returns the fraction of the planned work whose sample exceeds `seconds`.
@@ -220,22 +237,12 @@ impl<'a> Population<'a> {
 }
 
 impl ThresholdSpec {
-    /// Returns the bounds of a latency without samples, whose value is NaN. Returns `None` if there was no work.
-    pub(super) fn estimate_without_samples(
-        &self,
-        population: &Population<'_>,
-        failures: Failures,
-        generator: Option<&GeneratorEffect>,
-    ) -> Option<Estimate> {
-        let missing = self.missing(population, failures);
-        let reason = missing.reason(population.noun, |_| true)?;
-        let mut estimate =
-            self.add_missing_samples(Estimate::exact(0.0), population, failures, generator);
-        if estimate.lower.is_finite() {
-            estimate = Estimate::default().widen(f64::NEG_INFINITY, f64::INFINITY, reason);
+    pub(super) fn latency_limit(&self) -> LatencyLimit {
+        LatencyLimit {
+            statistic: self.statistic,
+            operator: self.operator,
+            limit: self.limit,
         }
-        estimate.value = f64::NAN;
-        Some(estimate)
     }
 
     pub(super) fn populations<'a>(&self, report: &'a Report) -> Vec<Population<'a>> {
@@ -250,54 +257,6 @@ impl ThresholdSpec {
             .distributions(report)
             .map(|distribution| Population::from_distribution(distribution, report))
             .collect()
-    }
-
-    /// Extends the bounds of a latency by the work that has no sample.
-    pub(super) fn add_missing_samples(
-        &self,
-        mut estimate: Estimate,
-        population: &Population<'_>,
-        failures: Failures,
-        generator: Option<&GeneratorEffect>,
-    ) -> Estimate {
-        let missing = self.missing(population, failures);
-        let slowest = population.latencies.times.max_ns as f64 / 1e9;
-        let counts_as_slow = |cause| match cause {
-            _ if population.was_cut_short => false,
-            MissingCause::Failed | MissingCause::Unfinished | MissingCause::Abandoned => true,
-            MissingCause::TimedOut => {
-                generator.is_none_or(|generator| !generator.explains_timeouts(Some(slowest)))
-            }
-            MissingCause::NeverSent => generator
-                .is_none_or(|generator| !generator.explains_unsent(population.never_sent_ratio)),
-            MissingCause::Pending | MissingCause::PossiblyFailed => false,
-            MissingCause::Untimed => population.is_cause_unknown && missing.is_majority,
-        };
-        if let Some(reason) = missing.reason(population.noun, counts_as_slow) {
-            let slow = missing.sum(counts_as_slow);
-            if slow > MAJORITY {
-                (estimate.lower, estimate.upper) = (self.worst_value(), self.worst_value());
-                estimate.reasons.push(reason);
-                return estimate;
-            }
-            estimate = count_as_worse(estimate, self.with_slow_work(population, slow), reason);
-        }
-        if let Some(reason) = missing.reason(population.noun, |cause| !counts_as_slow(cause)) {
-            let is_timed = |cause| cause != MissingCause::Untimed;
-            let without_untimed = self.with_slow_work(population, missing.sum(is_timed));
-            let with_all = self.with_slow_work(population, missing.sum(|_| true));
-            let upper = with_all.min(population.max_untimed).max(without_untimed);
-            let mut lower = estimate.lower;
-            if missing.sum(counts_as_slow) == 0.0 {
-                let fast = missing
-                    .sum(|cause| matches!(cause, MissingCause::Pending | MissingCause::Untimed));
-                let decrease =
-                    estimate.value - self.with_fast_work(population, fast, estimate.value);
-                lower = (lower - decrease).max(0.0);
-            }
-            estimate = estimate.widen(lower, upper, reason);
-        }
-        estimate
     }
 
     /// A server's latency does not describe the planned work if most requests failed. The delivery of events lacks the
@@ -337,6 +296,79 @@ impl ThresholdSpec {
         let (lower, cause) = (estimate.lower, MissingCause::Failed);
         let reason = Uncertainty::MissingSamples { ratio, noun, cause };
         estimate.widen(lower, f64::INFINITY, reason)
+    }
+}
+
+impl LatencyLimit {
+    fn is_upper_bound(&self) -> bool {
+        self.operator.is_upper_bound(self.limit)
+    }
+
+    /// Returns the bounds of a latency without samples, whose value is NaN. Returns `None` if there was no work.
+    pub(super) fn estimate_without_samples(
+        &self,
+        population: &Population<'_>,
+        failures: Failures,
+        generator: Option<&GeneratorEffect>,
+    ) -> Option<Estimate> {
+        let missing = self.missing(population, failures);
+        let reason = missing.reason(population.noun, |_| true)?;
+        let mut estimate =
+            self.add_missing_samples(Estimate::exact(0.0), population, failures, generator);
+        if estimate.lower.is_finite() {
+            estimate = Estimate::default().widen(f64::NEG_INFINITY, f64::INFINITY, reason);
+        }
+        estimate.value = f64::NAN;
+        Some(estimate)
+    }
+
+    /// Extends the bounds of a latency by the work that has no sample.
+    pub(super) fn add_missing_samples(
+        &self,
+        mut estimate: Estimate,
+        population: &Population<'_>,
+        failures: Failures,
+        generator: Option<&GeneratorEffect>,
+    ) -> Estimate {
+        let missing = self.missing(population, failures);
+        let slowest = population.latencies.times.max_ns as f64 / 1e9;
+        let counts_as_slow = |cause| match cause {
+            _ if population.was_cut_short => false,
+            MissingCause::Failed | MissingCause::Unfinished | MissingCause::Abandoned => true,
+            MissingCause::TimedOut => {
+                generator.is_none_or(|generator| !generator.explains_timeouts(Some(slowest)))
+            }
+            MissingCause::NeverSent => generator
+                .is_none_or(|generator| !generator.explains_unsent(population.never_sent_ratio)),
+            MissingCause::Pending | MissingCause::PossiblyFailed => false,
+            MissingCause::Untimed => population.is_cause_unknown && missing.is_majority,
+        };
+        if let Some(reason) = missing.reason(population.noun, counts_as_slow) {
+            let slow = missing.sum(counts_as_slow);
+            if slow > MAJORITY {
+                let worst = self.operator.worst_value(self.limit);
+                (estimate.lower, estimate.upper) = (worst, worst);
+                estimate.reasons.push(reason);
+                return estimate;
+            }
+            estimate = count_as_worse(estimate, self.with_slow_work(population, slow), reason);
+        }
+        if let Some(reason) = missing.reason(population.noun, |cause| !counts_as_slow(cause)) {
+            let is_timed = |cause| cause != MissingCause::Untimed;
+            let without_untimed = self.with_slow_work(population, missing.sum(is_timed));
+            let with_all = self.with_slow_work(population, missing.sum(|_| true));
+            let upper = with_all.min(population.max_untimed).max(without_untimed);
+            let mut lower = estimate.lower;
+            if missing.sum(counts_as_slow) == 0.0 {
+                let fast = missing
+                    .sum(|cause| matches!(cause, MissingCause::Pending | MissingCause::Untimed));
+                let decrease =
+                    estimate.value - self.with_fast_work(population, fast, estimate.value);
+                lower = (lower - decrease).max(0.0);
+            }
+            estimate = estimate.widen(lower, upper, reason);
+        }
+        estimate
     }
 
     /// Returns the statistic if the fraction `slow` of the work were infinitely slow, or 0 if that cannot fail the threshold.

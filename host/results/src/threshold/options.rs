@@ -64,11 +64,17 @@ impl ThresholdSpec {
         self.has_statistic() && self.unknown_load_metric().is_some()
     }
 
+    /// True if the threshold applies to this distribution of objects, which belong to no load.
+    pub(super) fn selects_objects(&self, name: &str, labels: &Labels) -> bool {
+        self.is_on_objects()
+            && self.load.is_none()
+            && self.is_on(name)
+            && self.selector().has_labels(labels)
+    }
+
     /// Returns the window of the threshold, if it applies to this distribution of objects.
     pub(super) fn object_window(&self, name: &str, labels: &Labels) -> Option<Duration> {
-        let applies =
-            self.is_on_objects() && self.is_on(name) && self.selector().has_labels(labels);
-        self.options.window.filter(|_| applies)
+        (self.options.window).filter(|_| self.selects_objects(name, labels))
     }
 
     /// Returns the reason why the threshold cannot be evaluated on results that come from no load.
@@ -209,7 +215,6 @@ impl ThresholdSpec {
     }
 
     pub fn is_upper_bound(&self) -> bool {
-        matches!(self.operator, Operator::AtMost | Operator::Below)
-            || (self.operator == Operator::Equal && self.limit == 0.0)
+        self.operator.is_upper_bound(self.limit)
     }
 }

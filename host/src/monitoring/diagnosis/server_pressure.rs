@@ -119,7 +119,7 @@ impl Pressure {
                 "waited for CPU cores that other processes occupied ({used:.1} of {cores:.0} cores used)"
             ),
             Self::SchedulingLatency(latency) => format!(
-                "waited for a CPU (p99 goroutine scheduling latency {})",
+                "waited for a CPU (p99 goroutine scheduling latency about {})",
                 seconds(latency)
             ),
         }

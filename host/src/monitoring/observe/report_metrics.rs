@@ -7,11 +7,9 @@ use kperf_cluster::{
     server_metrics::Buckets,
 };
 use kperf_report::{Finding, Labels, Metric, Report};
-use kperf_results::{
-    estimate::{Bucket, bucket_boundaries},
-    lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL},
-};
+use kperf_results::lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL};
 use run_result::{
+    Bucket,
     names::metric,
     time_series::{Event, EventKind, Timeline},
 };
@@ -125,7 +123,7 @@ impl Recorder {
                     continue;
                 };
                 if let Some(bucket) = row.histogram.and_then(|times| bucket_of(times, statistic)) {
-                    metrics.extend(bucket_boundaries(&metric, bucket, &metrics));
+                    metrics.extend(bucket.to_boundaries(&metric, &metrics));
                 }
                 metrics.push(metric);
             }

@@ -7,11 +7,10 @@ use kperf_cluster::server_metrics::{Buckets, Counters, InstanceDelta, RequestKey
 use kperf_formats::report_names::MetricName;
 use kperf_report as report;
 use kperf_results::{
-    estimate::{Bucket, bucket_boundaries},
     lower_bound::{AT_LEAST, BOUND_LABEL},
     names::{OTHERS, metric},
 };
-use run_result::time_series::MIN_RATE_SECONDS;
+use run_result::{Bucket, time_series::MIN_RATE_SECONDS};
 
 use super::Observations;
 
@@ -54,7 +53,7 @@ impl MetricsBuilder {
         self.add(name, estimate.value, "seconds", &pairs);
         if let Some(quantile) = self.0.last().filter(|_| bound.is_none()) {
             let (lower, upper) = (estimate.lower_bound, estimate.upper_bound);
-            let boundaries = bucket_boundaries(quantile, Bucket { lower, upper }, &self.0);
+            let boundaries = Bucket { lower, upper }.to_boundaries(quantile, &self.0);
             self.0.extend(boundaries);
         }
     }

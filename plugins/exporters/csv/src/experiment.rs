@@ -31,6 +31,10 @@ fn record(row: &Row, column: &Column, cell: &Cell) -> String {
             Err(_) => text_cell(level),
         });
     let (interval, change) = (json!(cell.interval), json!(cell.change));
+    // An open end is empty.
+    let change_high = change["interval"]["high"]
+        .as_f64()
+        .filter(|high| *high < f64::MAX);
     let values = [
         json!(column.expression),
         json!(column.unit),
@@ -41,7 +45,7 @@ fn record(row: &Row, column: &Column, cell: &Cell) -> String {
         json!(cell.values.iter().flatten().count()),
         json!(change["relative"]),
         json!(change["interval"]["low"]),
-        json!(change["interval"]["high"]),
+        json!(change_high),
         json!(change["absolute"]),
         json!(change["verdict"]),
         json!(change["exceeds_tolerance"]),

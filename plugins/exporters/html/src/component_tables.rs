@@ -4,7 +4,7 @@ use kperf_sdk::report::{Metric, Report};
 use maud::{Markup, html};
 use run_result::{
     component::{COLUMNS, Component, STATISTICS},
-    format_cost,
+    format_metric,
 };
 
 use crate::{
@@ -42,7 +42,7 @@ fn metric_table(
     let columns = || (0..headers.len()).filter(has_values);
     let rows = rows.iter().map(|(name, metrics)| {
         let cells = columns().map(|column| match metrics[column] {
-            Some(metric) => Cell::new(metric.value, format_cost(metric, report, format_value)),
+            Some(metric) => Cell::new(metric.value, format_metric(metric, report, format_value)),
             None => Cell::value(None, ""),
         });
         (name.clone(), cells.collect())

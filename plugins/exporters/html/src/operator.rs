@@ -1,7 +1,7 @@
 //! The summary tiles of an operator benchmark.
 
 use kperf_sdk::report::Report;
-use run_result::{missing_objects::cost_sign, names::metric};
+use run_result::{format_metric, names::metric};
 
 use crate::{
     tiles::Tile,
@@ -80,7 +80,7 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         // "objects/s" does not fit a tile.
         let unit = metric.unit.trim_start_matches("objects-");
         let detail = metric.label("bound").map_or(detail, |_| "only a bound");
-        let value = cost_sign(metric, report).to_owned() + &format_value(metric.value, unit);
+        let value = format_metric(metric, report, |value, _| format_value(value, unit));
         Some(Tile::new(title, value, detail))
     }));
     Some(tiles)

@@ -181,7 +181,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .map(|metric| {
             let cell = Cell::new(
                 metric.value,
-                run_result::format_cost(metric, report, format_value),
+                run_result::format_metric(metric, report, format_value),
             );
             let name = plain_name(&metric.name);
             (with_labels(&name, &metric.labels), vec![cell])
@@ -191,12 +191,15 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
 }
 
 /// Omits the units that the column headers name.
-fn server_cell(metric: &Metric) -> Cell {
+fn server_cell(metric: &Metric, report: &Report) -> Cell {
     let value = metric.value;
     match &*metric.unit {
         "cores" if value > 0.0 && value < MIN_CORES => Cell::new(value, "< 0.01".to_owned()),
         "cores" => Cell::new(value, format_value((value * 100.0).round() / 100.0, "")),
-        unit @ ("bytes" | "ratio" | "seconds") => Cell::value(Some(value), unit),
+        "bytes" | "ratio" | "seconds" => Cell::new(
+            value,
+            run_result::format_metric(metric, report, format_value),
+        ),
         _ => Cell::value(Some(value), ""),
     }
 }
@@ -214,7 +217,10 @@ fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Ce
                     && labels.all(|(key, text)| metric.labels.get(key) == Some(text))
                     && (label.is_empty() || metric.labels.values().any(|text| text == label))
             });
-            found.map_or_else(|| Cell::value(None, ""), server_cell)
+            found.map_or_else(
+                || Cell::value(None, ""),
+                |metric| server_cell(metric, report),
+            )
         });
         let labels: Vec<&str> = row.labels.values().map(String::as_str).collect();
         (labels.join(", "), cells.collect())

@@ -141,7 +141,7 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
         .map(|metric| {
             vec![
                 inline::labelled(&metric.name, &metric.labels, &|_, _| true),
-                inline::value(metric.value, &metric.unit),
+                run_result::format_metric(metric, report, inline::value),
             ]
         })
         .collect();

@@ -14,7 +14,7 @@ use crate::{
 pub(crate) fn write(report: &Report, document: &mut Document) {
     let cell = |metric: Option<&Metric>| {
         metric
-            .map(|metric| run_result::format_cost(metric, report, inline::value))
+            .map(|metric| run_result::format_metric(metric, report, inline::value))
             .unwrap_or_default()
     };
     let (mut usage, mut named) = (Vec::new(), Vec::new());

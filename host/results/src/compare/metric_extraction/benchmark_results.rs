@@ -10,8 +10,9 @@ use super::{Collector, Observation, Role, percentiles};
 use crate::{
     compare::Measure,
     descriptor::{Aggregation, Descriptors, MetricDescriptor, is_search},
+    lower_bound::BOUND_LABEL,
     terminal_summary::number_format::labels as format_labels,
-    threshold::ThresholdSpec,
+    threshold::{Measurement, ThresholdSpec},
 };
 
 /// The usual ratio of the boundaries of a histogram's bucket.
@@ -51,7 +52,7 @@ impl Collector {
                 && let Some(observation) =
                     self.add_described(&row_name(row, metric), metric, descriptor)
             {
-                observation.set_bounds(metric, report);
+                observation.set_bounds(Measurement::from_metric(metric, report));
             }
         }
         let totals = || metrics().filter(|metric| metric.labels.is_empty());
@@ -92,6 +93,7 @@ impl Collector {
                 None => self.add_undescribed(result),
             };
             if let Some(observation) = observation {
+                observation.set_bounds(Measurement::from_metric(result, report));
                 observation.role = Role::BenchmarkResult;
                 // A load that does not recover has no recovery time, and a throughput of 0 has no row.
                 observation.is_expected = true;
@@ -160,6 +162,7 @@ fn row_name(template: &str, metric: &Metric) -> String {
 
 fn default_row_name(metric: &Metric, descriptor: &MetricDescriptor) -> String {
     let mut labels = metric.labels.clone();
+    labels.remove(BOUND_LABEL);
     // Another run has the extreme value in each merged report.
     if descriptor.merge != Aggregation::PerRun {
         labels.remove("runner");

@@ -13,7 +13,7 @@ use crate::{
 impl Collector {
     /// Applies to the observations from the index `first`.
     pub(super) fn mark_explanatory(&mut self, first: usize, includes: impl Fn(Measure) -> bool) {
-        for observation in self.0.iter_mut().skip(first) {
+        for observation in self.observations.iter_mut().skip(first) {
             if includes(observation.measure) {
                 observation.role = Role::Explanatory;
                 (observation.is_primary, observation.is_expected) = (false, false);

@@ -2,21 +2,13 @@
 
 use kperf_report::{Metric, Report};
 use run_result::comparison::{RowKind, apf_queue_row};
-use run_result::experiment::Bound;
 
-use super::{Collector, Observation, incomplete_share_of_cost};
+use super::Collector;
 use crate::{
     compare::{Measure, component_rows, own_traffic::OwnTraffic},
     names::{OTHERS, metric},
+    threshold::Measurement,
 };
-
-impl Observation {
-    pub(super) fn set_bounds(&mut self, metric: &Metric, report: &Report) {
-        self.bound = Bound::from_metric(metric);
-        self.details.incomplete_share =
-            incomplete_share_of_cost(|name| metric.name == name, report);
-    }
-}
 
 impl Collector {
     pub(super) fn add_server_metrics(&mut self, report: &Report) {
@@ -51,7 +43,7 @@ impl Collector {
             memory,
             false,
         ) {
-            observation.bound = peaks.find_map(Bound::from_metric);
+            observation.bound = peaks.find_map(|peak| Measurement::from_metric(peak, report).bound);
         }
         let known_traffic = own_traffic.classified();
         for name in [
@@ -75,19 +67,26 @@ impl Collector {
                         metric::SERVER_ETCD_LATENCY => format!("server: etcd {labels}"),
                         _ => format!("server: {labels}"),
                     };
-                    let row = self.0.len();
-                    self.add(&name, Measure::Mean, metric.value, false);
+                    let row = self.observations.len();
+                    if let Some(observation) = self.add(&name, Measure::Mean, metric.value, false) {
+                        observation.set_bounds(Measurement::from_metric(metric, report));
+                    }
                     self.mark_explanatory(row, |_| !known_traffic.includes(metric));
                 }
             }
         }
     }
 
-    pub(super) fn add_component_metrics(&mut self, report: &Report) {
-        for (name, measure, metric) in component_rows::from_report(report) {
+    pub(super) fn add_component_metrics(
+        &mut self,
+        report: &Report,
+        includes: impl Fn(&Metric) -> bool,
+    ) {
+        let rows = component_rows::from_report(report);
+        for (name, measure, metric) in rows.filter(|(.., metric)| includes(metric)) {
             if let Some(observation) = self.add(&name, measure, metric.value, false) {
                 observation.set_unit(&metric.unit);
-                observation.set_bounds(metric, report);
+                observation.set_bounds(Measurement::from_metric(metric, report));
             }
         }
     }

@@ -5,11 +5,14 @@
 
 use kperf_report::{Phase, Report};
 
-use super::{Failures, Population, never_sent_ratio};
+use super::{Failures, LatencyLimit, Population, never_sent_ratio};
 use crate::{
-    estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
-    threshold::{Statistic, ThresholdSpec, column::MISSING_SAMPLES_MARGIN},
+    estimate::{Estimate, MissingCause, Uncertainty},
+    threshold::{Operator, Statistic},
 };
+
+/// A value is only a lower bound if its missing work could raise it by more than this fraction.
+pub(crate) const NEGLIGIBLE_INCREASE: f64 = 0.05;
 
 /// Ordered from least to most uncertainty about the measured latency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +36,8 @@ pub(crate) struct MissingWork {
     /// How much higher the statistic may be, as a fraction of its value. 0 if that is negligible.
     pub(crate) increase: f64,
     pub(crate) kind: MissingKind,
+    /// Set if the statistic is only a lower bound.
+    pub(crate) reason: Option<Uncertainty>,
 }
 
 impl MissingWork {
@@ -43,6 +48,7 @@ impl MissingWork {
             planned: self.planned.max(other.planned),
             increase: self.increase.max(other.increase),
             kind: self.kind.max(other.kind),
+            reason: other.reason.or(self.reason),
         }
     }
 }
@@ -55,54 +61,19 @@ impl<'a> Population<'a> {
         }
     }
 
-    pub(crate) fn latencies(&self) -> Latencies<'a> {
-        self.latencies
-    }
-
-    /// `value` is the quantile `q` of the samples, in seconds.
-    pub(crate) fn missing_work(&self, q: f64, value: f64) -> Option<MissingWork> {
-        let mut spec = ThresholdSpec::parse_column("response p50").ok()?;
-        spec.statistic = Statistic::Quantile(q);
-        Some(spec.missing_work(self, value))
-    }
-}
-
-impl ThresholdSpec {
-    /// Returns the worst matching latency with only the load generator's bounds, and the work that it lacks.
-    pub(crate) fn latency_and_missing_work(
+    /// Returns how far the missing work may raise the statistic above `value`, in seconds.
+    pub(in crate::threshold) fn missing_work(
         &self,
-        report: &Report,
-    ) -> Option<(Estimate, MissingWork)> {
-        if !self.is_latency() || self.applies_to_components(report) {
-            return None;
-        }
-        let report = &*self.scope(report);
-        let generator = match self.is_load_threshold() {
-            true => GeneratorEffect::of(report),
-            false => GeneratorEffect::on_objects(report),
+        statistic: Statistic,
+        value: f64,
+    ) -> MissingWork {
+        let limit = LatencyLimit {
+            statistic,
+            operator: Operator::AtMost,
+            limit: value * (1.0 + NEGLIGIBLE_INCREASE),
         };
-        let populations = self.populations(report);
-        let worst = populations
-            .iter()
-            .filter_map(|population| self.measured_latency(population, generator.as_ref()))
-            .max_by(|a, b| a.value.total_cmp(&b.value))?;
-        let missing = populations
-            .iter()
-            .map(|population| self.missing_work(population, worst.value))
-            .reduce(MissingWork::combine)?;
-        Some((worst, missing))
-    }
-
-    fn missing_work(&self, population: &Population<'_>, value: f64) -> MissingWork {
-        // Whether timeouts hide a higher latency depends on the limit.
-        let mut spec = self.clone();
-        spec.limit = value * MISSING_SAMPLES_MARGIN;
-        let estimate = spec.add_missing_samples(
-            Estimate::exact(value),
-            population,
-            Failures::CountAsSlow,
-            None,
-        );
+        let estimate =
+            limit.add_missing_samples(Estimate::exact(value), self, Failures::CountAsSlow, None);
         let kinds = estimate.reasons.iter().map(|reason| match reason {
             Uncertainty::MissingSamples {
                 cause: MissingCause::Failed,
@@ -114,22 +85,19 @@ impl ThresholdSpec {
             } => MissingKind::TimedOut,
             _ => MissingKind::Unobserved,
         });
-        let finished = population
-            .latencies
-            .times
-            .count
-            .saturating_sub(population.timed_out);
+        let finished = self.latencies.times.count.saturating_sub(self.timed_out);
         let missing = MissingWork {
-            ratio: 1.0 - population.ratio(finished),
-            planned: population.ratio(1).recip(),
+            ratio: 1.0 - self.ratio(finished),
+            planned: self.ratio(1).recip(),
             ..MissingWork::default()
         };
-        if estimate.upper <= spec.limit {
+        if estimate.upper <= limit.limit {
             return missing;
         }
         MissingWork {
             increase: estimate.upper / value - 1.0,
             kind: kinds.max().unwrap_or_default(),
+            reason: estimate.reasons.last().copied(),
             ..missing
         }
     }

@@ -61,6 +61,6 @@ fn has_only_harmless_drops(phase: &Phase) -> bool {
     let ratio = dropped as f64 / (dropped + iterations(phase)).max(1) as f64;
     dropped <= LAST_ARRIVALS
         || ratio * phase.length_ns as f64 / 1e9 <= MIN_LAG.as_secs_f64()
-        || GeneratorEffect::in_phases(&Report::default(), &[phase])
+        || GeneratorEffect::from_phases(&[phase])
             .is_some_and(|generator| generator.explains_unsent(ratio))
 }

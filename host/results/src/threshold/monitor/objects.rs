@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::histogram::{Bucket, TimeHistogram};
 use kperf_formats::missing_samples::MissingSamples;
-use kperf_report::{Distribution, Labels, Report, Threshold};
+use kperf_report::{Labels, Threshold};
 
 use super::{
     ObjectWindow,
@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     estimate::{Decision, MIN_LAG},
-    histogram::histogram,
     threshold::{Statistic, ThresholdSpec},
 };
 
@@ -31,6 +30,30 @@ pub struct ObjectProgress<'a> {
     pub pause: Duration,
 }
 
+impl ObjectProgress<'_> {
+    /// Returns a window with all objects so far.
+    fn to_window(&self, times: TimeHistogram, unfinished: u64) -> ObjectWindow {
+        ObjectWindow {
+            times,
+            missing: unfinished,
+            description: MissingSamples {
+                distribution: self.name.to_owned(),
+                labels: self.labels.clone(),
+                unfinished,
+                ..MissingSamples::default()
+            },
+            ..ObjectWindow::default()
+        }
+    }
+}
+
+/// True if `slow` objects decide the quantile `q`: they are more than lie above its rank among all `planned` objects, or
+/// significantly too many among the `started` objects.
+fn decides_quantile(q: f64, slow: f64, started: f64, planned: f64) -> bool {
+    let rank = (q * planned).ceil();
+    slow > planned - rank || exceeds_significantly(slow, started, 1.0 - q)
+}
+
 impl ThresholdSpec {
     /// Returns the failure if the remaining objects cannot reverse it, or if it is significant.
     pub(super) fn early_failure(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
@@ -43,42 +66,20 @@ impl ThresholdSpec {
         let started = progress.times.len() as f64 + unfinished;
         let planned = started.max(progress.planned as f64);
         let is_decided = match self.statistic {
-            Statistic::Quantile(q) => {
-                unfinished > planned - (q * planned).ceil()
-                    || exceeds_significantly(unfinished, started, 1.0 - q)
-            }
+            Statistic::Quantile(q) => decides_quantile(q, unfinished, started, planned),
             _ => unfinished > 0.0,
         };
         if !is_decided {
             return None;
         }
-        let objects = ObjectWindow {
-            times: progress.times.clone(),
-            missing: progress.unfinished,
-            description: MissingSamples {
-                distribution: progress.name.to_owned(),
-                labels: progress.labels.clone(),
-                unfinished: progress.unfinished,
-                ..MissingSamples::default()
-            },
-            ..ObjectWindow::default()
-        };
-        let result = objects.evaluate(self, &Report::default());
+        let objects = progress.to_window(progress.times.clone(), progress.unfinished);
+        let result = objects.evaluate(self, None);
         (result.decision == Decision::Fail).then(|| result.to_threshold())
     }
 
     fn failure_by_latency(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
         let times = without_pause(&progress.times, progress.pause);
-        let distribution = Distribution {
-            name: progress.name.to_owned(),
-            labels: progress.labels.clone(),
-            times: histogram(&times),
-            missing: 0,
-        };
-        let result = self.evaluate(&Report {
-            distributions: vec![distribution],
-            ..Report::default()
-        });
+        let result = progress.to_window(times.clone(), 0).evaluate(self, None);
         let value = result.value().filter(|_| !result.is_within_limit())?;
         let fails = |seconds: f64| !self.operator.holds(seconds, self.limit);
         let started = times.len() as f64;
@@ -89,8 +90,7 @@ impl ThresholdSpec {
                     .counts()
                     .filter(|(bucket, _)| fails(bucket.lowest() as f64 / 1e9));
                 let slow = slow.map(|(_, count)| count).sum::<u64>() as f64;
-                slow > planned - (q * planned).ceil()
-                    || exceeds_significantly(slow, started, 1.0 - q)
+                decides_quantile(q, slow, started, planned)
             }
             Statistic::Mean => fails(value * started / planned) || started >= MIN_SAMPLES as f64,
             _ => true,
