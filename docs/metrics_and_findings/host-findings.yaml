@@ -30,7 +30,7 @@
       fix: "Use `--client auto`. If clients are already added on demand, set a number above their limit."
     - code: self-check/dropped
       severity: [warning, error]
-      meaning: "0.1% of the scheduled requests were never sent (error: 10%)."
+      meaning: "0.1% of the scheduled requests were never sent (error: 10%). Above 1%, the run cannot pass."
       fix: "Use `--client auto`, or lower the rate to the server's capacity."
     - code: self-check/uncounted-drops
       severity: [warning]
@@ -95,25 +95,17 @@
       severity: [warning]
       meaning: "Every request failed with 403."
       fix: "`--dry-run` lists the missing RBAC permissions. If admission is meant to deny the requests, list 403 under `expect`."
-    - code: target/failures
-      severity: [warning]
-      meaning: "At least 1% of the requests failed. Percentiles exclude failures other than timeouts."
-      fix: "Check the [error classes](../guides/troubleshooting.md#error-classes), and set a threshold on `errors ratio`. List an intended status under `expect`."
     - code: target/server-message
       severity: [info]
       meaning: "Quotes the server's message for the first failure of a request type with a 4xx or 5xx status other than 401 and 429. A phase has at most 10 messages, and 3 per status. Third-party exporters do not receive this finding."
     - code: target/server-warning
       severity: [warning]
       meaning: "Quotes a `Warning` header, such as that for an unknown field, a deprecated API or an admission policy. A run reports its first 20 distinct warnings, once each. Third-party exporters do not receive this finding."
-      fix: "Correct the request. The server drops an unknown field, so the write may change nothing."
+      fix: "Correct the request. The server drops an unknown field, so such writes [count as failures](../guides/thresholds.md#failed-work)."
     - code: target/backlog
       severity: [warning]
       meaning: "In the second half of an open loop, requests were scheduled faster than they completed."
       fix: "Lower the rate to the measured throughput."
-    - code: workflow/failures
-      severity: [warning]
-      meaning: "Iterations of a workflow failed. The message has the most frequent reason."
-      fix: "Check the reasons in the table of workflows, and set a threshold on `workflow_error_ratio`."
     - code: workflow/unfinished
       severity: [warning]
       meaning: "Iterations of a workflow were still running when a completed load stopped waiting for them. They count against thresholds on the workflow, or make the run inconclusive."
@@ -130,10 +122,6 @@
       severity: [info]
       meaning: "The server or a proxy closed watches, as at a restart, an idle timeout, or after 30 minutes or more. The `watchers` of a load were reopened."
       fix: "If `server_terminated_watchers` is above 0, the watches could not keep up: lower the rate of events or the number of watches."
-    - code: target/watches-stalled
-      severity: [warning]
-      meaning: "Watches stalled, skipped events or were closed early, while writes continued. The missing events count as slow in `watch_delivery`."
-      fix: "Check the server's watch cache and any proxy in front of the server."
     - code: run/timeout
       severity: [error]
       meaning: "The load or benchmark reached `--timeout`."
@@ -219,7 +207,7 @@
       fix: "Fix the error in the message, or set `--server-metrics=off`."
     - code: server/metrics-cut
       severity: [warning]
-      meaning: "The server has too many request types, so some were dropped."
+      meaning: "The server has too many request types, so some were dropped. A metric by request type then passes no upper limit."
       fix: "Query Prometheus for the missing types."
     - code: server/instance-out-of-reach
       severity: [info]
@@ -259,12 +247,8 @@
       fix: "Compare these figures only with those of the same distribution."
     - code: server/webhook-failed-open
       severity: [warning]
-      meaning: "Calls of an admission webhook with `failurePolicy: Ignore` failed or timed out, so requests of any client bypassed it."
-      fix: "Check the webhook's capacity and `timeoutSeconds`. To fail the run, add the threshold `server_webhook_failed_open < 1`."
-    - code: server/limit-not-judged
-      severity: [warning]
-      meaning: "A server threshold of a runner group was not evaluated."
-      fix: "Use `rg run --wait` or `--local`."
+      meaning: "Calls of an admission webhook with `failurePolicy: Ignore` failed or timed out, so requests of any client bypassed it. A run that writes is inconclusive."
+      fix: "Check the webhook's capacity and `timeoutSeconds`. To tolerate such calls, set a threshold on `server_webhook_failed_open`."
     - code: server/window-begins-early
       severity: [info]
       meaning: "The metrics include unmeasured requests: those of a warm-up, of starting runners, or of deletions and node pools between the measured parts of a benchmark."
@@ -428,7 +412,7 @@
       fix: "Fix the error in the message."
     - code: report/left-out
       severity: [warning]
-      meaning: "The benchmark exceeded the size limits of the report, and entries were dropped."
+      meaning: "The benchmark exceeded the size limits of the report, and entries were dropped. If these include measurements, a run with thresholds is inconclusive."
       fix: "Measure fewer objects per run."
     - code: cleanup/left
       severity: [error]
@@ -463,8 +447,8 @@
       fix: "Fix the cause, and repeat them."
     - code: compare/outliers
       severity: [warning]
-      meaning: "Outliers hide a likely regression, or only the newest run of a history is much worse."
-      fix: "Repeat the outliers, or add one more run to the history."
+      meaning: "Outliers hide a likely regression."
+      fix: "Repeat the outliers."
     - code: compare/not-in-turns
       severity: [info]
       meaning: "The runs were not interleaved, so the difference includes any drift."
@@ -483,7 +467,7 @@
       fix: "Check the name, the statistic and the labels of the column."
     - code: compare/unused-tolerance
       severity: [warning]
-      meaning: "A tolerance applies to no compared metric, or to no column of a table, or a later tolerance replaces it, or it looks like a ratio, such as `0.05`."
+      meaning: "A tolerance applies to no measured metric, so the gate cannot pass. Or a later tolerance replaces it, or it looks like a ratio, such as `0.05`."
       fix: "Name each of the listed measures at most once, and write the percentage with `%`."
     - code: compare/failed-thresholds
       severity: [warning]

@@ -381,6 +381,7 @@ impl<'a> Resolver<'a> {
             prometheus: prometheus.transpose().or_exit(Exit::Usage)?,
             timeout: request.timeout,
             thresholds,
+            failure_limit: request.failure_limit,
             outputs,
             summary_on_stderr: request.summary_on_stderr,
             ..Job::new(

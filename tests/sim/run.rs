@@ -9,6 +9,7 @@ mod dry_run_outputs;
 mod earlier_reports;
 mod early_rejection;
 mod failed_setup;
+mod failed_work;
 mod leftover_advice;
 mod live_thresholds;
 mod load_cleanup;

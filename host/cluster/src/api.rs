@@ -128,6 +128,14 @@ impl Cluster {
         Ok(body)
     }
 
+    /// Like [`Self::send`], with the headers of the response.
+    pub(crate) async fn send_with_headers(
+        &self,
+        prepared: &PreparedRequest,
+    ) -> Result<(http::HeaderMap, Bytes), ApiFailure> {
+        self.transport.send(prepared, MAX_BODY_BYTES).await
+    }
+
     /// In this and the following methods, `namespace` is empty for cluster-scoped kinds.
     pub async fn get(
         &self,

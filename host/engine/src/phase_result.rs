@@ -167,6 +167,8 @@ pub mod counter {
     /// Failures with a 5xx status or a connection error that count as timeouts. Their time is in the latency histograms, not in
     /// [`FAILED_SERVICE_US`].
     pub const SLOW_FAILURES: &str = "slow_failures";
+    /// Successful writes from which the server dropped an unknown field. Only in the counters of a series.
+    pub const UNKNOWN_FIELD_WRITES: &str = "unknown_field_writes";
     /// Requests that waited for renewed credentials. Only in the counters of a series.
     pub const CREDENTIAL_WAITS: &str = "credential_waits";
     /// Connections on which the server sent a GOAWAY.

@@ -57,6 +57,12 @@ impl Warnings {
     }
 }
 
+/// Returns true if a header value has the warning with which the API server reports a field that it has dropped.
+#[must_use]
+pub fn reports_unknown_field(value: &[u8]) -> bool {
+    memchr::memmem::find(value, br#""unknown field \""#).is_some()
+}
+
 /// Reads up to the closing quote.
 fn read_quoted(chars: &mut impl Iterator<Item = char>) -> String {
     std::iter::from_fn(|| match chars.next()? {
@@ -70,6 +76,16 @@ fn read_quoted(chars: &mut impl Iterator<Item = char>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn detects_only_warnings_about_unknown_fields() {
+        assert!(reports_unknown_field(
+            br#"299 - "a", 299 - "unknown field \"date\"""#
+        ));
+        assert!(!reports_unknown_field(
+            br#"299 - "policy: an unknown field is risky""#
+        ));
+    }
 
     #[test]
     fn parses_deduplicates_and_limits_warnings() {

@@ -112,6 +112,7 @@ pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
             &FindingCode(&finding.code),
             code::TARGET_AWAY
                 | code::LOAD_WATCHES_NOT_HELD
+                | code::SERVER_WEBHOOK_FAILED_OPEN
                 | code::CHECK_DENIED
                 | code::RUN_TIMEOUT
                 | code::SELF_CHECK_NO_SUCCESS
@@ -245,6 +246,8 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         .or(unmet)
         .or_else(|| unfinished_workflow(report))
         .or_else(|| watches_not_held(report))
+        .or_else(|| omitted_measurements(report))
+        .or_else(|| undelivered_work(report))
         .or(benchmark)
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
@@ -309,6 +312,25 @@ fn watches_not_held(report: &Report) -> Option<(Outcome, String)> {
         code::LOAD_WATCHES_NOT_HELD,
         Outcome::Inconclusive,
     )
+}
+
+/// The result if a load dropped requests, or if its writes skipped an admission webhook.
+fn undelivered_work(report: &Report) -> Option<(Outcome, String)> {
+    let kind = threshold::undelivered_work(report)?;
+    let code = match kind {
+        ConditionKind::WebhookFailedOpen => code::SERVER_WEBHOOK_FAILED_OPEN,
+        _ => code::SELF_CHECK_DROPPED,
+    };
+    let message = finding_message(report, code).unwrap_or_else(|| kind.to_string());
+    Some((Outcome::Inconclusive, message))
+}
+
+/// The result if the report lacks measurements to which its thresholds may apply.
+fn omitted_measurements(report: &Report) -> Option<(Outcome, String)> {
+    let message =
+        "thresholds cannot pass, because some measurements exceeded the size limits of the report";
+    (report.facts.has(ConditionKind::MeasurementsOmitted) && !report.thresholds.is_empty())
+        .then(|| (Outcome::Inconclusive, message.to_owned()))
 }
 
 /// The result if a workflow has unfinished iterations that count against no threshold.

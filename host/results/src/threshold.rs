@@ -57,6 +57,7 @@ mod server_bounds;
 mod server_errors;
 mod server_events;
 mod server_metric_names;
+mod undelivered_work;
 mod unit;
 mod workflows;
 
@@ -77,6 +78,8 @@ pub(crate) use monitor::{evaluate_stored_intervals, planned_length, restore_inte
 pub use options::Options;
 pub use parse::ParseError;
 pub(crate) use parse::quote;
+pub use undelivered_work::record_undelivered_work;
+pub(crate) use undelivered_work::undelivered_work;
 
 /// A parsed threshold expression.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,8 +2,6 @@
 //!
 //! Each phase has its own counts. The counts of a run are the sums over its phases.
 
-use std::cmp::Reverse;
-
 use kperf_engine::phase_result::{Series, counter};
 use kperf_report::{self as report, Distribution, Finding, Metric, Phase};
 use run_result::rates;
@@ -134,14 +132,13 @@ pub(crate) fn in_completed_phases<'a>(
     Workflow::from_metrics(completed.flat_map(|phase| &phase.metrics))
 }
 
-/// Returns the warnings about failed and unfinished iterations.
+/// Returns the warnings about unfinished iterations.
 pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
-    let mut findings = failure_findings(phases, true);
     let workflows = in_completed_phases(phases.iter().copied());
     let unfinished = workflows
         .iter()
         .filter(|workflow| workflow.unfinished() > 0);
-    findings.extend(unfinished.take(MAX_FINDINGS).map(|workflow| {
+    let findings = unfinished.take(MAX_FINDINGS).map(|workflow| {
         let message = format!(
             "workflow `{}` did not finish {} of {} iterations before the end of the load, so its latency and its error ratio \
              exclude the slowest iterations; raise --drain to wait for them",
@@ -150,40 +147,8 @@ pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
             number_format::count(workflow.started),
         );
         Finding::warning(code::WORKFLOW_UNFINISHED, message)
-    }));
-    findings
-}
-
-/// Returns a warning for each of the workflows with the most failed iterations.
-pub(crate) fn failure_findings(phases: &[&Phase], suggests_threshold: bool) -> Vec<Finding> {
-    let mut workflows = Workflow::from_metrics(phases.iter().flat_map(|phase| &phase.metrics));
-    workflows.sort_by_key(|workflow| Reverse(workflow.failed()));
-    let advice = if suggests_threshold {
-        "; set a threshold such as `workflow_error_ratio < 1%`"
-    } else {
-        ""
-    };
-    let findings = workflows.iter().filter_map(|workflow| {
-        let iterations = match workflow.unfinished() {
-            0 => "iterations",
-            _ => "finished iterations",
-        };
-        let reasons = workflow.reasons();
-        let (reason, count) = reasons.first()?;
-        let main_reason = match reasons.len() {
-            1 => (*reason).to_owned(),
-            _ => format!("{} of them with {reason}", number_format::count(*count)),
-        };
-        let message = format!(
-            "workflow `{}` failed in {} of {} {iterations} ({}): {main_reason}{advice}",
-            workflow.name,
-            number_format::count(workflow.failed()),
-            number_format::count(workflow.finished()),
-            number_format::value(workflow.error_ratio()?, "ratio"),
-        );
-        Some(Finding::warning(code::WORKFLOW_FAILURES, message))
     });
-    findings.take(MAX_FINDINGS).collect()
+    findings.collect()
 }
 
 /// Describes the first workflow that has failed iterations but no successful iteration.

@@ -13,6 +13,7 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::anyhow;
 use clap::{Args, FromArgMatches as _};
 use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
+use kperf_results::threshold::FailureLimit;
 use kperf_runtime::World;
 
 pub use self::{args::BenchArgs, schema_flags::command};
@@ -107,6 +108,7 @@ fn to_request(
         &EngineArgs::defaults(flags.seed)?,
     )?;
     flags.allow.add_to(&mut request);
+    request.failure_limit = FailureLimit::Off;
     request.given_flags.clone_from(&flags.given.0);
     request.warnings.extend_from_slice(warnings);
     request.parameters.sets.0.extend_from_slice(overrides);

@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
 use kperf_pods::StoreLocation;
+use kperf_results::threshold::FailureLimit;
 use serde_json::json;
 
 use crate::{
@@ -43,6 +44,7 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         ..defaults()?
     };
     let mut request = common.to_request(Input::Profile(args.config), &args.load, &args.engine)?;
+    request.failure_limit = FailureLimit::Off;
     request.load.lenient = args.lenient;
     request.engine.raw = args.raw_data;
     request.summary_on_stderr = true;

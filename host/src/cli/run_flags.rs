@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use clap::{Args, Command, Id, builder::Resettable};
+use kperf_results::threshold::FailureLimit;
 
 use super::{
     EngineArgs, LoadArgs, TargetArgs,
@@ -98,6 +99,7 @@ impl CommonArgs {
             seed: engine_flags.seed()?,
             timeout: self.timeout,
             thresholds: self.thresholds.parse()?,
+            failure_limit: FailureLimit::Loads,
             placement: self.placement.placement(&self.target)?,
             runners: None,
             pools: PoolPlacement::default(),

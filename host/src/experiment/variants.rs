@@ -7,6 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use kperf_results::threshold::FailureLimit;
 use kperf_variables::{Token, Variables, tokens, used_in, written_text};
 use serde_json::{Map, Value};
 
@@ -436,6 +437,10 @@ impl Experiment<'_> {
     pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
         let mut request = self.invocation.request(&variant.flags)?;
         request.is_in_experiment = true;
+        if self.table.tolerances.is_empty() {
+            // Without a gate, errors are a column of the table.
+            request.failure_limit = FailureLimit::Off;
+        }
         request.outputs = OutputSelection::default();
         // The objects of one run would affect the next.
         request.deletes_load_objects = !request.cleanup.keep;

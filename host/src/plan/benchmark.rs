@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use kperf_cluster::access::grant::Grant;
+use kperf_results::threshold::FailureLimit;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
@@ -21,6 +22,16 @@ use crate::{
     run::{job::Job, setup::Setup},
     workload::benchmark::{Benchmark, declared_descriptors},
 };
+
+/// Adjusts the implicit limit on failures to the declarations of a benchmark.
+pub(super) fn failure_limit(plugin: &Plugin, requested: FailureLimit) -> FailureLimit {
+    let declarations = &plugin.manifest().declarations;
+    match requested {
+        _ if declarations.evaluates_failures => FailureLimit::Off,
+        FailureLimit::Loads if declarations.has_strict_fields => FailureLimit::LoadsAndBulkWrites,
+        requested => requested,
+    }
+}
 
 impl Resolver<'_> {
     pub(super) fn benchmark(
@@ -117,7 +128,8 @@ impl Resolver<'_> {
         }
         let setup =
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
-        let job = self.job(&file.common, &files.for_host(), setup)?;
+        let mut job = self.job(&file.common, &files.for_host(), setup)?;
+        job.failure_limit = failure_limit(plugin, job.failure_limit);
         self.check_descriptors(plugin, &job)?;
         self.warn_about_unmeasured_results(plugin, &file.config, &job);
         self.warn_about_unknown_loads(plugin, &file.config, &job);

@@ -9,7 +9,7 @@ use std::{
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::config::EngineConfig;
 use kperf_formats::status_pattern::StatusPattern;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{FailureLimit, ThresholdSpec};
 
 use super::{CheckOptions, SearchOptions};
 use crate::{
@@ -57,6 +57,8 @@ pub struct RunRequest {
     pub runners: Option<u32>,
     pub pools: PoolPlacement,
     pub thresholds: Vec<ThresholdSpec>,
+    /// Off for kperf's commands, and for an experiment without a tolerance.
+    pub failure_limit: FailureLimit,
     pub server: ServerMetrics,
     pub observe: Vec<String>,
     pub allowed_tokens: Vec<String>,

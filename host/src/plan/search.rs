@@ -186,6 +186,7 @@ impl Resolver<'_> {
             max_step_duration = MAX_GROWTH_STEP_DURATION;
         }
         job.timeout = request.timeout.map(|timeout| timeout + max_step_duration);
+        job.failure_limit = super::benchmark::failure_limit(&search, job.failure_limit);
         let has_profile = config["profile"].is_object();
         let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
         let mut benchmark = self.new_benchmark(search, config, &input);

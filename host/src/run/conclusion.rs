@@ -6,7 +6,7 @@ use kperf_report::{Answer, ConditionKind, Metric, Outcome, Report};
 use kperf_results::{
     names::code,
     overall_result::{self, ConclusionInputs},
-    threshold::ThresholdSpec,
+    threshold::{self, ThresholdSpec},
 };
 
 use super::{
@@ -140,6 +140,8 @@ impl Run {
         signals::discard_forced_conclusion(&self.id);
         let query_thresholds = query_results.add_to_report(&mut report);
         evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
+        threshold::add_implicit_results(&mut report, self.job.failure_limit);
+        threshold::record_undelivered_work(&mut report, self.job.failure_limit);
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
         let (exit, report) = if self.job.returns_report {

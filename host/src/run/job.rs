@@ -7,7 +7,7 @@ use kperf_cluster::{
     observe::ComponentSpec,
 };
 use kperf_engine::{StopSignal, config::EngineConfig};
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{FailureLimit, ThresholdSpec};
 
 use super::{
     InputWarnings,
@@ -72,6 +72,7 @@ pub struct Job {
     pub timeout: Option<Duration>,
     /// A failed threshold changes the exit code.
     pub thresholds: Vec<ThresholdSpec>,
+    pub failure_limit: FailureLimit,
     pub outputs: Vec<ExportTarget>,
     /// Always true for a run with an output on stdout.
     pub summary_on_stderr: bool,
@@ -141,6 +142,7 @@ impl Job {
             prometheus: None,
             timeout: None,
             thresholds: Vec::new(),
+            failure_limit: FailureLimit::Off,
             outputs: Vec::new(),
             summary_on_stderr: false,
             returns_report: false,

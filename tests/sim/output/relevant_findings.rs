@@ -162,7 +162,7 @@ fn detail_subject_hides_no_error() {
 fn early_end_shows_its_cause_first_and_omits_its_consequences() {
     let mut report = load(&[
         ("warning", "threshold/inconclusive"),
-        ("warning", "target/failures"),
+        ("warning", "target/backlog"),
     ]);
     report["thresholds"] = json!([threshold("pod_startup p99 < 990ms", None, "")]);
     report["answer"] = json!({"outcome": "no-answer", "message": ""});

@@ -148,7 +148,11 @@ fn result_line_agrees_with_exit_code() {
 
 #[test]
 fn result_line_reports_that_no_request_succeeded() {
-    let args = [&LOAD[..], &["--sim-faults", "5xx=1"]].concat();
+    let args = [
+        &LOAD[..],
+        &["--sim-faults=5xx=1", "--threshold=errors ratio <= 100%"],
+    ]
+    .concat();
     let output = kperf!().run(&args).assert_exit_code(3);
     assert_eq!(
         result_line(&output.stdout),

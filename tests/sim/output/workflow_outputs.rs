@@ -97,7 +97,7 @@ fn every_output_shows_workflows_and_statuses() {
         ["iteration_rate", "achieved_rate"].map(|name| metric(&report, name, &[]).unwrap());
     // The last steps may be sent after the last iteration has started.
     assert!(requests > 0.0 && requests / iterations < 2.0 + 1e-9);
-    assert_eq!(finding(&report, "workflow/failures"), None);
+    assert_eq!(report["thresholds"], json!([]));
 
     let markdown = read(&kperf, "r.md");
     assert_contains(
@@ -137,16 +137,12 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
     run(&kperf, "good", 10, true);
     let bad = run(&kperf, "bad", 30, false);
     assert_contains(
-        finding(&bad, "workflow/failures").unwrap(),
-        &[
-            "30 of 30 iterations",
-            "second",
-            "`workflow_error_ratio < 1%`",
-        ],
+        bad["thresholds"][1]["reason"].as_str().unwrap(),
+        &["30 of 30 iterations", "second", "`workflow_error_ratio`"],
     );
     assert_contains(
-        finding(&bad, "target/failures").unwrap(),
-        &["if HTTP 200 is intended"],
+        bad["thresholds"][0]["reason"].as_str().unwrap(),
+        &["with HTTP 200", "`expect`"],
     );
 
     kperf
@@ -162,7 +158,7 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
     let merged = kperf.json("m.json");
     assert_contains(
         merged["answer"]["message"].as_str().unwrap(),
-        &["threshold `workflow p99 < 1h` failed"],
+        &["3 of 3 thresholds failed"],
     );
     for scope in [&merged, &merged["phases"][0]] {
         let values = ["started", "succeeded", "failed", "error_ratio"]
@@ -173,10 +169,6 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
     assert_eq!(
         json!([latency["times"]["count"], latency["missing"]]),
         json!([10, 30])
-    );
-    assert_contains(
-        finding(&merged, "workflow/failures").unwrap(),
-        &["30 of 40 iterations"],
     );
     let reason = merged["thresholds"][0]["reason"].as_str().unwrap();
     assert_contains(reason, &["75 % of the iterations failed"]);

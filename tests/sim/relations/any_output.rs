@@ -305,7 +305,7 @@ fn no_finding_code_hides_a_warning() {
         .lines()
         .filter_map(|line| line.strip_prefix("| `"));
     let codes = Vec::from_iter(rows.filter_map(|row| row.split('`').next()));
-    assert!(codes.contains(&"target/failures"), "{codes:?}");
+    assert!(codes.contains(&"target/backlog"), "{codes:?}");
     // The number of further warnings, of which the second exceeds the limits of all outputs.
     check_rows(&[0, 1_000], &[0, 1_000], |&further, violations| {
         let kperf = binary();

@@ -176,7 +176,8 @@ fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
     let threshold = "--threshold=achieved_rate >= 45 over 3s";
     let stored = kperf.run(&["merge", "live.json", threshold, "--output=stored.json"]);
     let report = kperf.json("stored.json");
-    let passed = Vec::from_iter(items(&report["thresholds"]).map(|result| &result["passed"]));
+    let own = items(&report["thresholds"]).filter(|result| result["implicit"].is_null());
+    let passed = Vec::from_iter(own.map(|result| &result["passed"]));
     assert_eq!(passed, [false; 2], "{stored:?}");
 }
 

@@ -66,13 +66,13 @@ fn thresholds_determine_pass_or_fail() {
 }
 
 #[test]
-fn load_without_successful_requests_is_inconclusive_unless_a_threshold_fails() {
+fn load_without_successful_requests_never_passes() {
     let faults = ["--sim-faults", "5xx=1", "--max-retries", "0"];
     let arguments = [&LOAD[..], &faults].concat();
-    let report = run(3, "no-answer", &arguments);
+    let report = run(3, "missed", &arguments);
     assert_eq!(report["overall"]["succeeded"], 0);
-    // The result is inconclusive even with a threshold that is met.
-    let threshold = ["--threshold", "achieved_rate > 0"];
+    // The result is inconclusive even if a threshold allows the failures.
+    let threshold = ["--threshold", "errors ratio <= 100%"];
     run(3, "no-answer", &[&arguments[..], &threshold].concat());
     let threshold = ["--threshold", "errors count == 0"];
     run(3, "missed", &[&arguments[..], &threshold].concat());
@@ -85,7 +85,7 @@ fn merge_exits_with_code_of_worst_run() {
     let report = assert_consistent(&kperf, 0, "measured", &good);
     kperf.write("good.json", &report.to_string());
     let faults = ["--sim-faults", "5xx=1", "--max-retries", "0"];
-    let failed = assert_consistent(&kperf, 3, "no-answer", &[&good[..], &faults].concat());
+    let failed = assert_consistent(&kperf, 3, "missed", &[&good[..], &faults].concat());
     let with_outcome = |outcome: &str| {
         let mut report = report.clone();
         report["run_id"] = "other".into();
@@ -93,7 +93,7 @@ fn merge_exits_with_code_of_worst_run() {
         report
     };
     for (report, code, outcome) in [
-        (failed, 3, "no-answer"),
+        (failed, 3, "missed"),
         (with_outcome("incomplete"), 1, "incomplete"),
         (with_outcome("unreachable"), 4, "unreachable"),
         (with_outcome("left-behind"), 7, "left-behind"),

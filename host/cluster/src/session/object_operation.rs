@@ -9,12 +9,16 @@ mod dry_run;
 
 use std::{
     borrow::Cow,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use kperf_engine::StopSignal;
+use http::header::WARNING;
+use kperf_engine::{StopSignal, warning_header::reports_unknown_field};
 use serde::Deserialize;
 
 use crate::{
@@ -123,6 +127,8 @@ pub(crate) struct OperationOutcome {
     pub(crate) completed_at: Instant,
     /// The time between the two for which the request waited for renewed credentials.
     pub(crate) credential_wait: Duration,
+    /// The server has accepted the write without one of its fields.
+    pub(crate) has_dropped_field: bool,
     pub(crate) result: Result<Bytes, ApiFailure>,
 }
 
@@ -277,6 +283,7 @@ impl Session {
             started_at: sent_at,
             credential_wait: credential_wait.clone(),
         });
+        let has_dropped_field = AtomicBool::new(false);
         let RetryOutcome {
             result,
             may_have_executed,
@@ -284,7 +291,7 @@ impl Session {
         } = tokio::select! {
             biased;
             () = stop.aborted() => RetryOutcome::interrupted(),
-            outcome = credential_wait.time(self.send(prepared, stop, on_retry)) => outcome,
+            outcome = credential_wait.time(self.send(prepared, stop, on_retry, &has_dropped_field)) => outcome,
         };
         let credential_wait = credential_wait.elapsed();
         let completed_at = Instant::now();
@@ -338,6 +345,7 @@ impl Session {
             sent_at,
             completed_at,
             credential_wait,
+            has_dropped_field: has_dropped_field.load(Relaxed),
             result,
         }
     }
@@ -347,6 +355,7 @@ impl Session {
         prepared: &PreparedOperation,
         stop: &StopSignal,
         on_retry: impl Fn(&ApiFailure),
+        has_dropped_field: &AtomicBool,
     ) -> RetryOutcome<Bytes> {
         let series = prepared.request.series();
         // Of a run's requests, only those of the set-up need no grants.
@@ -359,9 +368,19 @@ impl Session {
                 self.retry_policy
             };
         let policy = self.retries.policy_for(series, policy);
-        let mut outcome = with_retries(&policy, prepared.idempotent, stop, on_retry, || {
-            self.cluster().send(&prepared.request)
-        })
+        let mut outcome = with_retries(
+            &policy,
+            prepared.idempotent,
+            stop,
+            on_retry,
+            || async move {
+                let (headers, body) = self.cluster().send_with_headers(&prepared.request).await?;
+                let mut warnings = headers.get_all(WARNING).into_iter();
+                let is_dropped = warnings.any(|value| reports_unknown_field(value.as_bytes()));
+                has_dropped_field.store(is_dropped, Relaxed);
+                Ok(body)
+            },
+        )
         .await;
         match &outcome.result {
             Ok(_) => self.retries.on_success(series),

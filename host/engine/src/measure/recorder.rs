@@ -76,6 +76,7 @@ pub(crate) struct SeriesRecord {
     failed_service_us: u64,
     connection_errors: u64,
     slow_failures: u64,
+    unknown_field_writes: u64,
     /// The counters of the successes of templates with expected statuses, and of retried responses.
     statuses: Vec<(&'static str, u64)>,
     errors: BTreeMap<String, u64>,
@@ -162,6 +163,7 @@ impl SeriesRecord {
             (counter::FAILED_SERVICE_US, self.failed_service_us),
             (counter::CONNECTION_ERRORS, self.connection_errors),
             (counter::SLOW_FAILURES, self.slow_failures),
+            (counter::UNKNOWN_FIELD_WRITES, self.unknown_field_writes),
             (counter::CREDENTIAL_WAITS, self.credential_waits),
         ] {
             if count > 0 {
@@ -237,6 +239,7 @@ impl Recorder {
             match &failure {
                 None => {
                     record.record_success(response_ns, service_ns);
+                    record.unknown_field_writes += u64::from(completion.has_dropped_field);
                     if expect.is_some() {
                         record.count_status(completion.status);
                     }

@@ -9,6 +9,7 @@
 //! still lacks after a brief wait at the end of the load.
 
 mod last_writes;
+mod run_label;
 mod scope;
 mod selections;
 mod tracked_watch;
@@ -25,6 +26,7 @@ use http::Method;
 
 pub(crate) use self::{
     last_writes::LastWrites,
+    run_label::RunLabel,
     tracked_watch::{LAST_EVENTS_POLL, TrackedWatch},
 };
 use self::{scope::Scope, selections::Selections, tracked_watch::MAX_LAST_EVENTS_WAIT};
@@ -85,6 +87,13 @@ impl Write {
             scope: Scope::from_write(method, path),
             is_create: method == Method::POST,
         })
+    }
+
+    pub(crate) fn with_run(mut self, run: Option<RunLabel>) -> Self {
+        if let Some(scope) = &mut self.scope {
+            scope.run = run;
+        }
+        self
     }
 
     fn target(&self) -> Option<u64> {
@@ -346,10 +355,8 @@ impl DeliveryTracker {
         } else {
             last_read_at
         };
-        if !scope
-            .subset
-            .is_none_or(|selector| self.selections.may_lack_events(selector, highest_version))
-        {
+        let may_lack_events = |selector| self.selections.may_lack_events(selector, highest_version);
+        if scope.run.is_none() && !scope.subset.is_none_or(may_lack_events) {
             return 0;
         }
         // A no-op write returns a version that the watch has already passed.
@@ -376,11 +383,17 @@ impl DeliveryTracker {
         match scope.subset {
             None => undelivered.filter(|(_, write)| is_overdue(write)).count() as u64,
             Some(selector) => {
+                let has_label =
+                    |write: &Write| write.scope.is_some_and(|written| scope.selects(written));
+                let labelled = (undelivered.clone())
+                    .filter(|(_, write)| has_label(write) && is_overdue(write))
+                    .count() as u64;
                 let targets = undelivered.filter_map(|((version, _), write)| {
                     Some((*version, write.target()?, is_overdue(write)))
                 });
                 self.selections
                     .expected_events(selector, targets, watch.was_cut_off)
+                    .max(labelled)
             }
         }
     }
@@ -422,14 +435,15 @@ fn count_skipped(writes: &BTreeMap<Version, Write>, event: &ReceivedEvent) -> u6
     let first = event
         .previous_version
         .map(|previous| previous.saturating_add(1));
-    let Some(first) = first.filter(|first| *first < version && event.scope.subset.is_none()) else {
+    let selects_any = event.scope.subset.is_none() || event.scope.run.is_some();
+    let Some(first) = first.filter(|first| *first < version && selects_any) else {
         return 0;
     };
     writes
         .range((first, 0)..(version, 0))
         .rev()
         .take_while(|(_, write)| write.sent_at >= event.watch_start)
-        .filter(|(_, write)| write.scope.is_some_and(|scope| event.scope.contains(scope)))
+        .filter(|(_, write)| write.scope.is_some_and(|scope| event.scope.selects(scope)))
         .count() as u64
 }
 

@@ -12,7 +12,10 @@ use super::{
     response_capture::Capture,
     watch_event_counter::WatchScanner,
 };
-use crate::{measure::watch_latency::TrackedWatch, request::ExchangeKind};
+use crate::{
+    measure::watch_latency::{RunLabel, TrackedWatch},
+    request::ExchangeKind,
+};
 
 /// Until a template has received a valid gzip response, this many bytes of each body are decoded even if the content is
 /// not needed. This detects a proxy that corrupts every response, at a cost that does not grow with the number of
@@ -202,6 +205,11 @@ impl BodyReader {
             .as_ref()?
             .value(MetadataField::ResourceVersion)?;
         version.parse().ok()
+    }
+
+    /// The run whose label the written object has, if the start of the response shows it.
+    pub(crate) fn written_run(&self) -> Option<RunLabel> {
+        self.metadata.as_ref()?.run
     }
 
     /// Records the resource versions of the watch events received since the last call.

@@ -154,10 +154,7 @@ impl Http1Socket {
             let header = |name: &str| Some(head.headers.get(name)?.as_bytes().to_vec());
             let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.as_bytes());
             for value in head.headers.get_all(WARNING) {
-                exchange
-                    .request
-                    .messages
-                    .record_warning(value.as_bytes(), || value);
+                exchange.on_warning(value.as_bytes(), || value);
             }
             let is_held = exchange.on_headers(
                 head.status.as_u16(),

@@ -82,10 +82,7 @@ impl ResponseHandler for ExchangeHandler {
             .received_after(self.exchange.sent_at);
         if response.has_warning {
             for (encoded, decode) in response.warnings() {
-                self.exchange
-                    .request
-                    .messages
-                    .record_warning(encoded, decode);
+                self.exchange.on_warning(encoded, decode);
             }
         }
         let header = |name: &str| response.header(name);

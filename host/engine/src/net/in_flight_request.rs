@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, time::Instant};
 
-use http::{header::ACCEPT, uri::PathAndQuery};
+use http::{Method, header::ACCEPT, uri::PathAndQuery};
 
 use super::{
     body_inspector::BodyReader,
@@ -16,6 +16,7 @@ use crate::{
     measure::watch_latency::{TrackedWatch, WatchProgress, Write},
     non_api_response::{ExpectedContent, UnexpectedType, is_api_type},
     request::ExchangeKind,
+    warning_header::reports_unknown_field,
 };
 
 /// Callbacks for the clients that send requests on connections.
@@ -46,6 +47,8 @@ pub(crate) struct Completion {
     /// Size of the body as received, compressed or not.
     pub(crate) bytes: u64,
     pub(crate) body: Option<Box<BodyReader>>,
+    /// The server has accepted a write without one of its fields.
+    pub(crate) has_dropped_field: bool,
     pub(crate) end: ExchangeEnd,
 }
 
@@ -97,6 +100,7 @@ impl Completion {
             ended_at: Instant::now(),
             bytes: 0,
             body: None,
+            has_dropped_field: false,
             end,
         }
     }
@@ -174,6 +178,7 @@ pub(crate) struct Exchange {
     retry_after: Option<u64>,
     bytes: u64,
     body: Option<Box<BodyReader>>,
+    has_unknown_field: bool,
     /// Set for a watch whose delivery of events is measured.
     pub(crate) tracked_watch: Option<Rc<TrackedWatch>>,
 }
@@ -196,8 +201,25 @@ impl Exchange {
             retry_after: None,
             bytes: 0,
             body: None,
+            has_unknown_field: false,
             tracked_watch: None,
         }
+    }
+
+    /// Processes a `Warning` header, which `decode` converts from its form on the wire.
+    #[cold]
+    pub(crate) fn on_warning<T: AsRef<[u8]>>(
+        &mut self,
+        encoded: &[u8],
+        decode: impl FnOnce() -> T,
+    ) {
+        let messages = &self.request.messages;
+        if self.request.method == Method::GET {
+            return messages.record_warning(encoded, decode);
+        }
+        let value = decode();
+        self.has_unknown_field |= reports_unknown_field(value.as_ref());
+        messages.record_warning(encoded, || value);
     }
 
     /// Processes the response headers. Returns true if this is a watch that must be held open.
@@ -336,9 +358,11 @@ impl Exchange {
                 ended_at,
             )
         {
-            versions.record_write(version, write);
+            let run = self.body.as_ref().and_then(|body| body.written_run());
+            versions.record_write(version, write.with_run(run));
         }
         Completion {
+            has_dropped_field: self.has_unknown_field && self.is_success(),
             client: self.client,
             status: self.status,
             retry_after: self.retry_after,

@@ -7,6 +7,7 @@ use super::{
     response_capture::{Capture, CapturePointers, PROTOBUF_HEAD_BYTES},
     watch_event_counter::protobuf,
 };
+use crate::measure::watch_latency::RunLabel;
 
 /// Maximum size of a CBOR page that is buffered.
 const MAX_CBOR_BYTES: usize = 64 << 20;
@@ -41,6 +42,8 @@ impl MetadataField {
 pub(super) struct MetadataScanner {
     field: MetadataField,
     format: Format,
+    /// Set if the scanner has passed the run label on its way to the resource version, or in the same chunk.
+    pub(super) run: Option<RunLabel>,
 }
 
 #[derive(Debug)]
@@ -75,7 +78,11 @@ impl MetadataScanner {
             let pointers = CapturePointers::parse(&[format!("/metadata/{}", field.name())]);
             Format::Json(Capture::unbounded(&Rc::new(pointers.unwrap_or_default())))
         };
-        Self { field, format }
+        Self {
+            field,
+            format,
+            run: None,
+        }
     }
 
     pub(super) fn is_reading(&self) -> bool {
@@ -90,6 +97,9 @@ impl MetadataScanner {
     }
 
     pub(super) fn consume(&mut self, chunk: &[u8]) {
+        if self.field == MetadataField::ResourceVersion && self.run.is_none() {
+            self.run = RunLabel::from_object(chunk);
+        }
         match &mut self.format {
             Format::Json(capture) => capture.consume(chunk),
             Format::Protobuf(head) => {

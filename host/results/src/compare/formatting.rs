@@ -144,6 +144,7 @@ pub(super) fn report_from_rows(
         passed: !row.is_regression() && !row.is_inconclusive(),
         reason: row.describe_regression().unwrap_or_default(),
         cause: None,
+        implicit: false,
     });
     let not_measured = Vec::from_iter(inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);

@@ -170,19 +170,4 @@ impl EvaluatedReport {
         threshold::remove_findings(&mut self.report);
         (self.report, self.specs)
     }
-
-    /// Removes the thresholds on server metrics, for runs in which the server was not scraped. These thresholds neither
-    /// pass nor fail; each gets a finding instead.
-    pub fn skip_server_thresholds(&mut self) {
-        let report = &mut self.report;
-        for spec in self.specs.extract_if(.., |spec| spec.is_server_threshold()) {
-            let message = format!(
-                "threshold `{}` not evaluated: server metrics were not scraped during the run; use `kperf-host rg run` with --wait or --local",
-                spec.expression()
-            );
-            let finding = Finding::warning(code::SERVER_LIMIT_NOT_JUDGED, message);
-            report.findings.push(finding);
-        }
-        self.evaluate();
-    }
 }

@@ -34,6 +34,7 @@ fn threshold(measured: Option<f64>, passed: bool) -> Threshold {
         passed,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

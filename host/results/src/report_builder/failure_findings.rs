@@ -1,10 +1,9 @@
 //! Builds the findings about failed requests.
 
 use kperf_engine::{non_api_response, phase_result::ServerMessages};
-use kperf_formats::report_names::FindingCode;
 use kperf_report as report;
 
-use crate::{names::code, workflow_results};
+use crate::names::code;
 
 /// A longer message from the server is truncated.
 const MAX_MESSAGE_BYTES: usize = 400;
@@ -20,23 +19,9 @@ pub(super) fn findings(
         .chain(content_type_finding(overall))
 }
 
-/// Returns the findings that describe the totals of a run, and not one of its runners.
-pub(crate) fn derived_findings(
-    overall: &report::Series,
-    phases: &[&report::Phase],
-) -> Vec<report::Finding> {
-    let is_load = !phases.iter().any(|phase| phase.is_bulk());
-    let mut findings = Vec::from_iter(error_ratio_finding(overall, is_load, true));
-    findings.extend(workflow_results::findings(phases));
-    findings
-}
-
 /// True if the finding must not be copied from a runner's report, because it is recomputed from the totals.
 pub fn is_derived_finding(finding: &report::Finding) -> bool {
-    matches!(
-        &FindingCode(&finding.code),
-        code::TARGET_FAILURES | code::WORKFLOW_FAILURES | code::WORKFLOW_UNFINISHED
-    )
+    finding.code == code::WORKFLOW_UNFINISHED
 }
 
 /// Returns a note for each message that the server sent with an unexpected status.
@@ -97,34 +82,6 @@ fn content_type_finding(overall: &report::Series) -> Option<report::Finding> {
     Some(report::Finding::warning(code::TARGET_CONTENT_TYPE, message))
 }
 
-/// Error ratio at which the percentiles no longer describe the requested load.
-pub(crate) const HIGH_ERROR_RATIO: f64 = 0.01;
-
-/// Returns a finding if the error ratio is high. Percentiles include only successes and timeouts, so with many other
-/// failures they do not describe the requested load.
-pub(crate) fn error_ratio_finding(
-    overall: &report::Series,
-    is_load: bool,
-    suggests_threshold: bool,
-) -> Option<report::Finding> {
-    let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
-    let advice = if overall.failed > overall.succeeded {
-        "and latency thresholds cannot pass when most requests fail; check the errors"
-    } else if suggests_threshold {
-        "but include timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
-    } else {
-        "but include timeouts; check the errors"
-    };
-    (ratio >= HIGH_ERROR_RATIO && overall.succeeded > 0).then(|| {
-        let message = format!(
-            "{:.1} % of the requests failed; latency percentiles exclude failed requests, {advice}{}",
-            ratio * 100.0,
-            expect_advice(overall, is_load)
-        );
-        report::Finding::warning(code::TARGET_FAILURES, message)
-    })
-}
-
 /// Suggests `expect` if the most frequent error is a status that a test may provoke on purpose. Empty otherwise.
 fn expect_advice(overall: &report::Series, is_load: bool) -> String {
     let top_error = overall.errors.iter().max_by_key(|(_, count)| **count);
@@ -142,24 +99,6 @@ fn expect_advice(overall: &report::Series, is_load: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn warns_that_percentiles_exclude_failed_requests() {
-        let warning = |succeeded, failed| {
-            let overall = report::Series {
-                sent: succeeded + failed,
-                succeeded,
-                failed,
-                ..report::Series::default()
-            };
-            error_ratio_finding(&overall, true, true).map(|finding| finding.message)
-        };
-        assert!(warning(10, 90).unwrap().starts_with("90.0 %"));
-        assert_eq!(warning(999, 1), None);
-        // A run without a successful request has a separate finding.
-        assert_eq!(warning(0, 100), None);
-        assert_eq!(warning(0, 0), None);
-    }
 
     #[test]
     fn reports_auth_failure_only_if_all_requests_get_401_or_403() {
@@ -195,8 +134,7 @@ mod tests {
                 errors: report::counts([(class, 1)]),
                 ..report::Series::default()
             };
-            let finding = error_ratio_finding(&overall, is_load, true).unwrap();
-            finding.message.contains("`expect`")
+            expect_advice(&overall, is_load).contains("`expect`")
         };
         assert!(suggests_expect("http/409", true) && suggests_expect("http/200", true));
         assert!(!suggests_expect("http/409", false) && !suggests_expect("http/500", true));

@@ -88,6 +88,7 @@ fn forged_report() -> report::Report {
         passed: false,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }];
     report.ended = forged();
     report
@@ -111,6 +112,7 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> report::T
         passed,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

@@ -275,6 +275,7 @@ pub(super) fn threshold_cause(reason: Uncertainty) -> Option<ThresholdCause> {
         | Uncertainty::ScrapeGap
         | Uncertainty::LateScrape
         | Uncertainty::UnscrapedServer
+        | Uncertainty::OmittedSeries
         | Uncertainty::PartialPeriod
         | Uncertainty::Restart
         | Uncertainty::IdleTime

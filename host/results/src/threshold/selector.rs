@@ -164,6 +164,7 @@ impl Selector {
             (counter::WATCHES_ENDED, has_load),
             (counter::CONNECTION_ERRORS, has_load),
             (counter::SLOW_FAILURES, has_load),
+            (counter::UNKNOWN_FIELD_WRITES, true),
             (counter::CREDENTIAL_WAITS, has_load),
             (
                 counter::UNCOMPRESSED_BYTES,

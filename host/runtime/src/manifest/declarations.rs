@@ -40,6 +40,10 @@ pub struct Declarations {
     pub reads_text_files: bool,
     /// `x-written-scalars`: a benchmark accepts a scalar together with its source text.
     pub accepts_written_scalars: bool,
+    /// `x-evaluates-failures`: a benchmark has its own rules for the failures of its loads.
+    pub evaluates_failures: bool,
+    /// `x-strict-fields`: a write of a benchmark's bulk operation fails if the server drops one of its fields.
+    pub has_strict_fields: bool,
     /// `x-experiments`: an exporter writes the table of an experiment.
     pub exports_experiments: bool,
     /// `x-accepts-address`: an exporter's destination `HOST:PORT` stands for `http://HOST:PORT`.
@@ -172,6 +176,8 @@ impl Declarations {
             is_predictable: schema["x-predictable"] == true,
             reads_text_files: schema["x-text-files"] == true,
             accepts_written_scalars: schema["x-written-scalars"] == true,
+            evaluates_failures: schema["x-evaluates-failures"] == true,
+            has_strict_fields: schema["x-strict-fields"] == true,
             exports_experiments: schema["x-experiments"] == true,
             accepts_address: schema["x-accepts-address"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),

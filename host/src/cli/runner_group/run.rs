@@ -2,6 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kperf_results::threshold::FailureLimit;
+
 use super::{ResultArgs, RunArgs, with_flat_kperf_json};
 use crate::{
     cli::{
@@ -98,6 +100,7 @@ fn to_request(common: &CommonArgs, seed: Option<u64>) -> Result<GroupRequest, Ex
         plugin: None,
     };
     let mut run = common.to_request(input, &LoadArgs::default(), &EngineArgs::defaults(seed)?)?;
+    run.failure_limit = FailureLimit::Off;
     run.timeout = run.timeout.filter(|timeout| !timeout.is_zero());
     let outputs = std::mem::take(&mut run.outputs);
     Ok(GroupRequest { run, outputs })

@@ -177,6 +177,7 @@ fn to_threshold(check: &net::ToleranceCheck, fail_on_inconclusive: bool) -> repo
         limit: check.threshold,
         unit: "ratio".to_owned(),
         cause: None,
+        implicit: false,
         passed: check.passed() && !is_inconclusive,
         reason: if is_inconclusive {
             describe_outcome(check)

@@ -26,6 +26,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 ], "x-common-keys" = {"templates": ["incident", "loads", "disruptions"]}, "x-setup" = {
     "marked": true, "namespace_prefix": "incident", "deferred": true, "phase": "objects {entry}", "unlimited": true,
 }, "$defs" = nested_schemas()))]
+#[schemars(extend("x-evaluates-failures" = true))]
 #[schemars(extend("x-results" = [
     "incident_begin", "incident_end", "incident_slowdown", "incident_degraded", "impact_latency", "impact_error_ratio",
     "impact_never_sent", "impact_longest_gap", "impact_pause", "incident_recovery", "latency_threshold",

@@ -28,6 +28,7 @@ impl<S: Scenario> JsonSchema for ScenarioConfig<S> {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut schema = S::Config::json_schema(generator);
         schema.insert("x-setup".to_owned(), json!({"marked": true}));
+        schema.insert("x-evaluates-failures".to_owned(), true.into());
         schema.insert("x-results".to_owned(), json!(RESULTS));
         schema.insert(
             "x-metrics".to_owned(),

@@ -35,7 +35,7 @@ fn metric_descriptors() -> Value {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[schemars(extend("x-written-scalars" = true))]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[schemars(extend("x-setup" = {"marked": true}))]
+#[schemars(extend("x-setup" = {"marked": true}, "x-evaluates-failures" = true))]
 #[schemars(extend("x-results" = ([RESULTS, descriptors::RESULTS].concat()), "x-metrics" = metric_descriptors()))]
 #[schemars(extend("x-milestones" = descriptors::milestone_chain(), "x-result-labels" = {"class": "classes"}))]
 #[schemars(extend("x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"]))]

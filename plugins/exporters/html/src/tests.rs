@@ -63,6 +63,7 @@ fn stalled_report() -> Report {
             passed: false,
             reason: String::new(),
             cause: None,
+            implicit: false,
         }],
         ..Report::default()
     }

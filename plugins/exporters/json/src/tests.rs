@@ -47,6 +47,7 @@ fn threshold(measured: Option<f64>, limit: f64) -> Threshold {
         passed: measured.is_some(),
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

@@ -40,6 +40,7 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> report::T
         passed,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

@@ -53,6 +53,7 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> Threshold
         passed,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

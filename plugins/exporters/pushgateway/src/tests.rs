@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::{
     report,
-    report::{Plugin, counts, labels},
+    report::{Finding, Plugin, counts, labels},
     testing,
 };
 use kperf_test_support::Pushgateway as RealGateway;
@@ -89,6 +89,7 @@ fn threshold(expression: &str, measured: Option<f64>) -> report::Threshold {
         passed: false,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

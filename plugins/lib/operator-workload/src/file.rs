@@ -32,6 +32,7 @@ const MAX_SECONDS: f64 = 100.0 * 365.0 * 86_400.0;
         "manifest", "file", "milestones", "ready", "failed", "update", "updated", "observedGeneration", "lifetime",
     ]},
 }, "x-setup" = {"namespace_prefix": "operator", "deferred": true, "unlimited": true}))]
+#[schemars(extend("x-strict-fields" = true))]
 #[schemars(extend("x-results" = descriptors::RESULTS, "x-metrics" = descriptors::metric_descriptors()))]
 #[schemars(extend("x-milestones" = descriptors::milestone_chain(), "x-result-labels" = {"class": "classes"}))]
 #[schemars(extend("x-result-keys" = {

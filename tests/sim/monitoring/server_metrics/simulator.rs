@@ -129,6 +129,7 @@ fn server_metrics_count_requests_rejected_with_429() {
             "--sim",
             "--sim-faults",
             "429=0.3,seed=3",
+            "--threshold=errors ratio < 90%",
             "--total",
             "200",
             "--output",

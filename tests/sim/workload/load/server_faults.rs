@@ -133,7 +133,12 @@ fn goaway_is_not_an_error() {
 #[test]
 fn http_429_has_its_own_error_class() {
     let kperf = kperf!();
-    let report = run_with_faults(&kperf, "429=0.2:1s", &["--total", "500", "--client", "4"]);
+    let report = run_expecting_exit_code(
+        3,
+        &kperf,
+        "429=0.2:1s",
+        &["--total", "500", "--client", "4"],
+    );
     let failed = assert_error_classes(&report, &["http/429"]);
     assert!(
         (50..=150).contains(&failed),
@@ -143,13 +148,7 @@ fn http_429_has_its_own_error_class() {
         report["overall"]["succeeded"].as_u64().unwrap() + failed,
         500
     );
-    // Failed requests are excluded from the percentiles, and a finding reports this.
-    let findings = report["findings"].as_array().unwrap();
-    let codes: Vec<&Value> = findings.iter().map(|finding| &finding["code"]).collect();
-    assert!(
-        codes.contains(&&Value::from("target/failures")),
-        "{codes:?}"
-    );
+    assert_eq!(report["thresholds"][0]["implicit"], true);
 }
 
 #[test]
@@ -186,7 +185,15 @@ fn connection_resets_are_counted_as_connection_errors() {
     let report = run_with_faults(
         &kperf,
         "reset=0.02",
-        &["--total", "1000", "--client", "8", "--conns", "4"],
+        &[
+            "--total",
+            "1000",
+            "--client",
+            "8",
+            "--conns",
+            "4",
+            "--threshold=errors ratio < 50%",
+        ],
     );
     let failed = assert_error_classes(&report, &["connection/"]);
     assert!(failed > 0);
@@ -207,7 +214,7 @@ fn truncated_bodies_are_failures() {
         let kperf = kperf!();
         let mut arguments = vec!["--total", "500", "--client", "4"];
         arguments.extend(extra_args);
-        let report = run_with_faults(&kperf, "truncate=0.1", &arguments);
+        let report = run_expecting_exit_code(3, &kperf, "truncate=0.1", &arguments);
         let failed = assert_error_classes(&report, &[class]);
         assert!(
             failed > 10,
@@ -275,7 +282,7 @@ fn server_shutdown_does_not_hang_run() {
         "json=r.json",
     ]);
     drop(sim);
-    let _ = program.wait().assert_exit_code(0);
+    let _ = program.wait().assert_exit_code(3);
     let report = kperf.json("r.json");
     assert!(report["overall"]["succeeded"].as_u64().unwrap() > 50);
     assert!(assert_error_classes(&report, &["connection/"]) > 0);

@@ -59,11 +59,7 @@ fn builtin_outputs_quote_the_first_message_of_an_unexpected_status() {
             .replace('`', "");
         assert!(text.contains("HTTP 404 for w/c: nodes"), "{text}");
     }
-    let log = &output.stderr;
-    assert!(
-        log.contains("workflow/failures") && !log.contains(CODE),
-        "{log}"
-    );
+    assert!(!output.stderr.contains(CODE), "{}", output.stderr);
 }
 
 #[test]
@@ -84,25 +80,4 @@ fn message_is_read_from_protobuf() {
         message.ends_with(r#": nodes "absent" not found"#),
         "{message}"
     );
-}
-
-#[test]
-fn warnings_suggest_only_missing_thresholds() {
-    let kperf = kperf!();
-    kperf.write("p.yaml", PROFILE);
-    for (threshold, expected) in [
-        ("--threshold=errors ratio < 90%", [false, true]),
-        (
-            "--threshold=workflow_error_ratio < 1% over 1h",
-            [true, false],
-        ),
-    ] {
-        kperf
-            .run(&["run", "p.yaml", "--sim", threshold, "--output=json=r.json"])
-            .assert_exit_code(3);
-        let report = kperf.json("r.json");
-        let has_advice = ["target/failures", "workflow/failures"]
-            .map(|code| finding(&report, code).unwrap().contains("set a threshold"));
-        assert_eq!(has_advice, expected, "{threshold}");
-    }
 }

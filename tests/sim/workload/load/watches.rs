@@ -207,12 +207,28 @@ fn stalled_watch_fails_a_threshold_on_its_delivery() {
     for (selector, limit) in [("", 0), ("app=sim", 20_000), ("app=sim", u64::MAX)] {
         let report = run_through_proxy(selector, Fault::Stall(limit));
         let (is_stalled, threshold) = (limit != u64::MAX, &report["thresholds"][0]);
-        let warning = finding(&report, "target/watches-stalled");
-        assert_eq!(warning.is_some(), is_stalled, "{selector}, {limit}");
+        let implicit = report["thresholds"][1]["expression"].as_str();
+        let has_failed = implicit.is_some_and(|text| text.starts_with("watch_delivery missing"));
+        assert_eq!(has_failed, is_stalled, "{selector}, {limit}");
         if is_stalled || report["verdict"] != "invalid" {
             assert_eq!(threshold["passed"], !is_stalled, "{threshold}");
         }
     }
+}
+
+#[test]
+fn check_fails_if_its_watches_receive_nothing() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects=pods=5"]);
+    let proxy = faulty_proxy(&sim.kubeconfig, Fault::Stall(0));
+    let server = format!("--server=http://127.0.0.1:{}", proxy.port());
+    let check = "check --duration=4s --scale=0.5 --server-metrics=off -o r.json";
+    let output = kperf.run(&Vec::from_iter(check.split(' ').chain([&*server])));
+    let output = output.assert_exit_code(3);
+    assert!(
+        output.stdout.contains("watch_delivery missing"),
+        "{output:?}"
+    );
 }
 
 #[test]

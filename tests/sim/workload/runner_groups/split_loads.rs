@@ -188,19 +188,15 @@ fn streaming_group_attributes_the_latency_of_named_requests() {
 }
 
 #[test]
-fn merged_report_does_not_advise_an_existing_threshold() {
+fn implicit_limit_applies_to_the_failures_of_all_runners() {
     let kperf = kperf!();
-    let flags = [
-        "--sim-faults=5xx=0.2,seed=7",
-        "--threshold=errors ratio < 1%",
-    ];
-    let _ = run(&kperf, &profile("total: 200, maxRetries: 0"), &flags);
-    let report = kperf.json("r.json");
-    let findings = report["findings"].as_array().unwrap().iter();
-    let warnings = Vec::from_iter(findings.filter(|finding| finding["code"] == "target/failures"));
-    assert_eq!(warnings.len(), 1, "{warnings:?}");
-    let message = warnings[0]["message"].as_str().unwrap();
-    assert!(!message.contains("set a threshold"), "{message}");
+    let file = profile("total: 200, maxRetries: 0");
+    let faults = "--sim-faults=5xx=0.2,seed=7";
+    run(&kperf, &file, &[faults]).assert_exit_code(3);
+    let threshold = &kperf.json("r.json")["thresholds"][0];
+    let reason = threshold["reason"].as_str().unwrap();
+    assert!(reason.contains(" of 200 "), "{threshold}");
+    run(&kperf, &file, &[faults, "--threshold=errors ratio < 90%"]).assert_exit_code(0);
 }
 
 #[test]

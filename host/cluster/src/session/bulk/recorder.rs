@@ -165,6 +165,10 @@ impl Recorder {
         if is_late {
             *series.counters.entry(counter::LATE).or_default() += 1;
         }
+        if outcome.has_dropped_field {
+            let writes = series.counters.entry(counter::UNKNOWN_FIELD_WRITES);
+            *writes.or_default() += 1;
+        }
         match &outcome.result {
             Ok(body) => {
                 series.succeeded += 1;

@@ -4,6 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use http::Method;
 
+use super::RunLabel;
 use crate::request::ApiPath;
 
 /// A resource in one namespace or in all of them. Hashes avoid an allocation for each write.
@@ -13,6 +14,8 @@ pub(super) struct Scope {
     namespace: Option<u64>,
     /// For a write, its object, or the collection in which it creates one. For a watch, its selectors, if it has any.
     pub(super) subset: Option<u64>,
+    /// For a write, the run label of its object. For a watch, the run label if it is the only selector.
+    pub(super) run: Option<RunLabel>,
 }
 
 impl Scope {
@@ -21,6 +24,7 @@ impl Scope {
             resource: hash((path.group, path.resource)),
             namespace: path.namespace.map(hash),
             subset,
+            run: None,
         }
     }
 
@@ -37,7 +41,20 @@ impl Scope {
         let parsed = ApiPath::parse(path)?;
         let selectors = ["labelSelector", "fieldSelector"].map(|name| parameter(query, name));
         let selects = parsed.name.is_some() || selectors.iter().any(Option::is_some);
-        Some(Self::new(&parsed, selects.then(|| hash((path, selectors)))))
+        let run = match (parsed.name, selectors) {
+            (None, [Some(labels), None]) => RunLabel::from_selector(labels),
+            _ => None,
+        };
+        Some(Self {
+            run,
+            ..Self::new(&parsed, selects.then(|| hash((path, selectors))))
+        })
+    }
+
+    /// True if a watch with this scope is known to receive the write's event. Other writes may match its selector too.
+    pub(super) fn selects(self, write: Self) -> bool {
+        self.contains(write)
+            && (self.subset.is_none() || self.run.is_some() && self.run == write.run)
     }
 
     pub(super) fn contains(self, other: Self) -> bool {
@@ -53,7 +70,7 @@ pub(super) fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     Some(value)
 }
 
-fn hash(value: impl Hash) -> u64 {
+pub(super) fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()

@@ -67,7 +67,7 @@ impl ThresholdSpec {
                 .all(|key| key != workflow::REASON_LABEL)
     }
 
-    fn includes(&self, series: &Series) -> bool {
+    pub(in crate::threshold) fn includes(&self, series: &Series) -> bool {
         let mut selector = self.selector().clone();
         selector.name.take_if(|_| self.metric_name().is_some());
         selector.matches_series(&series.name, &series.labels)

@@ -12,6 +12,7 @@ fn limit(expression: &str, measured: f64, limit: f64) -> Threshold {
         passed: measured <= limit,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }
 }
 

@@ -65,6 +65,7 @@ pub(super) fn build(values: impl IntoIterator<Item = (Metric, u64)>) -> Report {
         passed: true,
         reason: String::new(),
         cause: None,
+        implicit: false,
     }];
     report
 }

@@ -10,6 +10,7 @@ fn operation_outcome(
         sent_at: sent,
         completed_at: sent + Duration::from_millis(ms),
         credential_wait: Duration::ZERO,
+        has_dropped_field: false,
         result: result.map(Into::into),
     }
 }

@@ -1,0 +1,333 @@
+//! The implicit thresholds on failed work: at most 1% of each request type, of each workflow and of the watch events may
+//! fail, and a single failure is tolerated.
+//!
+//! A threshold of the user's replaces the limit for the failures that it counts. The report has only the implicit
+//! thresholds that did not pass.
+
+mod own_limits;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kperf_engine::phase_result::counter;
+use kperf_report::{Counts, Distribution, Phase, Report, Threshold};
+use run_result::{
+    rates::measured,
+    workflow::{NAME_LABEL, Workflow},
+};
+
+use self::own_limits::OwnLimits;
+use super::{
+    Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit, load_distributions,
+    quote, stored_specs,
+};
+use crate::{estimate::Decision, names::metric, terminal_summary::number_format};
+
+const MAX_FAILED_PERCENT: u64 = 1;
+const TOLERATED_FAILURES: u64 = 1;
+/// The statuses that a test may provoke on purpose.
+const INTENDED_STATUSES: [&str; 4] = ["403", "404", "409", "422"];
+
+/// The work of a run that has the implicit limit on failures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FailureLimit {
+    /// Errors are the measurement, or the run has its own rules for them.
+    #[default]
+    Off,
+    Loads,
+    /// Also the writes of a benchmark's bulk operations whose fields the server dropped. The benchmark evaluates their
+    /// other failures.
+    LoadsAndBulkWrites,
+}
+
+/// The kind of work, with the name of its request type or workflow.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Work {
+    Requests(String),
+    Iterations(String),
+    /// Writes fail if the server drops one of their fields.
+    Writes(String),
+    WatchEvents,
+}
+
+#[derive(Debug, Default)]
+struct Tally {
+    total: u64,
+    /// The failures that no threshold of the user's counts, by error class or reason.
+    failures: Counts,
+}
+
+/// Evaluates the implicit thresholds, and adds those that did not pass to the report. The user's thresholds must already be
+/// evaluated.
+pub fn add_implicit_results(report: &mut Report, limit: FailureLimit) {
+    // A run that ended early cannot pass, and its errors include the requests that it abandoned.
+    if limit == FailureLimit::Off || !report.is_completed() {
+        return;
+    }
+    let specs = stored_specs(report);
+    for load in scopes(report, &specs) {
+        for (work, tally) in tally_phases(report, load.as_deref(), &specs, limit) {
+            add_result(report, &work, &tally, load.as_deref());
+        }
+    }
+    let events = tally_watch_events(report, &specs);
+    add_result(report, &Work::WatchEvents, &events, None);
+}
+
+fn add_result(report: &mut Report, work: &Work, tally: &Tally, load: Option<&str>) {
+    if tally.failed() <= tally.max_failures() {
+        return;
+    }
+    let spec = work.to_spec(tally, load);
+    let evaluation = spec.evaluate(&spec.scope(report));
+    let mut threshold = Threshold {
+        implicit: true,
+        ..evaluation.to_threshold()
+    };
+    match evaluation.decision {
+        Decision::Pass => return,
+        Decision::Fail => threshold.reason = work.describe(tally),
+        Decision::Inconclusive => {
+            let finding = evaluation.finding(report);
+            report.findings.extend(finding);
+        }
+    }
+    report.thresholds.push(threshold);
+}
+
+/// Returns true if `specs` count all the failures that a stored implicit threshold has limited.
+pub(crate) fn is_replaced_by(
+    implicit: &Threshold,
+    specs: &[ThresholdSpec],
+    report: &Report,
+) -> bool {
+    let Ok(stored) = ThresholdSpec::parse(&implicit.expression) else {
+        return false;
+    };
+    let limit = FailureLimit::LoadsAndBulkWrites;
+    let mut tallies = tally_phases(report, stored.load(), specs, limit);
+    tallies.insert(Work::WatchEvents, tally_watch_events(report, specs));
+    tallies
+        .iter()
+        .any(|(work, tally)| tally.failed() == 0 && work.subject() == stored.subject)
+}
+
+/// The whole run, or each load if a threshold limits the failures of a single load.
+fn scopes(report: &Report, specs: &[ThresholdSpec]) -> BTreeSet<Option<String>> {
+    let is_by_load = (specs.iter()).any(|spec| spec.load().is_some() && spec.counts_failures());
+    measured::phases(&report.phases)
+        .map(|phase| is_by_load.then(|| phase.name.clone()))
+        .collect()
+}
+
+fn tally_phases(
+    report: &Report,
+    load: Option<&str>,
+    specs: &[ThresholdSpec],
+    limit: FailureLimit,
+) -> BTreeMap<Work, Tally> {
+    let mut tallies: BTreeMap<Work, Tally> = BTreeMap::new();
+    let phases = measured::phases(&report.phases);
+    for phase in phases.filter(|phase| load.is_none_or(|load| load == phase.name)) {
+        let limits = OwnLimits::for_phase(specs, phase);
+        if has_own_manifests(phase, limit) {
+            for series in &phase.series {
+                let dropped = series.counter(counter::UNKNOWN_FIELD_WRITES);
+                let tally = tallies.entry(Work::Writes(series.name.clone()));
+                let is_counted = limits.count_unknown_fields(series);
+                tally
+                    .or_default()
+                    .add(series.sent, (!is_counted).then_some(("", dropped)));
+            }
+        }
+        if phase.is_bulk() {
+            continue;
+        }
+        for series in &phase.series {
+            let errors = entries(&series.errors);
+            let errors = errors.filter(|(class, _)| !limits.count_requests(series, class));
+            let tally = tallies.entry(Work::Requests(series.name.clone()));
+            tally.or_default().add(series.sent, errors);
+        }
+        for workflow in Workflow::from_metrics(&phase.metrics) {
+            let failures = entries(&workflow.failures);
+            let failures =
+                failures.filter(|(reason, _)| !limits.count_iterations(&workflow.name, reason));
+            let tally = tallies.entry(Work::Iterations(workflow.name.clone()));
+            tally.or_default().add(workflow.finished(), failures);
+        }
+    }
+    tallies
+}
+
+/// Returns true if the user wrote the phase's manifests for this test. A replay sends those of other clients.
+fn has_own_manifests(phase: &Phase, limit: FailureLimit) -> bool {
+    if phase.is_bulk() {
+        limit == FailureLimit::LoadsAndBulkWrites
+    } else {
+        phase.setting("rate") != Some("replay")
+    }
+}
+
+/// The events of the whole run. A report has those of a single load only if a threshold selects them.
+fn tally_watch_events(report: &Report, specs: &[ThresholdSpec]) -> Tally {
+    let events = |distributions: &[Distribution]| {
+        let mut distributions = distributions.iter();
+        let delivery = distributions.find(|times| times.name == metric::WATCH_DELIVERY);
+        delivery.map_or((0, 0), |delivery| (delivery.times.count, delivery.missing))
+    };
+    let (received, missing) = events(&report.distributions);
+    let limits = specs.iter().filter(|spec| spec.counts_missing_events());
+    let counted = BTreeSet::from_iter(limits.map(ThresholdSpec::load))
+        .into_iter()
+        .map(|load| load.map_or(missing, |load| events(&load_distributions(report, load)).1))
+        .fold(0, u64::saturating_add);
+    let mut tally = Tally::default();
+    let uncounted = missing.saturating_sub(counted);
+    tally.add(received.saturating_add(missing), [("", uncounted)]);
+    tally
+}
+
+fn entries(counts: &Counts) -> impl Iterator<Item = (&str, u64)> {
+    counts.iter().map(|(key, count)| (key.as_str(), *count))
+}
+
+impl Tally {
+    fn add<'a>(&mut self, total: u64, failures: impl IntoIterator<Item = (&'a str, u64)>) {
+        self.total = self.total.saturating_add(total);
+        for (cause, count) in failures {
+            let sum = self.failures.entry(cause.to_owned()).or_default();
+            *sum = sum.saturating_add(count);
+        }
+    }
+
+    fn failed(&self) -> u64 {
+        self.failures.values().copied().fold(0, u64::saturating_add)
+    }
+
+    fn max_failures(&self) -> u64 {
+        (self.total.saturating_mul(MAX_FAILED_PERCENT) / 100).max(TOLERATED_FAILURES)
+    }
+
+    /// Returns the most frequent cause, and its count.
+    fn main_cause(&self) -> (&str, u64) {
+        let causes = entries(&self.failures);
+        causes.max_by_key(|(_, count)| *count).unwrap_or_default()
+    }
+}
+
+impl Work {
+    fn subject(&self) -> Subject {
+        let selector = |metric: Option<&str>, name: &str| Selector {
+            name: metric.map(str::to_owned),
+            labels: vec![(NAME_LABEL.to_owned(), name.to_owned())],
+        };
+        match self {
+            Self::Requests(name) => Subject::Errors(selector(None, name)),
+            Self::Iterations(name) => {
+                Subject::Named(selector(Some(metric::WORKFLOW_ERROR_RATIO.as_str()), name))
+            }
+            Self::Writes(name) => {
+                Subject::Named(selector(Some(counter::UNKNOWN_FIELD_WRITES), name))
+            }
+            Self::WatchEvents => Subject::Named(Selector {
+                name: Some(metric::WATCH_DELIVERY.to_string()),
+                labels: Vec::new(),
+            }),
+        }
+    }
+
+    /// The threshold as a user would write it, without the comparison.
+    fn expression(&self) -> String {
+        let named = |metric: &str, name: &str| format!("{metric}{{{NAME_LABEL}={}}}", quote(name));
+        match self {
+            Self::Requests(name) => named("errors", name) + " ratio",
+            Self::Iterations(name) => named(metric::WORKFLOW_ERROR_RATIO.as_str(), name),
+            Self::Writes(name) => named(counter::UNKNOWN_FIELD_WRITES, name),
+            Self::WatchEvents => format!("{} missing", metric::WATCH_DELIVERY),
+        }
+    }
+
+    fn to_spec(&self, tally: &Tally, load: Option<&str>) -> ThresholdSpec {
+        let statistic = match self {
+            Self::Requests(_) => Statistic::Ratio,
+            Self::Iterations(_) | Self::Writes(_) => Statistic::Value,
+            Self::WatchEvents => Statistic::Missing,
+        };
+        let (text, limit, unit) = match self {
+            Self::Requests(_) | Self::Iterations(_) => (
+                format!("{MAX_FAILED_PERCENT}%"),
+                MAX_FAILED_PERCENT as f64 / 100.0,
+                Unit::Ratio,
+            ),
+            Self::Writes(_) | Self::WatchEvents => {
+                let count = tally.max_failures();
+                (count.to_string(), count as f64, Unit::Plain)
+            }
+        };
+        let mut spec = ThresholdSpec {
+            expression: format!("{} <= {text}", self.expression()),
+            subject: self.subject(),
+            statistic,
+            operator: Operator::AtMost,
+            limit,
+            unit,
+            options: Options::default(),
+            load: load.map(str::to_owned),
+            is_preset: false,
+            location: None,
+            column: None,
+        };
+        let suffix = spec.load_suffix();
+        spec.expression.push_str(&suffix);
+        spec
+    }
+
+    /// Names the failures and the remedy.
+    fn describe(&self, tally: &Tally) -> String {
+        let (failed, total) = (tally.failed(), tally.total);
+        let share = format!(
+            "{} of {}",
+            number_format::count(failed),
+            number_format::count(total)
+        );
+        let (cause, count) = tally.main_cause();
+        let with = |cause: &str| match count == failed {
+            true => format!(" with {cause}"),
+            false => format!(", {} of them with {cause}", number_format::count(count)),
+        };
+        let (failures, remedy) = match self {
+            Self::Requests(name) => {
+                let status = cause.strip_prefix("http/");
+                let cause = status.map_or(cause.to_owned(), |status| format!("HTTP {status}"));
+                let can_be_expected = status.is_some_and(|status| {
+                    status.starts_with('2') || INTENDED_STATUSES.contains(&status)
+                });
+                let remedy = if can_be_expected {
+                    "list an intended status under `expect` (or in --expect), or set a threshold on `errors`"
+                } else {
+                    "to allow more, set a threshold on `errors`"
+                };
+                (
+                    format!("{share} `{name}` requests failed{}", with(&cause)),
+                    remedy,
+                )
+            }
+            Self::Iterations(name) => (
+                format!(
+                    "{share} iterations of workflow `{name}` failed{}",
+                    with(&format!("`{cause}`"))
+                ),
+                "to allow more, set a threshold on `workflow_error_ratio`",
+            ),
+            Self::Writes(name) => (
+                format!("the server dropped an unknown field from {share} `{name}` requests"),
+                "correct the field that its warning names, or set a threshold on `unknown_field_writes`",
+            ),
+            Self::WatchEvents => (
+                format!("at least {share} watch events never arrived"),
+                "check the server's watch cache and any proxy, or set a threshold on `watch_delivery missing`",
+            ),
+        };
+        format!("{failures}, above the implicit limit of {MAX_FAILED_PERCENT}%; {remedy}")
+    }
+}
