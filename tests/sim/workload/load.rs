@@ -19,6 +19,7 @@ mod server_messages;
 mod slow_replica;
 mod socket_limits;
 mod stages;
+mod stalled_watches;
 mod watches;
 mod workflow_diagnostics;
 mod workflows;

@@ -154,6 +154,8 @@ pub struct ObjectStore {
     list_generation: u32,
     /// All updates up to this resource version have been applied.
     pub(crate) resource_version: String,
+    /// The highest resource version of an object in any list.
+    pub(crate) highest_listed_version: u64,
 }
 
 impl ObjectStore {
@@ -177,6 +179,7 @@ impl ObjectStore {
             counts,
             list_generation: 0,
             resource_version: String::new(),
+            highest_listed_version: 0,
         })
     }
 
@@ -277,6 +280,9 @@ impl ObjectStore {
         let mut result = Ok(());
         let meta = field_extractor::parse_page(&plan, text, &mut |slots| {
             if result.is_ok() {
+                let version = slot_string(slots, compiled_spec::RESOURCE_VERSION);
+                let version = version.and_then(|text| text.parse().ok()).unwrap_or(0);
+                self.highest_listed_version = self.highest_listed_version.max(version);
                 result =
                     self.apply_update(&plan, slots, false, ReadTime::single(received_ns), origin);
             }

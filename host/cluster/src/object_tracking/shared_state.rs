@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::{
     error::TrackError,
@@ -16,6 +16,8 @@ pub(crate) struct SharedState {
     pub(crate) store: Mutex<ObjectStore>,
     pub(crate) status: watch::Sender<TrackerStatus>,
     pub(crate) pauses: Arc<Mutex<Pauses>>,
+    /// Ends the current watch, which has missed events, so that the watcher lists again.
+    pub(crate) stalled: Notify,
 }
 
 /// The status that waiting callers observe.

@@ -9,7 +9,7 @@ use std::{
 use kperf_engine::config::Target;
 use parking_lot::Mutex;
 use tokio::{
-    sync::watch,
+    sync::{Notify, watch},
     time::{timeout, timeout_at},
 };
 
@@ -27,6 +27,9 @@ use super::{
 };
 use crate::api::client::{ConnectionMode, connect};
 
+/// How long a silent watch may take to deliver a change that a list has shown.
+const MAX_EVENT_DELAY: Duration = Duration::from_secs(1);
+
 /// A tracker has dedicated connections, and shares its thread only with trackers of the same resource, so that other work
 /// does not delay its timestamps.
 ///
@@ -36,6 +39,9 @@ pub struct Tracker {
     shared: Arc<SharedState>,
     stop: watch::Sender<bool>,
     backlog: watch::Receiver<Duration>,
+    target: Target,
+    spec: TrackSpec,
+    options: TrackOptions,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,9 +88,13 @@ impl Tracker {
                 store: Mutex::new(store),
                 status,
                 pauses: Arc::clone(&thread.pauses),
+                stalled: Notify::new(),
             }),
             stop,
             backlog: thread.backlog.clone(),
+            target: target.clone(),
+            spec: spec.clone(),
+            options: options.clone(),
         };
         let (name, watch_options) = (spec.name.clone(), options.clone());
         let shared = Arc::clone(&tracker.shared);
@@ -202,6 +212,35 @@ impl Tracker {
         match stop_reason {
             Some(error) if !reached => Err(error),
             _ => Ok(WaitOutcome { reached, counts }),
+        }
+    }
+
+    /// Checks a silent watch against a list. If the watch has missed changes, the tracker lists again and reopens the watch.
+    /// A healthy watch is not interrupted, so its timestamps remain exact.
+    pub async fn recover_if_stalled(&self) {
+        let events = self.counts().events;
+        let listing = Self::start(
+            self.target.clone(),
+            &self.spec,
+            &self.options,
+            Instant::now(),
+        );
+        // The watcher handles an unreachable server itself.
+        let Ok(listed) = listing.await else {
+            return;
+        };
+        listed.request_stop();
+        let listed_version = listed.shared.store.lock().highest_listed_version;
+        let watched_version = self.shared.store.lock().resource_version.parse::<u64>();
+        let is_behind = watched_version.is_ok_and(|version| version < listed_version)
+            || self.counts().alive != listed.counts().alive;
+        if !is_behind {
+            return;
+        }
+        let deadline = Instant::now() + MAX_EVENT_DELAY;
+        let waited = self.wait_for(deadline, |counts| counts.events > events);
+        if waited.await.is_ok_and(|outcome| !outcome.reached) {
+            self.shared.stalled.notify_waiters();
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! list ──► watch ──► the watch ends normally ──► watch from the last resource version
-//!   ▲        ├─ 410, or repeated unusable responses ──► list
+//!   ▲        ├─ 410, a stall, or repeated unusable responses ──► list
 //!   └────────┴─ any other failure ──► back off, watch from the last resource version
 //! ```
 //!
@@ -99,7 +99,7 @@ enum WatchFailure {
     /// The tracker cannot continue.
     Fatal(TrackError),
     Rejected(TrackError),
-    /// The resource version has expired on the server.
+    /// The resource version has expired on the server, or the watch has stalled at it.
     Expired(String),
     /// The server sent an unusable response. Includes the response's `Retry-After`.
     BadResponse(String, Option<Duration>),
@@ -151,7 +151,7 @@ impl Watcher {
         loop {
             let step = match self.state {
                 State::InitialList | State::InitialRelist | State::Relist => self.list().await,
-                State::InitialWatch | State::Watching => self.watch().await,
+                State::InitialWatch | State::Watching => self.watch_until_stalled().await,
             };
             let (reason, retry_after) = match step {
                 Ok(()) => continue,
@@ -257,6 +257,16 @@ impl Watcher {
                 }
             })?;
         Ok((body.to_bytes(), Instant::now()))
+    }
+
+    async fn watch_until_stalled(&mut self) -> Result<(), WatchFailure> {
+        let shared = Arc::clone(&self.shared);
+        tokio::select! {
+            result = self.watch() => result,
+            () = shared.stalled.notified() => Err(WatchFailure::Expired(
+                "the watch did not deliver changes that a list showed".to_owned(),
+            )),
+        }
     }
 
     /// Watches from the last resource version until the watch ends.

@@ -106,8 +106,10 @@ impl TrackingHost for Host {
             Arc::clone(&self.recorder),
         ));
         let deletions = spec.milestones.iter().filter(|milestone| milestone.deleted);
+        let selection = to_selection(&options.of, to_api_scope(options.within.clone()));
         let named = Arc::new(NamedTracker {
             tracker,
+            selection: Arc::clone(&selection),
             creation_milestone: (spec.milestones.iter())
                 .position(|milestone| milestone.checks.is_empty() && !milestone.deleted),
             deletion_milestones: deletions.map(|milestone| milestone.name.clone()).collect(),
@@ -125,7 +127,7 @@ impl TrackingHost for Host {
             listed_ns,
             latencies: self.latencies.clone(),
             resource,
-            selection: to_selection(&options.of, to_api_scope(options.within.clone())),
+            selection,
             stalls: Arc::clone(&self.stalls),
             period: TrackingPeriod::start(self.epoch),
             monitors: LatencyMonitors::new(
@@ -154,6 +156,16 @@ impl Host {
             allowed.map_err(to_plugin_failure)?;
         }
         Ok(resource)
+    }
+
+    /// Checks the watches of a stalled wait with a list, so that the wait does not time out only because they are silent. A
+    /// plugin that reads the events follows the objects itself, and lists them at their timeouts.
+    pub(super) async fn recover_stalled_watches(&self, selections: &[Arc<Selection>]) {
+        for named in self.progress.trackers() {
+            if selections.contains(&named.selection) && !named.has_event_reader.load(Relaxed) {
+                named.tracker.recover_if_stalled().await;
+            }
+        }
     }
 
     /// Warns once about unschedulable pods, regardless of how the benchmark waits for them. Never returns.
@@ -204,6 +216,7 @@ pub(super) struct NamedTracker {
     deletion_milestones: Vec<String>,
     /// True once the plugin reads the events.
     has_event_reader: AtomicBool,
+    selection: Arc<Selection>,
     tracker: Tracker,
 }
 

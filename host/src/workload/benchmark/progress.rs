@@ -78,6 +78,11 @@ impl ProgressDisplay {
             .retain(|other| !Arc::ptr_eq(other, tracker));
     }
 
+    /// Returns the running trackers.
+    pub(crate) fn trackers(&self) -> Vec<Arc<NamedTracker>> {
+        self.state.lock().trackers.clone()
+    }
+
     /// Returns why pods are unschedulable, if any tracker has such pods.
     pub(super) fn unschedulable_reason(&self) -> Option<String> {
         let state = self.state.lock();

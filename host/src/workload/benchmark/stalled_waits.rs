@@ -1,5 +1,5 @@
 //! Detects that a benchmark waits without progress, reports why its pods do not start, and fails the wait if they never
-//! will.
+//! will. It also checks that the watches of the wait have missed nothing.
 //!
 //! The host infers a wait from the plugin's calls:
 //!
@@ -223,6 +223,7 @@ impl Host {
             if now < current.next_diagnosis {
                 continue;
             }
+            self.recover_stalled_watches(&selections).await;
             let mut diagnosis = StallDiagnosis::default();
             for selection in &selections {
                 let partial = self.session.diagnose_stall(selection).await;

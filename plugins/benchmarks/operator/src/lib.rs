@@ -46,8 +46,19 @@ fn conclude(measurement: &Measurement) -> Verdict {
         failed,
         unfinished,
         problems,
+        undelivered,
+        unobserved,
         ..
     } = measurement;
+    // The host lets no run pass that has an inconclusive threshold.
+    for (subject, reason) in [
+        ("planned creates", undelivered.as_ref()),
+        ("watch events", unobserved.first()),
+    ] {
+        if let Some(reason) = reason {
+            run::report_threshold(subject, ThresholdStatus::Inconclusive, reason);
+        }
+    }
     for problem in problems {
         let report = if problem.is_tolerated {
             findings::warning

@@ -116,7 +116,8 @@ impl ObjectSteps {
             .flatten();
         let evaluation = period.evaluate(&[])?;
         let is_complete = problems.iter().all(|problem| problem.is_tolerated);
-        evaluation.ensure_measured(is_complete && !is_aborted)?;
+        evaluation
+            .ensure_measured(is_complete && !is_aborted && measurement.unobserved.is_empty())?;
 
         let slow_creates = creates.as_ref().and_then(|creates| {
             self.creation_rate
@@ -127,6 +128,7 @@ impl ObjectSteps {
         let problems = problems.iter().filter(|problem| !problem.is_tolerated);
         let mut failures = Vec::from_iter(problems.map(|problem| problem.message.clone()));
         failures.extend(slow_creates.clone());
+        failures.extend(measurement.unobserved.iter().cloned());
         failures.extend(evaluation.failures.iter().cloned());
         if failures.is_empty() {
             failures.clone_from(&measurement.growing_backlogs);
@@ -167,7 +169,7 @@ impl ObjectSteps {
                 - self.workload.step_seconds(&step))
             .max(0.0),
             failures,
-            inconclusive: evaluation.inconclusive,
+            inconclusive: [measurement.unobserved, evaluation.inconclusive].concat(),
             evidence: Evidence {
                 part: name.to_owned(),
                 symptom: match (has_failed_creates, has_slow_requests) {

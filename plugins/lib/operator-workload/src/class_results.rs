@@ -12,7 +12,7 @@ use crate::{
     latency_trend::added_delay_seconds,
     names::{code, metric},
     object::{Object, Outcome, Write},
-    problems::{Problem, Problems},
+    problems::Problems,
 };
 
 const COUNTERS: [&str; 2] = [
@@ -29,8 +29,11 @@ pub(crate) struct WriteCounts {
     pub(crate) reached: u64,
     /// The part of `reached` without a latency.
     untimed: u64,
+    /// The part of `untimed` that was discovered only after the timeout.
+    unobserved: u64,
     unfinished: u64,
-    first_sent_ns: Option<u64>,
+    pub(crate) first_sent_ns: Option<u64>,
+    pub(crate) last_sent_ns: u64,
     last_reached_ns: Option<u64>,
     /// In a search, the times of each object's request and of its goal.
     times_ns: Vec<(u64, u64)>,
@@ -111,6 +114,7 @@ impl<'a> ClassResults<'a> {
         {
             counts.sent += 1;
             counts.first_sent_ns.get_or_insert(object.sent_ns);
+            counts.last_sent_ns = counts.last_sent_ns.max(object.sent_ns);
             self.latencies.on_sent(id, object);
         }
     }
@@ -157,6 +161,7 @@ impl<'a> ClassResults<'a> {
                 if let Some(end) = end {
                     counts.reached += 1;
                     counts.untimed += u64::from(!end.is_exact);
+                    counts.unobserved += u64::from(object.is_overdue_at(end.at_ns));
                     counts.last_reached_ns = counts.last_reached_ns.max(Some(end.at_ns));
                     counts
                         .times_ns
@@ -188,9 +193,15 @@ impl<'a> ClassResults<'a> {
     }
 
     /// Reports a write whose objects have all finished or timed out. `max_rate` is the class's part of an even rate.
+    /// `is_delivered` is false if the writes were not sent at their rate.
     ///
     /// A write with unfinished objects has a value too, so that a threshold cannot pass on the other writes alone.
-    pub(crate) fn report_throughput(&self, write: Write, max_rate: Option<f64>) {
+    pub(crate) fn report_throughput(
+        &self,
+        write: Write,
+        max_rate: Option<f64>,
+        is_delivered: bool,
+    ) {
         let Some(counts) = self.writes.get(&write).filter(|counts| counts.sent > 0) else {
             return;
         };
@@ -200,6 +211,8 @@ impl<'a> ClassResults<'a> {
             // At best, the remaining objects finish now.
             (objects, last_ns) = (objects + counts.unfinished, last_ns.map(|_| run::now_ns()));
             labels.push(label("bound", "at-most"));
+        } else if !is_delivered || counts.unobserved > 0 {
+            labels.push(label("bound", "at-least"));
         }
         let throughput = match counts.first_sent_ns.zip(last_ns) {
             Some((first, last)) if first >= last => return,
@@ -216,46 +229,53 @@ impl<'a> ClassResults<'a> {
         );
     }
 
-    /// Returns the name, the value and the unit of each metric of a flow, and whether the value is only a lower bound.
+    /// Returns the name, the value and the unit of each metric of a flow, and the label `bound` of an incomplete value.
     /// `(start, end)` is the period of the measured arrivals, in seconds since the start of the run.
     pub(crate) fn flow_metrics(
         &self,
         (start, end): (f64, f64),
         is_cut_short: bool,
-    ) -> Vec<(&'static str, f64, &'static str, bool)> {
+    ) -> Vec<(&'static str, f64, &'static str, Option<&'static str>)> {
+        let count_bound = is_cut_short.then_some("at-least");
         let mut metrics = Vec::from(
-            COUNTERS.map(|counter| (counter, self.count(counter) as f64, "objects", is_cut_short)),
+            COUNTERS.map(|counter| (counter, self.count(counter) as f64, "objects", count_bound)),
         );
         if self.class.lifetime_ns.is_some() {
             metrics.push((
                 metric::OBJECTS_EXISTING,
                 self.existing.mean(start, end),
                 "objects",
-                false,
+                None,
             ));
         }
         // A timeout takes an object out of the backlog, although the controller has not finished it.
         let has_timeouts =
             self.class.lifetime_ns.is_some() && self.count(metric::OBJECTS_UNFINISHED) > 0;
+        // An unobserved object stays in the backlog, although the controller has finished it.
+        let has_unobserved = self.writes.values().any(|counts| counts.unobserved > 0);
+        let backlog_bound = has_timeouts
+            .then_some("at-least")
+            .or(has_unobserved.then_some("at-most"));
         // Further digits are noise. Adding 0 turns -0 into 0.
         let growth = (self.backlog.growth(start, end) * 100.0).round() / 100.0 + 0.0;
         metrics.push((
             metric::BACKLOG_PEAK,
             self.backlog.peak as f64,
             "objects",
-            has_timeouts,
+            backlog_bound,
         ));
         metrics.push((
             metric::BACKLOG_GROWTH,
             growth,
             "objects-per-second",
-            has_timeouts,
+            backlog_bound,
         ));
         metrics
     }
 
-    /// Warns about objects that finished without a latency. If a write has no latency at all, that is a problem.
-    pub(crate) fn report_untimed(&self) -> Vec<Problem> {
+    /// Warns about objects that finished without a latency. Returns the reasons why the measurement is inconclusive: a write has
+    /// no latency at all, or it is unknown whether an object finished before its timeout.
+    pub(crate) fn report_untimed(&self) -> Vec<String> {
         let (prefix, total) = (self.class.prefix(), self.planned(Write::Create));
         if total == 0 && !prefix.is_empty() {
             let message =
@@ -275,23 +295,23 @@ impl<'a> ClassResults<'a> {
             );
             findings::warning(code::NOT_MEASURED, &message);
         }
-        let mut problems = Vec::new();
+        let mut reasons = Vec::new();
         for (write, counts) in self.writes.iter().filter(|(_, counts)| counts.untimed > 0) {
             let message = format!(
-                "{prefix}{} of {} objects were {}, but have no latency because the watch was interrupted",
+                "{prefix}{} of {} objects were {}, but have no latency because the watch was interrupted or stalled",
                 counts.untimed,
                 counts.planned,
                 write.goal()
             );
-            match counts.untimed == counts.reached {
-                true => problems.push(Problem {
-                    message,
-                    is_tolerated: false,
-                }),
-                false => findings::warning(code::NOT_MEASURED, &message),
+            if counts.untimed == counts.reached || counts.unobserved > 0 {
+                reasons.push(format!(
+                    "{message}; check the API server and any proxy in front of it"
+                ));
+            } else {
+                findings::warning(code::NOT_MEASURED, &message);
             }
         }
-        problems
+        reasons
     }
 }
 

@@ -1,20 +1,26 @@
 //! Measures what a controller does while its objects are ready and nothing changes. An endless reconcile shows here.
 
+use std::collections::BTreeMap;
+
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use crate::{
+    class::Class,
     controller_metrics::IdleObserver,
     file::{Duration, Metrics},
-    names::metric,
+    names::{code, metric},
     object::Write,
     population::Population,
-    watch::Watch,
+    watch::{OWN, Observation, RESOURCE_VERSION, Watch},
 };
 
 /// The write that makes an object ready usually causes one more reconcile, which is not idle work.
 const SETTLE_NS: u64 = 1_000_000_000;
 const POLL_MS: u64 = 50;
+const POLL_NS: u64 = POLL_MS * 1_000_000;
+/// How long a watch may take to deliver the changes that a list has shown.
+const MAX_CATCH_UP_NS: u64 = 3_000_000_000;
 const NS_PER_MINUTE: f64 = 60e9;
 
 pub(crate) struct IdlePeriod {
@@ -53,13 +59,22 @@ impl IdlePeriod {
             Vec::from_iter(population.watches.iter().map(Watch::counts))
         };
         let (before, start_ns) = (counts(population), run::now_ns());
-        let waited = wait(population, self.duration_ns);
+        let waited = wait(population, self.duration_ns).and_then(|()| catch_up(population));
         let (after, end_ns) = (counts(population), run::now_ns());
         let totals = controller.map_or_else(Vec::new, IdleObserver::finish);
-        waited?;
+        let behind = waited?;
         let minutes = (end_ns - start_ns) as f64 / NS_PER_MINUTE;
         let mut all_objects = 0;
-        for ((results, before), after) in population.results.iter().zip(before).zip(after) {
+        for (class, results) in population.results.iter().enumerate() {
+            let (before, after) = (&before[class], &after[class]);
+            if behind[class] > 0 {
+                let message = format!(
+                    "{}the watch missed changes of {} in the idle period, so `idle_changes` is a lower bound; check the API server and any proxy in front of it",
+                    results.class.prefix(),
+                    kperf_text::count(behind[class], "object")
+                );
+                findings::warning(code::NOT_MEASURED, &message);
+            }
             let objects = results.planned(Write::Create);
             all_objects += objects;
             let changes = IdleTotal {
@@ -67,7 +82,8 @@ impl IdlePeriod {
                 unit: "count",
                 value: (after.events - before.events) as f64,
                 // A list shows only the last of the changes that the watch has missed.
-                bound: (after.relists > before.relists).then(|| "at-least".to_owned()),
+                bound: (after.relists > before.relists || behind[class] > 0)
+                    .then(|| "at-least".to_owned()),
             };
             changes.report(objects as f64 * minutes, results.labels.clone());
         }
@@ -88,6 +104,49 @@ impl IdleTotal {
             run::report_metric(self.metric, self.value / object_minutes, self.unit, &labels);
         }
     }
+}
+
+/// Lists the objects, and waits until their watches have delivered the listed versions. Returns the number of objects of each class
+/// whose watch remains behind.
+fn catch_up(population: &mut Population<'_>) -> Result<Vec<u64>, Failure> {
+    let mut listed_versions = BTreeMap::new();
+    for class in 0..population.watches.len() {
+        let listing = loop {
+            match population.watches[class].list(OWN)? {
+                Some(listing) => break listing,
+                None => wait(population, POLL_NS)?,
+            }
+        };
+        for observation in listing.observations {
+            let version = resource_version(population.results[class].class, &observation);
+            listed_versions.insert(observation.event.uid, version);
+        }
+    }
+    let deadline_ns = run::now_ns() + MAX_CATCH_UP_NS;
+    loop {
+        population.poll()?;
+        let mut behind = vec![0; population.watches.len()];
+        for object in population.objects.values() {
+            let watched = object
+                .latest
+                .iter()
+                .find(|observation| observation.source == OWN)
+                .and_then(|own| resource_version(population.results[object.class].class, own));
+            // The watch has yet to report the deletion of an object that is not listed.
+            let listed = listed_versions.get(&object.uid);
+            behind[object.class] += u64::from(listed.is_none_or(|listed| watched < *listed));
+        }
+        if behind.iter().all(|count| *count == 0) || run::now_ns() >= deadline_ns {
+            return Ok(behind);
+        }
+        run::sleep(POLL_MS)?;
+    }
+}
+
+/// The resource versions of one resource are increasing integers (KEP-5504).
+fn resource_version(class: &Class, observation: &Observation) -> Option<u64> {
+    let json = class.sources.field(observation, RESOURCE_VERSION)?;
+    json.trim_matches('"').parse().ok()
 }
 
 /// Keeps reading the events, because an endless reconcile would fill the host's queue.

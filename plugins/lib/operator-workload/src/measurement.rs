@@ -26,6 +26,8 @@ const REPORT_INTERVAL_NS: u64 = 250_000_000;
 const LOOKAHEAD_NS: u64 = 2_000_000_000;
 /// A step decides this long before its end whether it goes on.
 const EXTENSION_NOTICE_NS: u64 = 100_000_000;
+/// The creates have missed their rate if the last one is late by more than this time, and by more than a tenth of the schedule.
+const MAX_CREATE_LAG_NS: u64 = 1_000_000_000;
 
 /// The result of one measurement. The latencies and metrics are in the report.
 #[derive(Clone, Debug)]
@@ -41,6 +43,10 @@ pub struct Measurement {
     pub incomplete: u64,
     /// Empty if the controller reconciled every change.
     pub problems: Vec<Problem>,
+    /// Set if the creates were not sent as planned: the reason and the remedy.
+    pub undelivered: Option<String>,
+    /// One sentence for each write whose result the watch did not show.
+    pub unobserved: Vec<String>,
     /// In a search, one sentence for each backlog that grows.
     pub growing_backlogs: Vec<String>,
     pub means: Vec<MeanLatency>,
@@ -67,6 +73,10 @@ struct Driver<'a> {
     period_ns: Option<(u64, u64)>,
     /// The planned objects that have yet to arrive.
     remaining: u64,
+    /// The planned objects that were not created, because the duration ended first.
+    dropped: u64,
+    /// The scheduled time from the first to the last measured create.
+    schedule_ns: u64,
     offered_rate: f64,
     creates: Option<BulkOutcome>,
 }
@@ -125,6 +135,8 @@ impl<'a> Driver<'a> {
             next_report_ns: 0,
             period_ns: None,
             remaining: plan.expected_count(plan.length),
+            dropped: 0,
+            schedule_ns: 0,
             offered_rate: 0.0,
             creates: None,
         })
@@ -259,6 +271,12 @@ impl<'a> Driver<'a> {
                     end_ns = at_ns;
                     continue;
                 }
+                Some(_) if schedule.is_over(elapsed_ns) => {
+                    if is_measured {
+                        self.dropped = schedule.drop_remaining(elapsed_ns);
+                    }
+                    break;
+                }
                 Some(_) => {}
                 None if is_measured
                     && elapsed_ns + EXTENSION_NOTICE_NS >= end_ns
@@ -276,6 +294,7 @@ impl<'a> Driver<'a> {
         }
         if is_measured {
             self.offered_rate = schedule.offered_rate();
+            self.schedule_ns = end_ns - first_ns.unwrap_or(0);
             if !self.population.is_aborted {
                 self.remaining = 0;
             }
@@ -283,7 +302,8 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    /// A closed loop must not queue ahead: in a flow its clients hold the objects, and a duration would be exceeded.
+    /// The host sends every queued create. So with a duration, the queue has only as many creates as the server accepts in a short
+    /// time. A closed loop does not queue ahead at all: in a flow, its clients hold the objects.
     fn has_capacity(&mut self, schedule: &Schedule, key: WriterKey) -> Result<bool, Failure> {
         let (clients, existing) = (
             u64::from(self.plan.clients()),
@@ -294,8 +314,41 @@ impl<'a> Driver<'a> {
             && match (&self.plan.pace, schedule.length) {
                 (Pace::Unlimited, _) if self.workload.is_flow() => existing < clients,
                 (Pace::Unlimited, Length::Nanos(_)) => writer.unsent() < clients,
-                _ => true,
+                (_, Length::Nanos(_)) => writer.unsent() < clients + writer.recently_started(),
+                (_, Length::Count(_)) => true,
             })
+    }
+
+    /// Describes the creates that were dropped or sent too slowly. Latencies start at the actual request, so they hide both.
+    fn describe_undelivered(&self) -> Option<String> {
+        const REMEDY: &str =
+            "the server responded too slowly for the rate; raise `client`, or lower the rate";
+        let creates = self
+            .population
+            .results
+            .iter()
+            .filter_map(|results| results.writes.get(&Write::Create));
+        if self.dropped > 0 {
+            let arrived: u64 = creates.map(|counts| counts.planned).sum();
+            let (dropped, planned) = (self.dropped, arrived + self.dropped);
+            return Some(format!(
+                "{dropped} of {planned} objects were never created: {REMEDY}"
+            ));
+        }
+        let first_ns = creates
+            .clone()
+            .filter_map(|counts| counts.first_sent_ns)
+            .min()?;
+        let last_ns = creates.map(|counts| counts.last_sent_ns).max()?;
+        let sending_ns = last_ns.saturating_sub(first_ns);
+        let allowed_ns = self.schedule_ns + MAX_CREATE_LAG_NS.max(self.schedule_ns / 10);
+        (!matches!(self.plan.pace, Pace::Unlimited) && sending_ns > allowed_ns).then(|| {
+            format!(
+                "the creates took {} instead of {}: {REMEDY}",
+                kperf_text::time(sending_ns),
+                kperf_text::time(self.schedule_ns)
+            )
+        })
     }
 
     /// The objects that extend a batch are deleted without a rate limit, which saves half of the added time.
@@ -425,8 +478,10 @@ impl<'a> Driver<'a> {
             Write::Create => self.plan.uniform_rate(),
             Write::Update | Write::Delete => Some(self.plan.peak_rate()).filter(|rate| *rate > 0.0),
         };
+        let is_delivered = write != Write::Create || self.describe_undelivered().is_none();
         for (index, results) in self.population.results.iter().enumerate() {
-            results.report_throughput(write, rate.map(|rate| rate * self.mix.ratio(index)));
+            let max_rate = rate.map(|rate| rate * self.mix.ratio(index));
+            results.report_throughput(write, max_rate, is_delivered);
         }
     }
 
@@ -439,8 +494,8 @@ impl<'a> Driver<'a> {
                 .map(|(position, metric)| (position, metric, results.labels.clone()))
         }));
         metrics.sort_by_key(|(position, ..)| *position);
-        for (_, (name, value, unit, is_lower_bound), mut labels) in metrics {
-            labels.extend(is_lower_bound.then(|| workload::label("bound", "at-least")));
+        for (_, (name, value, unit, bound), mut labels) in metrics {
+            labels.extend(bound.map(|bound| workload::label("bound", bound)));
             run::report_metric(name, value, unit, &labels);
         }
     }
@@ -483,6 +538,8 @@ impl<'a> Driver<'a> {
         }
         self.timeline.report();
         let mut measurement = Measurement {
+            undelivered: self.describe_undelivered(),
+            unobserved: Vec::new(),
             creates: self.creates,
             offered_rate: self.offered_rate,
             planned: 0,
@@ -507,7 +564,7 @@ impl<'a> Driver<'a> {
             measurement
                 .problems
                 .extend(results.problems.describe(&context));
-            measurement.problems.extend(results.report_untimed());
+            measurement.unobserved.extend(results.report_untimed());
             measurement.incomplete += results.incomplete;
             measurement.means.extend(
                 results

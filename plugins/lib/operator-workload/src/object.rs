@@ -143,6 +143,14 @@ impl Object {
         matches!(self.state, State::InFlight | State::Waiting)
     }
 
+    /// True if the object waits for the controller, and its timeout ends before this time.
+    pub(crate) fn is_overdue_at(&self, time_ns: u64) -> bool {
+        self.state == State::Waiting
+            && self
+                .deadline_ns
+                .is_some_and(|deadline_ns| deadline_ns < time_ns)
+    }
+
     /// The index of the milestone after the last one that the object has reached; 0 after its create.
     pub(crate) fn next_milestone(&self) -> usize {
         let last = self

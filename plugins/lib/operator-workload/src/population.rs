@@ -14,13 +14,15 @@ use crate::{
     object::{Object, Outcome, State, Write},
     schedule::{Pace, Plan, UNPACED_IN_FLIGHT},
     template::identity,
-    watch::{Observation, Watch},
+    watch::{Listing, OWN, Observation, Watch},
     writer::Writer,
 };
 
 /// Distinguishes the objects of a measurement and a class from the setup and from other objects of the run.
 const BATCH_LABEL: &str = "kperf-host-batch";
 const GENERATION_RECHECK_NS: u64 = 100_000_000;
+/// After a timeout, a watch has this long to deliver any event before its objects are listed.
+const MAX_SILENCE_NS: u64 = 250_000_000;
 
 /// A write, and whether it is measured.
 pub(crate) type WriterKey = (Write, bool);
@@ -38,6 +40,8 @@ pub(crate) struct Population<'a> {
     next_id: u64,
     ids_by_uid: BTreeMap<String, u64>,
     deadlines: BTreeSet<(u64, u64)>,
+    /// The deadlines that have passed, of objects that time out once their watches are known to have missed nothing.
+    overdue: BTreeSet<(u64, u64)>,
     writers: BTreeMap<WriterKey, Writer>,
     /// The send time of each create without a response.
     creates_in_flight: BTreeMap<u64, u64>,
@@ -85,6 +89,7 @@ impl<'a> Population<'a> {
             next_id: 0,
             ids_by_uid: BTreeMap::new(),
             deadlines: BTreeSet::new(),
+            overdue: BTreeSet::new(),
             writers: BTreeMap::new(),
             creates_in_flight: BTreeMap::new(),
             deferred: Vec::new(),
@@ -219,11 +224,13 @@ impl<'a> Population<'a> {
 
     /// Applies all that has happened since the previous call, and sends the writes that are due.
     pub(crate) fn poll(&mut self) -> Result<(), Failure> {
+        // The lists come first, so that an event that was in flight takes precedence.
+        let listings = self.list_silent_watches()?;
         // A timeout must not precede an event that arrived in time. The events are read before the requests, so that the
         // request of each event is known.
         let now_ns = run::now_ns();
         let mut observations = std::mem::take(&mut self.deferred);
-        for (class, watch) in self.watches.iter().enumerate() {
+        for (class, watch) in self.watches.iter_mut().enumerate() {
             observations.extend(
                 watch
                     .poll()?
@@ -238,21 +245,88 @@ impl<'a> Population<'a> {
         for (class, observation) in observations {
             self.on_observation(class, observation, oldest_create_ns);
         }
-        while let Some(&(_, id)) = self
-            .deadlines
-            .first()
-            .filter(|(deadline_ns, _)| *deadline_ns <= now_ns)
-        {
-            self.set_deadline(id, None);
-            match self.objects.get(&id).map(|object| object.state) {
-                Some(State::Resting) => self.queue(id)?,
-                _ => self.finish_write(id, &Outcome::TimedOut),
-            }
+        self.expire_deadlines(now_ns)?;
+        for (class, listing) in listings {
+            self.on_listing(class, listing);
+        }
+        let timed_out = self
+            .overdue_objects()
+            .filter(|(_, deadline_ns, object)| self.watches[object.class].is_synced(*deadline_ns));
+        for id in Vec::from_iter(timed_out.map(|(id, ..)| id)) {
+            self.finish_write(id, &Outcome::TimedOut);
         }
         if self.is_aborted {
             self.abandon();
         }
+        // An object that has timed out goes at once.
+        self.expire_deadlines(now_ns)?;
         self.push_due()
+    }
+
+    fn expire_deadlines(&mut self, now_ns: u64) -> Result<(), Failure> {
+        while let Some(&(deadline_ns, id)) = self
+            .deadlines
+            .first()
+            .filter(|(deadline_ns, _)| *deadline_ns <= now_ns)
+        {
+            self.deadlines.pop_first();
+            match self.objects.get(&id).map(|object| object.state) {
+                Some(State::Resting) => {
+                    self.set_deadline(id, None);
+                    self.queue(id)?;
+                }
+                _ => _ = self.overdue.insert((deadline_ns, id)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the number, the deadline and the state of each overdue object, earliest deadline first.
+    fn overdue_objects(&self) -> impl Iterator<Item = (u64, u64, &Object)> {
+        self.overdue
+            .iter()
+            .filter_map(|&(deadline_ns, id)| Some((id, deadline_ns, self.objects.get(&id)?)))
+    }
+
+    /// Lists the sources whose silence delays a timeout. Returns each list with its class.
+    fn list_silent_watches(&mut self) -> Result<Vec<(usize, Listing)>, Failure> {
+        let mut listings = Vec::new();
+        for class in 0..self.watches.len() {
+            let oldest_ns = self
+                .overdue_objects()
+                .find(|(.., object)| object.class == class)
+                .map(|(_, deadline_ns, _)| deadline_ns)
+                .filter(|deadline_ns| deadline_ns + MAX_SILENCE_NS <= run::now_ns());
+            if let Some(oldest_ns) = oldest_ns {
+                let lists = self.watches[class].list_silent(oldest_ns)?;
+                listings.extend(lists.into_iter().map(|listing| (class, listing)));
+            }
+        }
+        Ok(listings)
+    }
+
+    /// Applies a list to the objects whose deadline passed while the watch was silent.
+    fn on_listing(&mut self, class: usize, listing: Listing) {
+        let mut states: BTreeMap<String, Vec<Observation>> = self
+            .overdue_objects()
+            .filter(|(_, deadline_ns, object)| {
+                object.class == class && listing.silence_ns.contains(deadline_ns)
+            })
+            .map(|(.., object)| (object.uid.clone(), Vec::new()))
+            .collect();
+        for observation in listing.observations {
+            if let Some(observations) = states.get_mut(observation.owner_uid()) {
+                observations.push(observation);
+            }
+        }
+        for (uid, mut observations) in states {
+            if listing.source == OWN && observations.is_empty() {
+                observations.push(Observation::deletion(&uid, run::now_ns()));
+            }
+            for observation in observations {
+                self.on_observation(class, observation, None);
+            }
+        }
     }
 
     fn poll_writer(&mut self, key: WriterKey) -> Result<(), Failure> {
@@ -315,7 +389,12 @@ impl<'a> Population<'a> {
         match id.and_then(|id| Some((id, self.objects.get_mut(&id)?))) {
             // Classes may watch the same children.
             Some((_, object)) if object.class != class => {}
-            Some((_, object)) if object.state == State::InFlight => {
+            // A live event after the deadline comes too late, and must wait for the object's timeout.
+            Some((_, object))
+                if object.state == State::InFlight
+                    || observation.event.exact
+                        && object.is_overdue_at(observation.event.received_ns) =>
+            {
                 self.deferred.push((class, observation))
             }
             Some((id, object)) => match object.on_event(&self.workload.classes[class], observation)
@@ -338,7 +417,6 @@ impl<'a> Population<'a> {
 
     /// Ends the current write of an object, and lets the object rest before its next write.
     fn finish_write(&mut self, id: u64, outcome: &Outcome) {
-        self.set_deadline(id, None);
         let Some(object) = self.objects.get_mut(&id) else {
             return;
         };
@@ -347,6 +425,7 @@ impl<'a> Population<'a> {
         self.results[object.class].on_outcome(id, object, outcome, next);
         let Some(next) = next else {
             self.ids_by_uid.remove(&object.uid);
+            self.set_deadline(id, None);
             self.objects.remove(&id);
             return;
         };
@@ -367,6 +446,7 @@ impl<'a> Population<'a> {
         };
         if let Some(previous_ns) = std::mem::replace(&mut object.deadline_ns, deadline_ns) {
             self.deadlines.remove(&(previous_ns, id));
+            self.overdue.remove(&(previous_ns, id));
         }
         self.deadlines
             .extend(deadline_ns.map(|deadline_ns| (deadline_ns, id)));

@@ -265,6 +265,20 @@ impl Schedule {
         self.position += self.gap();
     }
 
+    /// True once the duration has ended.
+    pub(crate) fn is_over(&self, elapsed_ns: u64) -> bool {
+        matches!(self.length, Length::Nanos(ns) if elapsed_ns >= ns)
+    }
+
+    /// Skips the arrivals that remain after the duration, and returns their number.
+    pub(crate) fn drop_remaining(&mut self, elapsed_ns: u64) -> u64 {
+        let arrived = self.count;
+        while self.next_ns(elapsed_ns).is_some() {
+            self.advance();
+        }
+        self.count - arrived
+    }
+
     /// The mean rate of the arrivals so far, which Poisson arrivals make differ from the planned rate.
     pub(crate) fn offered_rate(&self) -> f64 {
         self.plan.peak_rate() * self.count as f64 / self.position.max(1.0)

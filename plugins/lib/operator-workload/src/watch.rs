@@ -1,4 +1,8 @@
 //! Watches the objects of a class and their children. The host evaluates the checks, and timestamps the events.
+//!
+//! A silent watch may be stalled or disconnected. So only a later event or a list shows that nothing has happened.
+
+use std::ops::RangeInclusive;
 
 use kperf_sdk::benchmark::{prelude::*, tracking::ObjectEvent};
 
@@ -6,12 +10,17 @@ use crate::{file::Child, goal::Goal};
 
 pub(crate) const CONDITIONS: &str = "/status/conditions";
 pub(crate) const FINALIZERS: &str = "/metadata/finalizers";
+pub(crate) const RESOURCE_VERSION: &str = "/metadata/resourceVersion";
 /// Many kinds explain their phase in these fields.
 pub(crate) const STATUS_DETAILS: [&str; 2] = ["/status/reason", "/status/message"];
 /// The index of the source that has the measured objects themselves.
 pub(crate) const OWN: usize = 0;
 /// The host returns at most this many events at once.
 const PAGE_SIZE: usize = 1000;
+/// The minimum time from the end of a list to the next list of the same source.
+const LIST_INTERVAL_NS: u64 = 1_000_000_000;
+/// A starting API server rejects requests until it has loaded its RBAC roles and custom resources.
+const MAX_REJECTED_LISTS: u32 = 10;
 
 /// One check of one source.
 #[derive(Clone, Copy, Debug)]
@@ -103,9 +112,11 @@ impl Source {
 
 impl Sources {
     pub(crate) fn new(owner_kind: String) -> Self {
+        let mut own = Source::new(OWN, None, FINALIZERS.to_owned());
+        own.capture(RESOURCE_VERSION);
         Self {
             owner_kind,
-            all: vec![Source::new(OWN, None, FINALIZERS.to_owned())],
+            all: vec![own],
         }
     }
 
@@ -152,6 +163,37 @@ impl Sources {
 }
 
 impl Observation {
+    /// The state of a listed object. A list does not show when the state was reached.
+    fn from_record(source: usize, record: ObjectRecord, received_ns: u64) -> Self {
+        let satisfied = record.timestamps.iter().map(Timestamp::is_reached);
+        let event = ObjectEvent {
+            satisfied: satisfied.collect(),
+            namespace: record.namespace,
+            name: record.name,
+            uid: record.uid,
+            received_ns,
+            exact: false,
+            deleted: false,
+            captures: record.captures,
+        };
+        Self { source, event }
+    }
+
+    /// The deletion of a measured object that a list no longer has.
+    pub(crate) fn deletion(uid: &str, received_ns: u64) -> Self {
+        let event = ObjectEvent {
+            namespace: String::new(),
+            name: String::new(),
+            uid: uid.to_owned(),
+            received_ns,
+            exact: false,
+            deleted: true,
+            satisfied: Vec::new(),
+            captures: Vec::new(),
+        };
+        Self { source: OWN, event }
+    }
+
     pub(crate) fn satisfies(&self, check_id: CheckId) -> bool {
         self.source == check_id.source && self.event.satisfied.get(check_id.check) == Some(&true)
     }
@@ -169,27 +211,54 @@ impl Observation {
     }
 }
 
+/// The current objects of one source.
+pub(crate) struct Listing {
+    pub(crate) source: usize,
+    /// The period in which the watch was silent, and for which the list stands in.
+    pub(crate) silence_ns: RangeInclusive<u64>,
+    pub(crate) observations: Vec<Observation>,
+}
+
+struct SourceWatch {
+    options: TrackerOptions,
+    tracker: Tracker,
+    /// All changes before this time are known, from a live event or from a list.
+    synced_ns: u64,
+    next_list_ns: u64,
+    rejected_lists: u32,
+}
+
 /// The running trackers of a class, in the order of its sources.
-pub(crate) struct Watch(Vec<Tracker>);
+pub(crate) struct Watch(Vec<SourceWatch>);
 
 impl Watch {
     pub(crate) fn start(sources: &Sources, kind: &Kind, scope: &Scope) -> Result<Self, Failure> {
-        let trackers = sources.iter().map(|source| {
-            let tracker = Tracker::start(&source.options(kind, scope))?;
+        let watches = sources.iter().map(|source| {
+            let options = source.options(kind, scope);
+            let tracker = Tracker::start(&options)?;
             // The first call starts the recording.
             tracker.events()?;
-            Ok(tracker)
+            Ok(SourceWatch {
+                options,
+                tracker,
+                synced_ns: 0,
+                next_list_ns: 0,
+                rejected_lists: 0,
+            })
         });
-        trackers.collect::<Result<_, _>>().map(Self)
+        watches.collect::<Result<_, _>>().map(Self)
     }
 
     /// Returns the new events in the order of their arrival.
-    pub(crate) fn poll(&self) -> Result<Vec<Observation>, Failure> {
+    pub(crate) fn poll(&mut self) -> Result<Vec<Observation>, Failure> {
         let mut observations = Vec::new();
-        for (source, tracker) in self.0.iter().enumerate() {
+        for (source, watch) in self.0.iter_mut().enumerate() {
             loop {
-                let events = tracker.events()?;
+                let events = watch.tracker.events()?;
                 let is_last_page = events.len() < PAGE_SIZE;
+                if let Some(live) = events.iter().rfind(|event| event.exact) {
+                    watch.synced_ns = watch.synced_ns.max(live.received_ns);
+                }
                 observations.extend(
                     events
                         .into_iter()
@@ -204,8 +273,58 @@ impl Watch {
         Ok(observations)
     }
 
+    /// True if all changes up to this time are known.
+    pub(crate) fn is_synced(&self, time_ns: u64) -> bool {
+        self.0.iter().all(|watch| watch.synced_ns >= time_ns)
+    }
+
+    /// Lists each source whose watch has delivered nothing since `since_ns`, unless it was just listed.
+    pub(crate) fn list_silent(&mut self, since_ns: u64) -> Result<Vec<Listing>, Failure> {
+        let mut listings = Vec::new();
+        for source in 0..self.0.len() {
+            if self.0[source].synced_ns < since_ns {
+                listings.extend(self.list(source)?);
+            }
+        }
+        Ok(listings)
+    }
+
+    /// Returns `None` if the caller should retry later. Blocks while the server is unreachable, for at most a minute.
+    pub(crate) fn list(&mut self, source: usize) -> Result<Option<Listing>, Failure> {
+        let (watch, start_ns) = (&mut self.0[source], run::now_ns());
+        if start_ns < watch.next_list_ns {
+            return Ok(None);
+        }
+        // A new tracker starts with a list, applies the same checks, and leaves the running watch undisturbed.
+        let started = Tracker::start(&watch.options);
+        let end_ns = run::now_ns();
+        watch.next_list_ns = end_ns + LIST_INTERVAL_NS;
+        let tracker = match started {
+            Ok(tracker) => tracker,
+            Err(failure)
+                if matches!(&*failure.code, "unauthorized" | "forbidden" | "not-found")
+                    && watch.rejected_lists < MAX_REJECTED_LISTS =>
+            {
+                watch.rejected_lists += 1;
+                return Ok(None);
+            }
+            Err(failure) => return Err(failure),
+        };
+        tracker.stop();
+        watch.rejected_lists = 0;
+        let silent_since_ns = std::mem::replace(&mut watch.synced_ns, start_ns) + 1;
+        let observations = tracker
+            .all_records()
+            .map(|record| Observation::from_record(source, record, end_ns));
+        Ok(Some(Listing {
+            source,
+            silence_ns: silent_since_ns..=start_ns,
+            observations: observations.collect(),
+        }))
+    }
+
     /// The counters of the tracker of the measured objects.
     pub(crate) fn counts(&self) -> TrackerCounts {
-        self.0[OWN].counts()
+        self.0[OWN].tracker.counts()
     }
 }

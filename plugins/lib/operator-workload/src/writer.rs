@@ -6,6 +6,8 @@ use kperf_sdk::benchmark::{cluster::ActionEvent, prelude::*};
 
 /// `push` blocks at 1,000 waiting actions, which would delay the other writes.
 const MAX_UNSENT: u64 = 900;
+/// The period over which [`Writer::recently_started`] counts.
+const RECENT_NS: u64 = 500_000_000;
 
 pub(crate) struct Writer {
     bulk: Bulk,
@@ -15,6 +17,7 @@ pub(crate) struct Writer {
     objects: BTreeMap<u64, u64>,
     pushed: u64,
     started: u64,
+    recent_starts_ns: VecDeque<u64>,
 }
 
 impl Writer {
@@ -32,11 +35,17 @@ impl Writer {
             objects: BTreeMap::new(),
             pushed: 0,
             started: 0,
+            recent_starts_ns: VecDeque::new(),
         })
     }
 
     pub(crate) fn unsent(&self) -> u64 {
         self.pushed - self.started
+    }
+
+    /// The number of actions that have started in the last half second.
+    pub(crate) fn recently_started(&self) -> u64 {
+        self.recent_starts_ns.len() as u64
     }
 
     pub(crate) fn has_capacity(&self) -> bool {
@@ -55,8 +64,14 @@ impl Writer {
 
     /// Returns the new events, each with its object. Fails with `aborted` once a threshold has ended the bulk.
     pub(crate) fn poll(&mut self) -> Result<Vec<(u64, ActionEvent)>, Failure> {
+        let since_ns = run::now_ns().saturating_sub(RECENT_NS);
+        let expired = self.recent_starts_ns.partition_point(|ns| *ns < since_ns);
+        self.recent_starts_ns.drain(..expired);
         let events = self.bulk.events()?.into_iter().filter_map(|event| {
-            self.started += u64::from(event.outcome.is_none());
+            if event.outcome.is_none() {
+                self.started += 1;
+                self.recent_starts_ns.push_back(event.sent_ns);
+            }
             let object = match event.outcome {
                 None => self.objects.get(&event.index).copied(),
                 Some(_) => self.objects.remove(&event.index),

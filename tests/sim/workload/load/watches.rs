@@ -104,7 +104,7 @@ fn measures_watch_delivery_latency() {
 
 /// What a proxy does with the requests of watches.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fault {
+pub(super) enum Fault {
     /// Discards the events of each watch after this many bytes.
     Stall(u64),
     /// Drops the connection of the first watch after this many bytes. Later watches get this status; 410 applies only to
@@ -117,7 +117,7 @@ enum Fault {
 const NO_WATCH_PROGRESS: &str = "RequestWatchProgress";
 
 /// Starts an HTTP/1.1 proxy.
-fn faulty_proxy(kubeconfig: &Path, fault: Fault) -> TcpServer {
+pub(super) fn faulty_proxy(kubeconfig: &Path, fault: Fault) -> TcpServer {
     let watches = AtomicUsize::new(0);
     let client = Client::from_kubeconfig(kubeconfig).unwrap();
     let serve = move |mut stream: TcpStream, _| {

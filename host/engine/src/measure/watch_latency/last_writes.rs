@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use super::{RecentWrites, WatchProgress};
+use super::{RecentWrites, Scope, WatchProgress};
 
 #[derive(Clone, Debug)]
 pub(crate) struct LastWrites {
@@ -28,15 +28,21 @@ impl LastWrites {
         by_shard.insert(shard, writes);
     }
 
-    /// Whether a write in the watch's scope has a version that the watch has not reached. Returns `None` until all shards
-    /// have published their writes.
-    pub(super) fn are_ahead_of(&self, watch: &WatchProgress) -> Option<bool> {
+    /// Whether a relevant write has a version that the watch has not reached. Returns `None` until all shards have published
+    /// their writes.
+    pub(super) fn are_ahead_of(
+        &self,
+        watch: &WatchProgress,
+        is_relevant: fn(Scope, Scope) -> bool,
+    ) -> Option<bool> {
         let by_shard = self.by_shard.lock().unwrap_or_else(PoisonError::into_inner);
         (by_shard.len() == self.shards as usize).then(|| {
             by_shard.values().flatten().any(|(version, write)| {
                 *version > watch.highest_version
                     && write.sent_at > watch.started_at
-                    && write.scope.is_some_and(|scope| watch.scope.contains(scope))
+                    && write
+                        .scope
+                        .is_some_and(|scope| is_relevant(watch.scope, scope))
             })
         })
     }

@@ -301,6 +301,41 @@ fn waits_for_the_last_event_and_then_counts_it_as_missing() {
 }
 
 #[test]
+fn watch_of_a_run_must_receive_every_write_with_its_label() {
+    let own = "labelSelector=kperf-host.io%2Frun%3Da";
+    for (query, label, polls, missing) in [
+        (own, Some("a"), 300, 1),
+        (own, Some("b"), 25, 0),
+        (own, None, 25, 0),
+        (&format!("{own}%2Capp%3Dweb"), Some("a"), 25, 0),
+        (&format!("{own}&fieldSelector=a%3Db"), Some("a"), 25, 0),
+    ] {
+        let log = new_log();
+        let start = Instant::now().checked_sub(MAX_LAST_EVENTS_WAIT).unwrap();
+        let tracked = TrackedWatch::new(log.clone());
+        tracked.start(watch(query, start));
+        let write = patch(POD, start + Duration::from_millis(10));
+        let object = label.map(|label| format!(r#"{{"kperf-host.io/run":"{label}"}}"#));
+        let run = object.and_then(|object| RunLabel::from_object(object.as_bytes()));
+        log.record_write(1, write.with_run(run));
+        let last_writes = LastWrites::new(1);
+        last_writes.publish(0, log.take_recent_writes());
+        let waited = (0..1000)
+            .take_while(|_| tracked.extend_wait(&last_writes))
+            .count();
+        tracked.end(true);
+        let mut deliveries = DeliveryTracker::default();
+        deliveries.add(&mut log.versions.borrow_mut());
+        deliveries.count_missing();
+        assert_eq!(
+            (waited, deliveries.missing),
+            (polls, missing),
+            "{query} {label:?}"
+        );
+    }
+}
+
+#[test]
 fn watch_waits_for_the_last_write_of_another_shard() {
     let (tracked, last_writes) = (TrackedWatch::new(new_log()), LastWrites::new(2));
     let start = Instant::now();

@@ -6,13 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{LastWrites, ObjectEvent, VersionLog, WatchProgress};
+use super::{LastWrites, ObjectEvent, Scope, VersionLog, WatchProgress};
 
 /// The wait is a sum of polls, so that a pause of the load generator does not use it up.
 pub(crate) const LAST_EVENTS_POLL: Duration = Duration::from_millis(10);
 /// How long a watch that is behind stays open after the load's last response. The events that it lacks by then are missing.
 pub(super) const MAX_LAST_EVENTS_WAIT: Duration = Duration::from_secs(3);
-/// A watch with a selector often appears to be behind, because the last write need not match.
+/// How long a watch waits for writes that need not match its selector.
 const MAX_SELECTOR_WAIT: Duration = Duration::from_millis(250);
 
 /// Shared by the client of a watch and its current exchange.
@@ -64,14 +64,15 @@ impl TrackedWatch {
             return false;
         };
         // The slowest writes end last, and the phase waits for them anyway.
-        let Some(is_behind) = last_writes.are_ahead_of(progress) else {
+        let is_relevant = if progress.waited < MAX_SELECTOR_WAIT {
+            Scope::contains
+        } else {
+            Scope::selects
+        };
+        let Some(is_behind) = last_writes.are_ahead_of(progress, is_relevant) else {
             return true;
         };
-        let max_wait = match progress.scope.subset {
-            Some(_) => MAX_SELECTOR_WAIT,
-            None => MAX_LAST_EVENTS_WAIT,
-        };
-        let waits = progress.waited < max_wait && is_behind;
+        let waits = progress.waited < MAX_LAST_EVENTS_WAIT && is_behind;
         if waits {
             progress.waited += LAST_EVENTS_POLL;
         }
