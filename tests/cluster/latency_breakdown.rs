@@ -108,8 +108,9 @@ fn measures_authorization_and_audit_and_reports_a_webhook_that_fails_open() {
                --set=namespace=ns-0 --rate=10 --total=20 --client=20 --kubeconfig=kubeconfig --output=json=r.json";
     let output = kperf
         .run(&run.split_whitespace().collect::<Vec<_>>())
-        .assert_exit_code(0);
+        .assert_exit_code(3);
     let report = kperf.json("r.json");
+    assert_eq!(report["answer"]["outcome"], "no-answer");
     for detail in ["authorization", "audit"] {
         let found = metric(&report, "added_latency_detail", &[("detail", detail)]);
         assert!(

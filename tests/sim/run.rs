@@ -25,5 +25,6 @@ mod tenant;
 mod time_limits;
 mod uncertainty;
 mod uncounted_drops;
+mod undelivered_work;
 mod unfinished_work;
 mod unmeasured_work;

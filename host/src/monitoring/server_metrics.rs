@@ -180,7 +180,7 @@ pub(crate) fn results(
     }
     ServerResults {
         metrics,
-        facts: scrape_findings::scrape_facts(observations),
+        facts: scrape_findings::scrape_facts(observations, load.may_write()),
         findings,
         environment: environment(observations),
     }

@@ -191,6 +191,10 @@ status_enum! {
         Backlog = "backlog",
         /// A load did not hold all its watches.
         WatchesNotHeld = "watches-not-held",
+        /// A load never sent more than 1% of its scheduled requests.
+        LoadNotDelivered = "load-not-delivered",
+        /// An admission webhook failed open while the run sent writes.
+        WebhookFailedOpen = "webhook-failed-open",
         /// Reports or intervals of a load's runners are missing.
         MissingRunners = "missing-runners",
         /// The cluster denied every operation of a check.
@@ -219,6 +223,10 @@ status_enum! {
         SeparateThresholds = "separate-thresholds",
         /// A merge omitted metric values, because there were too many.
         MetricsOmitted = "metrics-omitted",
+        /// The report lacks metrics, distributions or phases of a benchmark, which exceeded its size limits.
+        MeasurementsOmitted = "measurements-omitted",
+        /// A scrape omitted time series of an API server, because there were too many.
+        ServerSeriesOmitted = "server-series-omitted",
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
     descriptor::{MetricRole, is_search, with_role},
     names::code,
     overall_result::{no_success_outcome, no_successful_request, unfinished_workflow},
+    threshold::undelivered_work,
 };
 
 /// The result of a run or a comparison, and its reason.
@@ -142,16 +143,22 @@ fn inconclusive_reason(report: &Report) -> &'static str {
         "every operation is denied"
     } else if no_successful_request(report).is_some() {
         "no request succeeded"
+    } else if undelivered_work(report) == Some(ConditionKind::WebhookFailedOpen) {
+        "a webhook failed open"
     } else if is_search(report) {
         "the search did not find the capacity"
     } else if report.facts.benchmark_result() > Some(CriterionStatus::Passed) {
         "the benchmark has too little evidence"
     } else if report.facts.has(ConditionKind::WatchesNotHeld) {
         "the watches were not held"
+    } else if report.facts.has(ConditionKind::MeasurementsOmitted) {
+        "the report lacks measurements"
     } else if no_success_outcome(report).is_some() {
         "a workflow never succeeded"
     } else if unfinished_workflow(report).is_some() {
         "iterations did not finish"
+    } else if undelivered_work(report).is_some() {
+        "the load was not delivered"
     } else if run_result::is_comparison(report) {
         "a regression cannot be ruled out"
     } else {

@@ -19,7 +19,7 @@ use run_result::{
 
 pub(crate) use self::{
     missing_work::{MissingKind, MissingWork, NEGLIGIBLE_INCREASE},
-    never_sent::{never_sent_ratio, never_started_ratio},
+    never_sent::{has_missed_its_load, never_sent_ratio, never_started_ratio},
     objects::missing_sample_documents,
 };
 use super::{Operator, Statistic, Subject, ThresholdSpec, api_slos, workflows};

@@ -130,6 +130,12 @@ impl<'a> Load<'a> {
         totals
     }
 
+    /// False if all requests are reads, which admission does not apply to.
+    pub(crate) fn may_write(&self) -> bool {
+        let is_read = |key: &RequestKey| matches!(&*key.verb, "GET" | "LIST" | "WATCH");
+        (self.series.iter()).any(|(key, _)| !key.as_ref().is_some_and(is_read))
+    }
+
     pub(super) fn keys(&self) -> impl Iterator<Item = &RequestKey> {
         self.series.iter().filter_map(|(key, _)| key.as_ref())
     }

@@ -36,7 +36,7 @@ const CPU_SATURATION: f64 = 0.9;
 const MAX_WEBHOOK_FINDINGS: usize = 10;
 
 /// Returns the conditions under which the server's metrics do not match the measured work.
-pub(super) fn scrape_facts(observations: &Observations) -> Facts {
+pub(super) fn scrape_facts(observations: &Observations, has_writes: bool) -> Facts {
     let mut facts = Facts::default();
     if covers_setup(observations) {
         facts.record(ConditionKind::ScrapesCoverUnmeasuredWork);
@@ -44,7 +44,20 @@ pub(super) fn scrape_facts(observations: &Observations) -> Facts {
     if !observations.changes.restarted().is_empty() {
         facts.record(ConditionKind::ServerRestarted);
     }
+    if is_truncated(observations) {
+        facts.record(ConditionKind::ServerSeriesOmitted);
+    }
+    let failed_open = observations.changes.counters().failed_open;
+    if has_writes && failed_open.values().any(|calls| *calls > 0.0) {
+        facts.record(ConditionKind::WebhookFailedOpen);
+    }
     facts
+}
+
+fn is_truncated(observations: &Observations) -> bool {
+    let scrapes = [&observations.before, &observations.after];
+    let mut samples = scrapes.iter().flat_map(|scrape| &scrape.samples);
+    samples.any(|sample| sample.truncated)
 }
 
 fn covers_setup(observations: &Observations) -> bool {
@@ -54,9 +67,7 @@ fn covers_setup(observations: &Observations) -> bool {
 /// Returns findings about the scrapes and about the server's own metrics.
 pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = failure_findings(observations);
-    let scrapes = [&observations.before, &observations.after];
-    let mut samples = scrapes.iter().flat_map(|scrape| &scrape.samples);
-    if samples.any(|sample| sample.truncated) {
+    if is_truncated(observations) {
         let message = "the API server's metrics have too many time series, so some request types are missing from the server-side metrics";
         findings.push(Finding::warning(code::SERVER_METRICS_CUT, message));
     }
@@ -74,7 +85,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
     for (key, calls) in failed_open.take(MAX_WEBHOOK_FINDINGS) {
         let (name, calls) = (line(&key.webhook), count(calls as u64, "call"));
         let message = format!(
-            "the admission webhook `{name}` failed open in {calls} (all clients): the API server skipped it (`failurePolicy: Ignore`), so the requests show no error"
+            "the admission webhook `{name}` failed open in {calls} (all clients): the API server skipped it (`failurePolicy: Ignore`), so the requests show no error; check its capacity and `timeoutSeconds`"
         );
         findings.push(Finding::warning(code::SERVER_WEBHOOK_FAILED_OPEN, message));
     }

@@ -12,6 +12,8 @@ use crate::{
 
 /// A larger fraction of dropped iterations always counts.
 const MAX_IGNORED_RATIO: f64 = 0.01;
+/// From this fraction, a load is not the planned one even if a pause of the load generator explains the drops.
+const MAX_EXPLAINED_RATIO: f64 = 0.1;
 /// Any phase may drop this many arrivals at its end, or those of [`MIN_LAG`] if they are more.
 const LAST_ARRIVALS: u64 = 5;
 
@@ -53,6 +55,14 @@ fn dropped_ratio(report: &Report, includes: impl Fn(&Phase) -> bool) -> f64 {
     } else {
         ratio
     }
+}
+
+/// True if the phase dropped more than 1% of its iterations, and not only at its end or in a brief pause.
+pub(crate) fn has_missed_its_load(phase: &Phase) -> bool {
+    let dropped = phase.counter(counter::DROPPED);
+    let ratio = dropped as f64 / (dropped + iterations(phase)).max(1) as f64;
+    ratio > MAX_IGNORED_RATIO && !has_only_harmless_drops(phase)
+        || ratio >= MAX_EXPLAINED_RATIO && dropped > LAST_ARRIVALS
 }
 
 /// True if the phase dropped only its last few arrivals, or no more than the send lag explains.
