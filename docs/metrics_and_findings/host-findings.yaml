@@ -207,7 +207,7 @@
       fix: "Fix the error in the message, or set `--server-metrics=off`."
     - code: server/metrics-cut
       severity: [warning]
-      meaning: "The server has too many request types, so some were dropped. A metric by request type then passes no upper limit."
+      meaning: "The server has too many request types, so some were dropped. A server metric then passes no upper limit."
       fix: "Query Prometheus for the missing types."
     - code: server/instance-out-of-reach
       severity: [info]

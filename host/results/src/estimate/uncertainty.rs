@@ -37,6 +37,8 @@ pub enum Uncertainty {
     LateScrape,
     /// The scraped API servers do not account for the run's requests.
     UnscrapedServer,
+    /// A scrape omitted some of the API server's time series.
+    OmittedSeries,
     /// An instance of the server or of the component restarted.
     Restart,
     /// The samples cover another period than the run.
@@ -142,6 +144,7 @@ impl Uncertainty {
             Self::UnscrapedServer => {
                 "run from a machine that reaches every API server, and after all of them have started"
             }
+            Self::OmittedSeries => "use a client-side metric, or a Prometheus query",
             Self::Restart => "find the cause of the restart, and repeat the run",
             Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
             Self::LastResponse => {
@@ -209,6 +212,9 @@ impl fmt::Display for Uncertainty {
             Self::LateScrape => f.write_str("the first scrape missed a part of the load"),
             Self::UnscrapedServer => {
                 f.write_str("an API server that received a part of the load was not scraped")
+            }
+            Self::OmittedSeries => {
+                f.write_str("the API server has too many time series to read them all")
             }
             Self::Restart => f.write_str("an instance restarted, which reset its metrics"),
             Self::PartialPeriod => {

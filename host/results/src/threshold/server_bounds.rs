@@ -4,7 +4,7 @@
 //! only a threshold that selects one `instance` can pass an upper limit. A latency passes no upper limit if more requests
 //! timed out than its quantile allows, or more than 1% for a mean.
 
-use kperf_report::{Metric, Report};
+use kperf_report::{ConditionKind, Metric, Report};
 
 use super::ThresholdSpec;
 use crate::{
@@ -32,6 +32,9 @@ impl ThresholdSpec {
             && !self.is_on(metric::SERVER_UNSCRAPED_SHARE)
         {
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::UnscrapedServer);
+        }
+        if !precedes_run && report.facts.has(ConditionKind::ServerSeriesOmitted) {
+            estimate = estimate.widen(value, f64::INFINITY, Uncertainty::OmittedSeries);
         }
         let ratio = |name| run_result::named(report, name).fold(0.0, |_, ratio| ratio.value);
         let may_have_unscraped = ratio(UNCOUNTED_LOAD) > MAX_UNCOUNTED_LOAD;

@@ -99,6 +99,16 @@ impl RecorderState {
         fits
     }
 
+    /// A threshold may apply to a measurement, so a dropped measurement affects the result.
+    fn admit_measurement(&mut self, fits: bool) -> bool {
+        if !fits {
+            self.results
+                .facts
+                .record(ConditionKind::MeasurementsOmitted);
+        }
+        self.admit(fits)
+    }
+
     fn admit_entry(&mut self, length: impl Fn(&Self) -> usize) -> bool {
         self.admit(length(self) < MAX_ENTRIES)
     }
@@ -139,7 +149,8 @@ impl Recorder {
         labels: impl IntoIterator<Item = (String, String)>,
     ) {
         let mut state = self.state.lock();
-        if state.admit_entry(|state| state.results.metrics.len()) {
+        let fits = state.results.metrics.len() < MAX_ENTRIES;
+        if state.admit_measurement(fits) {
             state.results.metrics.push(report::Metric {
                 name: truncate(name, MAX_NAME_BYTES).replace('-', "_"),
                 value,

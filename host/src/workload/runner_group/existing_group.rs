@@ -6,10 +6,7 @@ use kperf_report::Report;
 use tokio::task::JoinHandle;
 
 use super::{
-    RunningGroup,
-    launcher_results::LauncherResults,
-    report::{self, LiveResults},
-    running_group::cluster_store,
+    RunningGroup, launcher_results::LauncherResults, report, running_group::cluster_store,
 };
 use crate::{
     monitoring::server_metrics::ServerMetrics,
@@ -107,7 +104,7 @@ impl Measurement for Waiting {
         let mut running = self.running();
         let merging = running.merge_reports(self.is_finished, &run.job.stop);
         let result = run.runtime()?.block_on(merging);
-        let mut measured = report::build(result, &LiveResults::default(), run, live)?;
+        let mut measured = report::build(result, None, run, live)?;
         if let Err(error) = self.add_launcher_results(&mut measured.report, run) {
             live.warn(format_args!(
                 "{}: {error:#}; using only the reports of the runners",

@@ -19,7 +19,7 @@ use super::{
     disposal::{Disposal, Lifetime},
     launch_task::{Launch, Launched, describe_permissions},
     launcher_results::LauncherResults,
-    report::{self, LiveResults},
+    report,
     result::GroupResult,
     running_group::cluster_store,
     supervisor::{Ending, Supervised},
@@ -283,24 +283,15 @@ impl Measurement for GroupMeasurement {
             OnInterrupt::Terminate { .. } => StopSignal::new(),
             OnInterrupt::Detach { .. } => shutdown::signal().clone(),
         };
-        let supervision = self.supervision();
         let Some((running, supervised)) = self.running.as_mut().zip(self.supervised.take()) else {
             return Ok(None);
         };
         let collected = run.runtime()?.block_on(supervised.collect(running, &stop));
         self.ending = collected.ending;
-        let results = LiveResults {
-            stream: self
-                .workload
-                .group
-                .bundle
-                .plan
-                .streams_intervals
-                .then_some(&collected.stream),
-            requires_server_metrics: supervision == Supervision::Owned,
-        };
+        let plan = &self.workload.group.bundle.plan;
+        let stream = plan.streams_intervals.then_some(&collected.stream);
         let has_all_reports = (collected.result.as_ref()).is_ok_and(GroupResult::has_all_reports);
-        let mut measured = report::build(collected.result, &results, run, live)?;
+        let mut measured = report::build(collected.result, stream, run, live)?;
         run.add_target_to_runner_advice(&mut measured.report);
         record_group_collections(run.session()?, &measured.report, has_all_reports);
         Ok(Some(Measured {

@@ -7,30 +7,20 @@ use kperf_results::{names::code, threshold::ThresholdSpec};
 
 use super::{GroupResult, LOST_INTERVALS, StreamSummary};
 use crate::{
-    monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
     run::{Measured, Run, StopReason},
 };
 
-/// What the process has learned while the runners were running.
-#[derive(Default)]
-pub(super) struct LiveResults<'a> {
-    /// `None` if the runners have not streamed their intervals to this process.
-    pub(super) stream: Option<&'a StreamSummary>,
-    /// Whether thresholds on server metrics count even if the servers were not scraped.
-    pub(super) requires_server_metrics: bool,
-}
-
 pub(super) fn build(
     result: Result<GroupResult, ExitError>,
-    live_results: &LiveResults<'_>,
+    stream: Option<&StreamSummary>,
     run: &mut Run,
     live: &LiveView,
 ) -> Result<Measured, ExitError> {
     let stop_reason = run.stop_reason();
     let mut measured = result
-        .and_then(|result| merge(result, live_results, run, live))
+        .and_then(|result| merge(result, stream, run, live))
         .map_err(|error| explain_missing_reports(error, stop_reason))?;
     if let Some(missing) = &measured.missing {
         live.print_message(missing);
@@ -66,7 +56,7 @@ fn explain_missing_reports(error: ExitError, stop_reason: Option<StopReason>) ->
 
 fn merge(
     result: GroupResult,
-    live_results: &LiveResults<'_>,
+    stream: Option<&StreamSummary>,
     run: &mut Run,
     live: &LiveView,
 ) -> Result<Measured, ExitError> {
@@ -81,13 +71,9 @@ fn merge(
     }
     run.classes.import(result.classes.export());
     let missing = result.describe_missing();
-    let mut evaluated = result.into_report()?;
-    if run.job.server == ServerMetrics::Off && !live_results.requires_server_metrics {
-        evaluated.skip_server_thresholds();
-    }
-    let (mut report, thresholds) = evaluated.into_parts();
+    let (mut report, thresholds) = result.into_report()?.into_parts();
     let planned = std::mem::replace(&mut run.job.thresholds, thresholds);
-    if let Some(stream) = live_results.stream {
+    if let Some(stream) = stream {
         add_live_thresholds(&mut report, stream, planned, run);
     }
     let start = SystemTime::UNIX_EPOCH + Duration::from_micros(report.start_unix_us);

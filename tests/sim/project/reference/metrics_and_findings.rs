@@ -10,3 +10,4 @@ mod real_reports;
 mod sample_report;
 mod source_comparison;
 mod thresholds;
+mod warnings;

@@ -131,11 +131,9 @@ loadProfile:
     let report = run(&format!("{requests}39"), &[], 3);
     assert_eq!(report["thresholds"][0]["measured"], 40.0, "{report:#}");
     // Without server metrics, the threshold is not evaluated.
-    let report = run(&format!("{requests}39"), &["--server-metrics=off"], 0);
+    let report = run(&format!("{requests}39"), &["--server-metrics=off"], 3);
     assert_eq!(server_list_count(&report), 0.0);
-    assert_eq!(report["thresholds"].as_array().unwrap().len(), 0);
-    let findings = report["findings"].to_string();
-    assert!(findings.contains("server/limit-not-judged"), "{findings}");
+    assert_eq!(report["answer"]["outcome"], "no-answer", "{report:#}");
 }
 
 #[test]

@@ -114,6 +114,7 @@ fn condition(finding: &Finding) -> Option<ConditionKind> {
         code::SERVER_OF_ALL_GROUPS => ConditionKind::ScrapesCoverOtherGroups,
         code::SERVER_WINDOW_BEGINS_EARLY => ConditionKind::ScrapesCoverUnmeasuredWork,
         code::MERGE_SEPARATE_THRESHOLDS => ConditionKind::SeparateThresholds,
+        code::SERVER_METRICS_CUT => ConditionKind::ServerSeriesOmitted,
         code::MERGE_METRICS => ConditionKind::MetricsOmitted,
         _ => return None,
     })

@@ -60,7 +60,7 @@ impl Recorder {
         let mut state = self.state.lock();
         let fits =
             state.values + count <= MAX_VALUES && state.results.distributions.len() < MAX_ENTRIES;
-        if state.admit(fits) {
+        if state.admit_measurement(fits) {
             if let Some(description) = description {
                 state.add_missing_samples(description, &distribution);
             }

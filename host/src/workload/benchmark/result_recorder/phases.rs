@@ -13,7 +13,7 @@ use kperf_results::{
 };
 use kperf_runtime::benchmark::Second;
 
-use super::{MAX_NAME_BYTES, Recorder, truncate};
+use super::{MAX_ENTRIES, MAX_NAME_BYTES, Recorder, truncate};
 use crate::workload::benchmark::checkpoints::{overlap, sending_span};
 
 /// Maximum number of per-second records, across all loads.
@@ -25,7 +25,8 @@ impl Recorder {
     pub(crate) fn add_phase(&self, mut phase: MeasuredPhase) {
         phase.report.name = truncate(phase.report.name, MAX_NAME_BYTES);
         let mut state = self.state.lock();
-        if state.admit_entry(|state| state.phases.len()) {
+        let fits = state.phases.len() < MAX_ENTRIES;
+        if state.admit_measurement(fits) {
             state.phases.push(phase);
         }
     }
