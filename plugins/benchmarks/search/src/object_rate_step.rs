@@ -169,7 +169,7 @@ impl ObjectSteps {
                 - self.workload.step_seconds(&step))
             .max(0.0),
             failures,
-            inconclusive: [measurement.unobserved, evaluation.inconclusive].concat(),
+            inconclusive: [measurement.unobserved.clone(), evaluation.inconclusive].concat(),
             evidence: Evidence {
                 part: name.to_owned(),
                 symptom: match (has_failed_creates, has_slow_requests) {

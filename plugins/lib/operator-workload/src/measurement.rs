@@ -536,9 +536,10 @@ impl<'a> Driver<'a> {
         if let Some(period) = self.period().filter(|_| self.workload.has_flow_metrics) {
             self.report_flow_metrics(period, has_ended_early || is_aborted);
         }
+        let undelivered = self.describe_undelivered();
         self.timeline.report();
         let mut measurement = Measurement {
-            undelivered: self.describe_undelivered(),
+            undelivered,
             unobserved: Vec::new(),
             creates: self.creates,
             offered_rate: self.offered_rate,
