@@ -50,6 +50,7 @@ pub use self::{
     comparability::{
         FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY, chosen_settings,
     },
+    effect::Forecast,
     history::{Change, History, Run, Trend, history},
     looks::{MAX_REPETITIONS, MIN_REPETITIONS, Stopping, next_look},
     measure::Measure,
@@ -102,9 +103,9 @@ pub struct Row {
     /// True for an inconclusive metric whose runs do not rule out a regression beyond `pass_margin`.
     pub may_hide_regression: bool,
     /// Set if the runs may hide a regression, and have a variance.
-    pub(crate) forecast: Option<effect::Forecast>,
+    pub forecast: Option<Forecast>,
     /// The value of each run that has the metric, with the index of the run.
-    pub(crate) values: Vec<(usize, f64)>,
+    pub values: Vec<(usize, f64)>,
     /// Set if the value of some runs is not exact.
     pub bound: Option<Bound>,
     /// True if the row does not affect the result of the comparison.
