@@ -6,7 +6,6 @@ mod scraped_metrics;
 
 use std::collections::BTreeMap;
 
-use kperf_formats::report_names::FindingCode;
 use kperf_report::{Check, Distribution, LoadGeneratorStatus, Phase, Report, Series};
 use run_result::{
     comparison::RowKind,
@@ -32,7 +31,7 @@ use crate::{
         is_search,
     },
     estimate::{Estimate, GeneratorEffect},
-    names::{code, metric},
+    names::metric,
     series_aggregation::sum_by_name,
     terminal_summary::number_format::labels as format_labels,
     threshold::{Measurement, Population},

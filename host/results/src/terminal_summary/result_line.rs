@@ -10,7 +10,6 @@ use super::{
 use crate::{
     compare::{Measure, capacity::CapacityMetrics, stored_result_reason},
     descriptor::{MetricRole, is_search, with_role},
-    names::code,
     overall_result::{no_success_outcome, no_successful_request, unfinished_workflow},
     threshold::undelivered_work,
 };

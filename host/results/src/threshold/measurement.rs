@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     estimate::{Estimate, GeneratorEffect, MissingCause, Uncertainty, steady_rate},
-    names::{code, metric},
+    names::metric,
 };
 
 /// One value of a report.

@@ -14,8 +14,6 @@ pub(super) struct LauncherResults {
     /// The requests of the runners that the launcher has merged. A runner may have delivered its report later.
     sent: u64,
     ended: String,
-    #[serde(default)]
-    facts: Facts,
     environment: Labels,
     metrics: Vec<Metric>,
     documents: Vec<Document>,
@@ -37,7 +35,6 @@ impl LauncherResults {
         Self {
             sent: report.overall.sent,
             ended: report.ended.clone(),
-            facts: report.facts.clone(),
             environment: report.environment.clone(),
             metrics: report.metrics.clone(),
             documents: report.documents.clone(),
@@ -91,7 +88,6 @@ impl LauncherResults {
         if !is_complete {
             stored_report::infer_facts(report);
         }
-        report.facts.merge(self.facts);
         Ok(())
     }
 }

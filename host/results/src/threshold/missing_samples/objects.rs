@@ -15,7 +15,7 @@ use run_result::missing_objects::{INFERRED_LABEL, descriptions};
 use super::{MAJORITY, Population};
 use crate::{
     descriptor::{MetricRole, with_role},
-    names::{code, metric},
+    names::metric,
 };
 
 /// The labels of this document select the distributions that a benchmark has computed from the timestamps of objects.

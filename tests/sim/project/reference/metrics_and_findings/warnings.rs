@@ -37,6 +37,7 @@ fn outcome(mut report: Report, expression: &str) -> Outcome {
     let spec = ThresholdSpec::parse(expression).unwrap();
     threshold::add_results(&mut report, &[spec]);
     threshold::add_implicit_results(&mut report, FailureLimit::Loads);
+    threshold::record_undelivered_work(&mut report, FailureLimit::Loads);
     conclude(&mut report, &ConclusionInputs::default())
 }
 
