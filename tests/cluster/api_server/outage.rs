@@ -46,7 +46,7 @@ fn every_scheduled_request_is_counted_across_api_server_restart() {
     thread::sleep(Duration::from_secs(1));
     plane.start_api_server().unwrap();
     let downtime = killed_at.elapsed();
-    let _ = load.wait().assert_exit_code(0);
+    let _ = load.wait().assert_exit_code(3);
     let report = kperf.json("r.json");
     assert_all_arrivals_counted(&report, RATE * DURATION.as_secs());
     assert!(overall_count(&report, "failed") > 0, "{report:#}");

@@ -20,6 +20,7 @@ fn run(kperf: &Kperf, name: &str, extra_args: &[&str]) {
             "--sim",
             "nodes=3,pods=5",
             "--raw-data",
+            "--threshold=errors count <= 1000",
         ],
         &["--output", output.as_str()][..],
         extra_args,

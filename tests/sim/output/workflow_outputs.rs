@@ -4,7 +4,7 @@ use std::fs;
 
 use kperf_tests::{
     Kperf, kperf,
-    report_assertions::{assert_matches_schema, distribution, finding, metric},
+    report_assertions::{assert_matches_schema, distribution, metric},
 };
 use serde_json::{Value, json};
 
