@@ -55,7 +55,7 @@ fn runs_without_successful_requests_are_invalid() {
             (five(&failed), five(&valid_run), Outcome::Inconclusive),
             (five(&valid_run), mostly_failed(), Outcome::Inconclusive),
             (five(&valid_run), five(&failed), Outcome::Failed),
-            (five(&valid_run), five(&valid_run), Outcome::Passed),
+            (five(&valid_run), five(&valid_run), Outcome::Completed),
         ] {
             let comparison = compare_five(before, after);
             assert_eq!(comparison.outcome(), outcome, "{comparison:#?}");
@@ -109,5 +109,5 @@ fn metric_in_only_some_baseline_runs_is_not_reported_as_missing() {
         Outcome::Failed
     );
     before[0] = with_phase("310/s");
-    assert_eq!(compare_five(before, after()).outcome(), Outcome::Passed);
+    assert_eq!(compare_five(before, after()).outcome(), Outcome::Completed);
 }

@@ -54,6 +54,25 @@ fn drops_excess_findings_but_keeps_benchmark_failure_finding() {
 }
 
 #[test]
+fn only_a_dropped_measurement_affects_the_result() {
+    for drops_metric in [false, true] {
+        let recorder = Recorder::default();
+        for _ in 0..=MAX_ENTRIES {
+            if drops_metric {
+                recorder.add_metric("m".to_owned(), 1.0, "count".to_owned(), []);
+            } else {
+                recorder.add_finding(Severity::Info, "c", "m".to_owned());
+            }
+        }
+        let (_, results, _) = recorder.take(Duration::ZERO, EndReason::Completed);
+        assert_eq!(
+            results.facts.has(ConditionKind::MeasurementsOmitted),
+            drops_metric
+        );
+    }
+}
+
+#[test]
 fn unreported_threshold_outlasts_the_limit_on_findings() {
     let recorder = Recorder::default();
     recorder.announce_threshold("startup".to_owned());

@@ -96,9 +96,13 @@ fn command_does_not_pass_with_its_warning() {
         };
         for is_planted in [false, true] {
             let kperf = kperf!();
-            let line = command(&kperf, is_planted);
-            let arguments = line.split(' ').chain(["--output=json=result.json"]);
-            let output = kperf.run(&Vec::from_iter(arguments));
+            let arguments = command(&kperf, is_planted);
+            let output = kperf.run(&[arguments, &["--output=json=result.json"]].concat());
+            assert!(
+                kperf.path("result.json").exists(),
+                "{code}: {}",
+                output.text()
+            );
             let report = kperf.json("result.json");
             let has_passed = report["answer"]["outcome"] == Outcome::Passed.as_str();
             if has_passed == is_planted || finding(&report, code).is_some() != is_planted {

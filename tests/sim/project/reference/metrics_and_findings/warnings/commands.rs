@@ -5,12 +5,21 @@ use kperf_tests::Kperf;
 
 use super::reports;
 
-/// Writes the input files, with the situation if the flag is set, and returns the command line.
-pub(super) type Command = fn(&Kperf, bool) -> &'static str;
+type Arguments = &'static [&'static str];
 
-const COMPARE: &str = "compare runs/a runs/b --tolerance=10%";
-const TABLE: &str = "report runs --by=x --baseline=x=a --tolerance=10%";
-const MERGE: &str = "merge runs/b --threshold=failed<1";
+/// Writes the input files, with the situation if the flag is set, and returns the arguments.
+pub(super) type Command = fn(&Kperf, bool) -> Arguments;
+
+const COMPARE: Arguments = &["compare", "runs/a", "runs/b", "--tolerance=10%"];
+const TABLE: Arguments = &[
+    "report",
+    "runs/a",
+    "runs/b",
+    "--by=x",
+    "--baseline=x=a",
+    "--tolerance=10%",
+];
+const MERGE: Arguments = &["merge", "runs/b", "--threshold=failed<1"];
 const NOISE: [f64; 5] = [1.0, 0.99, 1.01, 1.005, 0.995];
 
 /// Writes five runs of each variant. `edit` receives the runs of the second variant, each with its index.
@@ -41,21 +50,21 @@ fn lower_rate(_: usize, report: &mut Report) {
     report.phases[0].settings = labels([("rate", "10")]);
 }
 
-pub(super) fn compare_noisy_runs(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn compare_noisy_runs(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, is_planted, |index, report| {
         set_latency(report, [60.0, 160.0, 80.0, 140.0, 100.0][index]);
     });
     COMPARE
 }
 
-pub(super) fn compare_with_outlier(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn compare_with_outlier(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, is_planted, |index, report| {
-        set_latency(report, [200.0, 201.0, 199.0, 200.0, 5.0][index]);
+        set_latency(report, [200.0, 201.0, 199.0, 200.0, 2000.0][index]);
     });
     COMPARE
 }
 
-pub(super) fn compare_aborted_runs(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn compare_aborted_runs(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, is_planted, |index, report| {
         if index == 0 {
             reports::abort(report);
@@ -64,26 +73,32 @@ pub(super) fn compare_aborted_runs(kperf: &Kperf, is_planted: bool) -> &'static 
     COMPARE
 }
 
-pub(super) fn compare_other_rates(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn compare_other_rates(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, is_planted, lower_rate);
     COMPARE
 }
 
-pub(super) fn compare_unmeasured_metric(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn compare_unmeasured_metric(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, false, lower_rate);
     if is_planted {
-        "compare runs/a runs/b --tolerance=10% --tolerance=pod_startup=10%"
+        &[
+            "compare",
+            "runs/a",
+            "runs/b",
+            "--tolerance=10%",
+            "--tolerance=memory 10%",
+        ]
     } else {
         COMPARE
     }
 }
 
-pub(super) fn tabulate_other_rates(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn tabulate_other_rates(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, is_planted, lower_rate);
     TABLE
 }
 
-pub(super) fn tabulate_truncated_file(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn tabulate_truncated_file(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, false, lower_rate);
     if is_planted {
         kperf.write("runs/b/0.json", r#"{"schema": "kperf-host/report/v1", "#);
@@ -91,7 +106,7 @@ pub(super) fn tabulate_truncated_file(kperf: &Kperf, is_planted: bool) -> &'stat
     TABLE
 }
 
-pub(super) fn merge_interrupted_run(kperf: &Kperf, is_planted: bool) -> &'static str {
+pub(super) fn merge_interrupted_run(kperf: &Kperf, is_planted: bool) -> Arguments {
     write_runs(kperf, is_planted, |index, report| {
         if index == 0 {
             report.ended = EndState::Interrupted.to_string();
