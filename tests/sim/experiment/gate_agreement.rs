@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     gate_evidence::{assert_comparisons, compare, with_failures, with_latencies},
+    gate_proof::OPT_OUT,
     report_tables::{BASELINE, load, tabulate, with_metric, write_runs},
     run_variation::write_series,
     table_uncertainty::{edit_run, with_phase},
@@ -76,7 +77,11 @@ fn lower_bounds_of_memory_have_one_rule() {
             with_metric(report, "component_memory", bytes, "bytes", &labels)
         });
         let column = ["--column=component_memory max"];
-        assert_outcome(&kperf, &["--tolerance=10%"], &column, outcome);
+        assert_outcome(&kperf, &["--tolerance=10%", OPT_OUT], &column, outcome);
+        // A baseline with only a lower bound rules out nothing.
+        let passes = are_bounds == [true, true] && outcome == Outcome::Passed;
+        let strict = [BASELINE, "--tolerance=10%", column[0]];
+        tabulate(&kperf, &strict, if passes { 0 } else { 3 });
     }
 }
 

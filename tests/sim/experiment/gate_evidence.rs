@@ -6,6 +6,7 @@ use kperf_tests::{Kperf, ProcessOutput, kperf};
 use serde_json::{Value, json};
 
 use super::{
+    gate_proof::OPT_OUT,
     report_tables::{BASELINE, load, stored, tabulate, with_metric, write_runs},
     run_variation::write_series,
     table_uncertainty::{assert_gates, edit_run, with_phase},
@@ -40,11 +41,10 @@ fn errors_in_two_of_five_runs_are_not_noise() {
                 *report = with_failures(report.take(), 40);
             });
         }
-        assert_gates(
-            &kperf,
-            &["--tolerance=10%", "--tolerance=failed 1%"],
-            &outcome.to_string(),
-        );
+        let tolerances = ["--tolerance=10%", "--tolerance=failed 1%"];
+        assert_gates(&kperf, &tolerances, &Outcome::Inconclusive.to_string());
+        let lenient = [&tolerances[..], &[OPT_OUT]].concat();
+        assert_gates(&kperf, &lenient, &outcome.to_string());
     }
 }
 
@@ -169,7 +169,9 @@ fn search_without_a_passing_step_hides_a_regression() {
             metrics.retain(|metric| metric["name"] != missing);
             report
         });
-        let _ = compare(&kperf, &["--tolerance=10%"]).assert_exit_code(exit_code);
+        let _ = compare(&kperf, &["--tolerance=10%", OPT_OUT]).assert_exit_code(exit_code);
+        // The capacity of the baseline may be any higher.
+        let _ = compare(&kperf, &["--tolerance=10%"]).assert_exit_code(3);
     }
 }
 

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     gate_evidence::{assert_comparisons, with_failures},
+    gate_proof::OPT_OUT,
     report_tables::{BASELINE, load, tabulate, with_metric, write_runs},
     run_variation::write_series,
 };
@@ -72,6 +73,7 @@ fn fix_of_stuck_objects_is_no_cost_regression() {
             BASELINE,
             "--column=controller_cpu_per_object",
             "--tolerance=1%",
+            OPT_OUT,
         ];
         tabulate(&kperf, &gate, exit_code);
     }

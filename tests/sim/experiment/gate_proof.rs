@@ -10,7 +10,7 @@ use super::{
 };
 
 const TOLERANCE: &str = "--tolerance=10%";
-const OPT_OUT: &str = "--fail-on-inconclusive=false";
+pub(super) const OPT_OUT: &str = "--fail-on-inconclusive=false";
 
 /// `write_runs` has a noise factor between 0.99 and 1.01, which the exponents amplify.
 fn noisy_runs(p50_exponent: i32, p99_exponent: i32) -> Kperf {
@@ -120,7 +120,7 @@ fn markdown_of_a_gate_has_a_row_for_each_gated_measure() {
     let text = std::fs::read_to_string(kperf.path("t.md")).unwrap();
     let header = "| metric | `x=a`, n = 5 | `x=b`, n = 5 | change |";
     assert!(text.contains(header), "{text}");
-    for title in ["response p50", "overall latency", "completion p50"] {
+    for title in ["response p50", "overall latency", "`job_completion` p50"] {
         let mut rows = text.lines().filter(|line| line.starts_with('|'));
         assert!(rows.any(|row| row.contains(title)), "no {title} in {text}");
     }

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::{
     gate_evidence::{assert_comparisons, with_latencies},
+    gate_proof::OPT_OUT,
     report_tables::{BASELINE, load, tabulate, with_metric, write_runs},
     table_uncertainty::with_phase,
 };
@@ -152,7 +153,7 @@ fn columns_have_the_tolerances_of_their_measures() {
         });
         let column = format!("--column={column}");
         let tolerance = format!("--tolerance={measure} 30%");
-        let table = tabulate(&kperf, &[BASELINE, &column, &tolerance], 0);
+        let table = tabulate(&kperf, &[BASELINE, &column, &tolerance, OPT_OUT], 0);
         assert_eq!(table.columns[0].tolerance, Some(0.3), "{column}");
     }
 }

@@ -315,7 +315,7 @@ fn chooses_columns_for_each_kind_of_run() {
     ] {
         let table = tabulate(
             &write_runs(&["a", "b"], |_, _| stored(name)),
-            &["--tolerance=5%", BASELINE],
+            &["--tolerance=5%", BASELINE, "--fail-on-inconclusive=false"],
             0,
         );
         assert_eq!(table.columns[0].title, title);
@@ -341,7 +341,8 @@ fn search_without_a_failed_step_is_a_lower_bound() {
     });
     assert_eq!(
         tabulate(&kperf, &[], 0).conclusions,
-        ["x=b raises capacity by at least a factor of 10"]
+        // The capacity of the baseline may be as high as its lowest failing step, which is 16 req/s.
+        ["x=b raises capacity by at least a factor of 7.1"]
     );
 }
 

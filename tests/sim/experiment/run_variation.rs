@@ -373,7 +373,8 @@ fn later_last_response_is_no_throughput_regression() {
         let latency_ms = [100.0, 200.0][index] * noise;
         open_loop(latency_ms, latency_ms / 1e3)
     });
-    assert_gates(&served, &tolerances, "passed");
+    // `compare` has no throughput for an open loop that keeps up.
+    assert_gates(&served, &tolerances[..1], "passed");
     assert_eq!(
         verdict(&tabulate(&served, &gate, 0), 0),
         Verdict::NotSignificant

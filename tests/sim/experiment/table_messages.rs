@@ -229,7 +229,7 @@ fn noisy_gate_states_its_conclusion_once() {
     let kperf = write_runs(&["a", "b"], |_, noise| {
         with_phase(load(20.0 * (0.05 * deviation(noise)).exp()))
     });
-    let table = tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 0);
+    let table = tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 3);
     let report = serde_json::from_value(kperf.json("runs/table.json")).unwrap();
     assert_eq!(table.further_conclusions(&report), [""; 0]);
     let message = &report.answer.message;

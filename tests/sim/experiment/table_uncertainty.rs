@@ -59,7 +59,8 @@ fn error_ratios_are_tested_as_counts() {
     for (mean, step, outcome) in [
         (9.0, 2.0, "missed"),
         (9.0, 4.0, &inconclusive()),
-        (1.0, 0.5, "passed"),
+        (1.0, 0.5, &inconclusive()),
+        (0.0, 0.5, "passed"),
     ] {
         let kperf = write_runs(&["a", "b"], |index, noise| {
             let mut report = load(20.0 * noise);
@@ -210,8 +211,8 @@ fn send_lag_voids_only_what_it_could_have_changed() {
     for (latencies, outcome) in [
         ([1000.0, 1000.0], "passed"),
         ([1000.0, 2000.0], "missed"),
-        ([100.0, 100.0], "passed"),
-        // The lag is most of the latency.
+        // The lag could hide a regression beyond the tolerance.
+        ([100.0, 100.0], &inconclusive()),
         ([5.0, 5.0], &inconclusive()),
     ] {
         let kperf = write_runs(&["a", "b"], |index, noise| {
@@ -244,7 +245,10 @@ fn lower_bound_keeps_the_lower_end_of_a_change() {
             };
             labels["when"] = json!("max");
             let bytes = [5e8, 7e8][index] * noise.powi(5);
-            with_metric(load(1.0), "server_memory", bytes, "bytes", &labels)
+            // Without a sample during the run, every peak would be a lower bound.
+            let sample = json!({"at": "1.000", "length": "1.000"});
+            let report = with_metric(load(1.0), "server_interval_memory", bytes, "bytes", &sample);
+            with_metric(report, "server_memory", bytes, "bytes", &labels)
         });
         tabulate(
             &kperf,

@@ -110,9 +110,9 @@ impl MetricSamples {
         } else {
             tolerances
         };
-        // The parts of the overall latency have their own margins.
-        let is_main =
-            is_main(self.is_primary, self.measure) && self.measure != Measure::OverallLatency;
+        // The parts of the overall latency have their own margins. The steps of a search only lead to its capacity.
+        let is_main = is_main(self.is_primary && self.is_expected, self.measure)
+            && self.measure != Measure::OverallLatency;
         pass_margin(margins, self.measure, is_main).filter(|_| !self.is_informational(tolerances))
     }
 
