@@ -15,6 +15,7 @@ const ANY_TEXT: &str = "any text";
 /// Attributes with this prefix are restrictions: removing one is compatible, adding one is a breaking change.
 const RESTRICTION_PREFIX: &str = "must ";
 const REQUIRED: &str = "must be given";
+const REQUIRES_EQUALS: &str = "must have its value behind =";
 
 /// The attribute for one allowed value.
 fn choice(value: &str) -> String {
@@ -78,8 +79,11 @@ impl InterfaceSnapshot {
             // Adding a default where there was none changes the behaviour for users who omit the flag.
             let is_default = |attribute: &String| attribute.starts_with("default ");
             let had_default = attributes.iter().any(is_default);
+            let had_value = (attributes.iter())
+                .any(|attribute| attribute == ANY_TEXT || attribute.starts_with("choice "));
             let added = current_attributes
                 .difference(attributes)
+                .filter(|attribute| had_value || *attribute != REQUIRES_EQUALS)
                 .filter(|attribute| {
                     attribute.starts_with(RESTRICTION_PREFIX)
                         || !had_default && is_default(attribute)

@@ -203,7 +203,7 @@ fn inconclusive_comparison_shows_no_passed_metric() {
 
     let arguments = ["compare", "a", "b", "-o", "enough.json", "--", "c", "d"];
     let _ = kperf.run(&arguments).assert_exit_code(0);
-    let [terminal, _, html] = assert_result(&kperf, &kperf.json("enough.json"), "PASS");
+    let [terminal, _, html] = assert_result(&kperf, &kperf.json("enough.json"), "COMPLETED");
     assert!(!terminal.contains("NOT EVALUATED"), "{terminal}");
     assert!(html.contains(">equivalent<"), "{html}");
 }
@@ -351,7 +351,7 @@ fn result_line_of_a_comparison_counts_inconclusive_metrics() {
         .count();
     let total = inconclusive + report["thresholds"].as_array().unwrap().len();
     let expected = format!(
-        "RESULT: PASS (no significant regression; {inconclusive} of {total} metrics inconclusive)"
+        "RESULT: COMPLETED (no significant regression; {inconclusive} of {total} metrics inconclusive)"
     );
     assert_eq!(output.stdout.lines().last(), Some(expected.as_str()));
 }

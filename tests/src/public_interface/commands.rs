@@ -3,7 +3,7 @@
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 use kperf_host::cli::Cli;
 
-use super::{ANY_TEXT, InterfaceSnapshot, REQUIRED, choice};
+use super::{ANY_TEXT, InterfaceSnapshot, REQUIRED, REQUIRES_EQUALS, choice};
 
 /// Returns a snapshot of all commands of the binary.
 #[must_use]
@@ -80,7 +80,7 @@ fn attributes(command: &Command, arg: &Arg) -> Vec<String> {
     let count = arg.get_num_args().unwrap_or_else(|| 1.into());
     let is_repeatable = matches!(arg.get_action(), ArgAction::Append | ArgAction::Count);
     add_if(arg.is_required_set(), REQUIRED);
-    add_if(arg.is_require_equals_set(), "must have its value behind =");
+    add_if(arg.is_require_equals_set(), REQUIRES_EQUALS);
     add_if(
         is_repeatable || command.is_args_override_self(),
         "repeatable",

@@ -192,6 +192,8 @@ fn evaluates_tolerances_on_released_network_results() {
                 file.to_str().unwrap(),
                 "--output",
                 "json=now.json",
+                // Two samples rule out nothing.
+                "--fail-on-inconclusive=false",
             ];
             kperf
                 .run(&[&args[..], &["--tolerance", tolerance]].concat())

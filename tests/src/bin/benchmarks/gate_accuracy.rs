@@ -72,8 +72,8 @@ fn real(binary: &Path, gates: u32, requests: u32) -> anyhow::Result<()> {
                 .output()?;
             let stderr = String::from_utf8_lossy(&output.stderr);
             anyhow::ensure!(kperf.path("table.json").exists(), "{stderr}");
-            let mut report = kperf.json("table.json");
-            let table: Table = serde_json::from_value(report["experiment"].take())?;
+            let report = serde_json::from_value(kperf.json("table.json"))?;
+            let table = Table::from_report(&report).context("the report has no table")?;
             let figures = describe(&table).with_context(|| format!("no p50 in {stderr}"))?;
             let stdout = String::from_utf8_lossy(&output.stdout);
             let result = stdout.lines().last().unwrap_or_default();
