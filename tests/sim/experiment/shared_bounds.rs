@@ -56,9 +56,15 @@ fn upper_bound_of_a_benchmark_result_is_no_improvement() {
         (json!({"bound": "at-most"}), "cannot tell"),
     ] {
         let kperf = write_runs(&["a", "b"], |index, noise| {
-            let labels = [&json!({}), &labels][index];
+            let labels = [json!({}), labels.clone()];
             let rate = [10.0, 50.0][index] * noise;
-            with_metric(load(1.0), "churn", rate, "objects-per-second", labels)
+            with_metric(
+                load(1.0),
+                "churn",
+                rate,
+                "objects-per-second",
+                &labels[index],
+            )
         });
         assert_eq!(compared_verdict(&kperf, "highest churn"), expected);
     }
@@ -80,6 +86,7 @@ fn every_summary_marks_a_bound() {
         let [html, markdown] =
             ["r.html", "r.md"].map(|name| std::fs::read_to_string(kperf.path(name)).unwrap());
         for output in [summary, html, markdown] {
+            let output = output.replace('\u{a0}', " ");
             assert!(output.contains(text), "{bound}: {output}");
         }
     }

@@ -230,7 +230,7 @@ fn send_lag_voids_only_what_it_could_have_changed() {
             };
             lagging_load([20.0, latency][index] * noise, lag)
         });
-        let message = assert_gates(&kperf, &tolerance, outcome);
+        let message = assert_gates(&kperf, &["--tolerance=p50 25%"], outcome);
         assert!(message.contains("with x=a"), "{message}");
     }
 }

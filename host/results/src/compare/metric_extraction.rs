@@ -95,7 +95,7 @@ impl Observation {
         self.details.missing = measurement.missing.filter(|_| self.is_primary);
         // As in tables, peaks that were sampled alike are comparable, so the test handles their bound.
         let is_sampled_peak = self.measure == Measure::Memory && measurement.bound.is_some();
-        if !is_sampled_peak {
+        if !is_sampled_peak && !measurement.estimate.is_exact() {
             // The value may be a substitute for 0.
             let value = self.estimate.value;
             self.estimate = Estimate {

@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     descriptor::{Descriptors, Visibility},
+    lower_bound::BOUND_LABEL,
     names::metric,
     user_results::is_user_result,
 };
@@ -178,7 +179,7 @@ impl<'a> RowNamer<'a> {
         let values: Vec<String> = labels
             .iter()
             .filter(|(label, value)| !value.is_empty() && !self.shared_by_all.contains_key(*label))
-            .filter(|(label, _)| *label != "bound" || bound_sign(labels).is_none())
+            .filter(|(label, _)| *label != BOUND_LABEL)
             .filter_map(|(label, value)| match value.parse::<f64>() {
                 // A constant number is a setting, such as `qps=50`.
                 Ok(_) => (!is_constant(label)).then(|| format!("{label}={value}")),
