@@ -18,7 +18,7 @@ pub(crate) fn start_prometheus() -> String {
 }
 
 /// Starts the mock behind a proxy that rejects POST requests with `post_status`, if it is set.
-fn start_behind_proxy(post_status: Option<&'static str>) -> String {
+pub(crate) fn start_behind_proxy(post_status: Option<&'static str>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
@@ -91,7 +91,7 @@ fn serve(stream: TcpStream, post_status: Option<&str>) {
             ("200 OK", response.to_string())
         }
         "infinite" => vector(&["+Inf"]),
-        "wrong" => error("400 Bad Request", "bad_data"),
+        query if query.contains("wrong") => error("400 Bad Request", "bad_data"),
         "slow" => error("503 Service Unavailable", "timeout"),
         // Close the connection without a response, like a process that was killed.
         "gone" => return,

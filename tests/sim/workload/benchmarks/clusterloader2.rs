@@ -478,10 +478,8 @@ fn unsupported_criteria_are_rejected_unless_skipped() {
         &["validate", "config.yaml"][..],
         &["run", "config.yaml", "--sim"],
     ] {
-        kperf
-            .run(command)
-            .assert_exit_code(2)
-            .assert_stderr_contains(&[skip]);
+        let text = kperf.run(command).assert_exit_code(2).text();
+        assert!(text.contains(skip), "{text}");
     }
     for skip in [skip, r#"skipMeasurements=["ChaosMonkey","nodes"]"#] {
         let output = kperf.run(&["run", "config.yaml", "--sim", "--set", skip]);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Fixture;
-use crate::monitoring::server_metrics::prometheus::{start_behind_proxy, start_prometheus};
+use crate::monitoring::server_metrics::prometheus::start_prometheus;
 
 #[test]
 fn youngest_pods_of_a_job_that_does_not_wait_fail_no_threshold() {
@@ -191,7 +191,7 @@ fn each_threshold_needs_the_objects_of_some_job() {
     config["jobs"][1]["measurements"] = measurement("raLatency", "1h");
     let skip = r#"skipMeasurements=["raLatency"]"#;
     let output = fixture.run(config.clone(), &[]).assert_exit_code(2);
-    output.assert_stderr_contains(&[skip]);
+    assert!(output.text().contains(skip), "{output:?}");
     fixture.run(config, &["--set", skip]).assert_exit_code(0);
 }
 
@@ -231,12 +231,11 @@ fn alerts_that_can_fail_need_prometheus_or_an_explicit_skip() {
 
 #[test]
 fn alert_whose_query_fails_is_inconclusive() {
-    let fixture = Fixture::new(&[("alerts.yml", "- {expr: up == 0, severity: error}")]);
+    let fixture = Fixture::new(&[("alerts.yml", "- {expr: wrong, severity: error}")]);
     let job = json!({"name": "j", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
     let config = json!({"metricsEndpoints": [{"alerts": ["alerts.yml"]}], "jobs": [job]});
-    let prometheus = start_behind_proxy(Some("400 Bad Request"));
     fixture
-        .run(config, &["--prometheus", &prometheus])
+        .run(config, &["--prometheus", &start_prometheus()])
         .assert_exit_code(3);
     fixture.assert_inconclusive("j: alerts: ");
 }
