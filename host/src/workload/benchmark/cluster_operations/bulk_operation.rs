@@ -176,8 +176,9 @@ impl BulkHandle for RunningBulk {
 
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
         let mut outcome = self.bulk.finish().await;
-        // Actions are queued before they are due. The run has already failed, so they must not fail other thresholds.
-        if self.thresholds.has_aborted() {
+        // Actions are queued before they are due. A stopped run cannot pass anyway, so they must not fail its thresholds.
+        let is_stopped = matches!(&outcome.error, Some(error) if error.code == Code::Interrupted);
+        if is_stopped || self.thresholds.has_aborted() {
             outcome.phase.counters.insert(counter::DROPPED, 0);
         }
         // Without a schedule to catch up with, every pause lowers the rate.
