@@ -76,15 +76,16 @@ fn rejects_out_of_range_rate_and_duration() {
 #[test]
 fn load_at_extreme_rates_respects_total_and_duration() {
     let kperf = kperf!();
-    for (flags, sent) in [
-        ("--rate=1e15 --total=10", Some(10)),
+    for (flags, sent, exit_code) in [
+        ("--rate=1e15 --total=10", Some(10), 0),
         (
             "--rate=1e15 --duration=1s --conns=2 --client=2 --shards=2",
             None,
+            3,
         ),
-        ("--rate=1e-9 --duration=1s", Some(1)),
+        ("--rate=1e-9 --duration=1s", Some(1), 0),
     ] {
-        let _ = run(&kperf, flags).assert_exit_code(0);
+        let _ = run(&kperf, flags).assert_exit_code(exit_code);
         let report = kperf.json("r.json");
         assert_matches_schema(&report);
         let actual = report["overall"]["sent"].as_u64().unwrap();

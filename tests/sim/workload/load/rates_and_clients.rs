@@ -17,9 +17,10 @@ fn words(command: &str) -> Vec<&str> {
 #[test]
 fn too_few_clients_are_named_during_the_load_and_in_the_conclusion() {
     let kperf = kperf!();
-    for end in ["--duration 2s", "--total 20"] {
+    // Only a duration drops requests.
+    for (end, exit_code) in [("--duration 2s", 3), ("--total 20", 0)] {
         let command = format!("{LOAD} --sim-faults latency=100ms --rate 50 {end}");
-        let output = kperf.run(&words(&command)).assert_exit_code(0);
+        let output = kperf.run(&words(&command)).assert_exit_code(exit_code);
         for text in [&output.stderr, &output.stdout] {
             assert_eq!(text.matches("bottleneck").count(), 1, "{text}");
         }

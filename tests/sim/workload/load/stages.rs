@@ -168,7 +168,7 @@ fn explicit_client_count_stays_fixed_and_drops_arrivals() {
     );
     let phase = &run_profile(
         &kperf,
-        "--sim --sim-faults latency=1500ms --server-metrics off",
+        "--sim --sim-faults latency=1500ms --server-metrics off --threshold dropped==48",
     )["phases"][0];
     let counters =
         ["intended", "sent", "dropped"].map(|name| phase["counters"][name].as_u64().unwrap());

@@ -119,7 +119,7 @@ fn wait_of_another_tool_finds_its_objects_with_a_list() {
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec": {"containers": [container]}});
     kperf.write("pod.yaml", &pod.to_string());
     let job = json!({
-        "name": "pods", "namespace": "pods", "jobIterations": 1, "qps": 10, "burst": 10, "preLoadImages": false,
+        "name": "pods", "namespace": "ns-0", "namespacedIterations": false, "jobIterations": 1, "qps": 10, "burst": 10, "preLoadImages": false,
         "maxWaitTimeout": "1m", "objects": [{"objectTemplate": "pod.yaml", "replicas": 1}],
     });
     let report = run(&kperf, &sim, STALLED, &json!({"jobs": [job]}));
