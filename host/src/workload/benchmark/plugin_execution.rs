@@ -170,15 +170,10 @@ impl PluginOutcome {
             if error.details().plugin_code.as_deref() == Some("invalid-config"))
     }
 
-    /// Adds a finding for this outcome to the report.
+    /// Adds the facts and findings of this outcome to the report.
     pub(super) fn report(&self, host: &Host) -> EndReason {
-        const ONLY_INCONCLUSIVE: &str = "no threshold failed, but one was inconclusive";
         let add_finding = |severity, code: &str, message| {
             host.recorder.add_final_finding(severity, code, message)
-        };
-        let record_result = |result: CriterionStatus| {
-            host.recorder
-                .update_facts(|facts| facts.benchmark_result = Some(result.to_string()));
         };
         if !host.benchmark.is_dry_run() {
             host.recorder.report_pending_thresholds();
@@ -187,66 +182,9 @@ impl PluginOutcome {
         let name = &info.name;
         match self {
             Self::Returned(verdict) => {
-                // A threshold that was not evaluated never passes.
-                if verdict.passed
-                    && let Some(message) = host.recorder.unevaluated_threshold()
-                {
-                    add_finding(
-                        Severity::Error,
-                        code::BENCHMARK_FAILED,
-                        format!("{name}: {message}"),
-                    );
-                    add_finding(
-                        Severity::Info,
-                        code::INCONCLUSIVE,
-                        ONLY_INCONCLUSIVE.to_owned(),
-                    );
-                    record_result(CriterionStatus::Inconclusive);
-                    return EndReason::Completed;
-                }
-                let (severity, code, default_message) = match verdict.passed {
-                    true => (
-                        Severity::Info,
-                        code::BENCHMARK_PASSED,
-                        // Thresholds of the user may still fail the run.
-                        match host.benchmark.is_dry_run() {
-                            true => "the configuration is valid",
-                            false => "the benchmark's own checks passed",
-                        },
-                    ),
-                    false => (
-                        Severity::Error,
-                        code::BENCHMARK_FAILED,
-                        "the benchmark failed",
-                    ),
-                };
-                let message = match &*verdict.message {
-                    "" => default_message,
-                    message => message,
-                };
-                add_finding(severity, code, format!("{name}: {message}"));
-                let inconclusive = host
-                    .thresholds
-                    .parts
-                    .only_inconclusive()
-                    .filter(|_| !verdict.passed && host.recorder.failed_threshold().is_none());
-                record_result(if verdict.passed {
-                    CriterionStatus::Passed
-                } else if inconclusive.is_some() || host.recorder.is_inconclusive() {
-                    CriterionStatus::Inconclusive
-                } else {
-                    CriterionStatus::Failed
-                });
-                if let Some(explanation) = inconclusive {
-                    let recorder = &host.recorder;
-                    recorder.add_finding_once(
-                        Severity::Info,
-                        code::INCONCLUSIVE,
-                        ONLY_INCONCLUSIVE,
-                    );
-                    let code = code::BENCHMARK_THRESHOLD_INCONCLUSIVE;
-                    recorder.add_finding_once(Severity::Warning, code, &explanation);
-                }
+                let result = report_verdict(verdict, host);
+                host.recorder
+                    .update_facts(|facts| facts.benchmark_result = Some(result.to_string()));
                 EndReason::Completed
             }
             Self::Failed(error) => {
@@ -280,5 +218,52 @@ impl PluginOutcome {
             }
             Self::Interrupted => EndReason::Interrupted,
         }
+    }
+}
+
+/// Adds the findings that describe the plugin's verdict, and returns the result of the benchmark.
+fn report_verdict(verdict: &Verdict, host: &Host) -> CriterionStatus {
+    const ONLY_INCONCLUSIVE: &str = "no threshold failed, but one was inconclusive";
+    let (recorder, name) = (&host.recorder, &host.benchmark.plugin.manifest().name);
+    let conclude = |severity, code: &str, message: &str| {
+        recorder.add_final_finding(severity, code, format!("{name}: {message}"));
+    };
+    let message_or = |default| match &*verdict.message {
+        "" => default,
+        message => message,
+    };
+    if verdict.passed {
+        // A threshold that was not evaluated never passes.
+        if let Some(message) = recorder.unevaluated_threshold() {
+            conclude(Severity::Error, code::BENCHMARK_FAILED, &message);
+            recorder.add_final_finding(
+                Severity::Info,
+                code::INCONCLUSIVE,
+                ONLY_INCONCLUSIVE.to_owned(),
+            );
+            return CriterionStatus::Inconclusive;
+        }
+        // Thresholds of the user may still fail the run.
+        let default = match host.benchmark.is_dry_run() {
+            true => "the configuration is valid",
+            false => "the benchmark's own checks passed",
+        };
+        conclude(Severity::Info, code::BENCHMARK_PASSED, message_or(default));
+        return CriterionStatus::Passed;
+    }
+    conclude(
+        Severity::Error,
+        code::BENCHMARK_FAILED,
+        message_or("the benchmark failed"),
+    );
+    match host.thresholds.parts.only_inconclusive() {
+        Some(explanation) if recorder.failed_threshold().is_none() => {
+            recorder.add_finding_once(Severity::Info, code::INCONCLUSIVE, ONLY_INCONCLUSIVE);
+            let code = code::BENCHMARK_THRESHOLD_INCONCLUSIVE;
+            recorder.add_finding_once(Severity::Warning, code, &explanation);
+            CriterionStatus::Inconclusive
+        }
+        _ if recorder.is_inconclusive() => CriterionStatus::Inconclusive,
+        _ => CriterionStatus::Failed,
     }
 }
