@@ -14,6 +14,7 @@ mod gate_repetitions;
 mod gated_metrics;
 mod report_tables;
 mod run_variation;
+mod shared_bounds;
 mod table_gate_scope;
 mod table_messages;
 mod table_uncertainty;

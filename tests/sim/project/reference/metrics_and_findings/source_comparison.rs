@@ -191,7 +191,9 @@ fn every_entry_is_used_as_registered() {
                 .filter(|site| {
                     // `host/src/plugins` is not the directory `plugins`.
                     let mut directories = site.path.split('/').take_while(|name| *name != "src");
+                    // The host records the boundaries of buckets through the module that also reads them.
                     directories.any(|name| name == directory)
+                        || directory == "host" && site.path.ends_with("/histogram_bucket.rs")
                 })
                 .collect();
             if uses.is_empty() {
