@@ -10,6 +10,12 @@ fn gate_decides_with_five_percent_noise() {
     assert!(slower.passed == 0.0 && slower.failed >= 90.0, "{slower:?}");
 }
 
+#[test]
+fn gate_that_is_too_noisy_to_pass_still_confirms_a_large_regression() {
+    let slower = Rates::measure(20, 2.0, 0.25);
+    assert!(slower.passed == 0.0 && slower.failed >= 90.0, "{slower:?}");
+}
+
 fn gate(kperf: &Kperf, latencies: &str, flags: &[&str]) -> ProcessOutput {
     let command = format!(
         "run --plugin=stale_get --sim=pods=0,configmaps=0 --total=3 --client=3 --server-metrics=off \

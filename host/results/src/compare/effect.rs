@@ -38,6 +38,8 @@ const FORECAST_ERROR: f64 = 1.5;
 pub struct Forecast {
     /// True if not even equal variants would pass.
     pub(crate) is_futile: bool,
+    /// True if the measured change would be a significant regression.
+    pub(crate) would_fail: bool,
     /// The tolerance at which the gate would probably pass. Infinite if a bound is open.
     pub(crate) tolerance: f64,
 }
@@ -475,7 +477,12 @@ impl Effect {
         let error = (self.error).projected(self.runs.max(2), self.runs.max(MAX_REPETITIONS));
         let margin = error.margin(criteria.pass_alpha);
         let at_best = worst - measured.max(0.0) + margin / FORECAST_ERROR;
+        let projected = Self {
+            error,
+            ..self.clone()
+        };
         Some(Forecast {
+            would_fail: projected.exceeds_tolerance(),
             is_futile: self.runs >= MIN_RUNS_FOR_FORECAST && at_best >= pass_margin,
             tolerance: criteria.to_fraction(worst.max(0.0) + margin * FORECAST_ERROR),
         })

@@ -103,9 +103,11 @@ impl Gate {
 
     /// True if the gate has not decided, and more repetitions can change that.
     pub(super) fn needs_more_runs(&self) -> bool {
-        let mut forecasts = self.forecasts.iter();
-        (self.has_unconfirmed_change || self.awaits_valid_runs || !self.forecasts.is_empty())
-            && !forecasts.any(|(_, forecast)| forecast.is_futile)
+        let forecasts = || self.forecasts.iter().map(|(_, forecast)| forecast);
+        let is_undecided =
+            self.has_unconfirmed_change || self.awaits_valid_runs || !self.forecasts.is_empty();
+        let may_pass = !forecasts().any(|forecast| forecast.is_futile);
+        is_undecided && (may_pass || forecasts().any(|forecast| forecast.would_fail))
     }
 
     /// Names the tolerances at which the undecided changes would probably pass.
