@@ -12,7 +12,7 @@ fn exit_code_follows_the_cause_in_every_kind_of_file() {
         |name| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
     let profile = json!({"version": 1, "specs": [{"total": 1, "requests": load["requests"]}]});
     let operator = json!({"operator": "test", "manifest": config_map("c-$index"), "ready": {"field": "/metadata/uid"}, "count": 1, "thresholds": ["create_to_ready p99 < 1s"]});
-    let incident = json!({"incident": "test", "loads": [load], "disruptions": [{"name": "more", "load": {"rate": 5, "requests": load["requests"]}}]});
+    let incident = json!({"incident": "test", "loads": [load], "disruptions": [{"name": "more", "rate": 5, "requests": load["requests"]}]});
     for (command, file) in [
         ("run", &profile),
         ("run", &incident),
