@@ -268,6 +268,8 @@ fn unmatched_exclusion_is_a_warning() {
     }
 }
 
+const ALLOW_404: &str = "--threshold=status_404 < 100";
+
 /// Replays `audit.log`. Returns the summary and the report.
 fn replay(kperf: &Kperf, args: &[&str]) -> (String, Value) {
     let command = [
@@ -305,7 +307,7 @@ fn replay_reports_selects_and_scales_users() {
         ]
     });
     kperf.write("audit.log", &to_log(events));
-    let (summary, report) = replay(&kperf, &["--shards=2"]);
+    let (summary, report) = replay(&kperf, &["--shards=2", ALLOW_404]);
     assert_eq!(
         by_user(&report, "user_sent"),
         [("alice", 8.0), ("bob", 4.0)].into()
@@ -354,7 +356,7 @@ fn replay_reports_selects_and_scales_users() {
             &[("alice", 8.0), ("bob", 12.0)],
         ),
     ] {
-        let (_, report) = replay(&kperf, args);
+        let (_, report) = replay(&kperf, &[args, &[ALLOW_404]].concat());
         assert_eq!(
             Vec::from_iter(by_user(&report, "user_sent")),
             expected,
@@ -381,7 +383,7 @@ fn replay_expects_only_the_recorded_error_of_each_request() {
         recorded("bob", "get", MISSING_NODE, 409),
     ];
     kperf.write("audit.log", &to_log(events));
-    let (_, report) = replay(&kperf, &[]);
+    let (_, report) = replay(&kperf, &[ALLOW_404]);
     assert_eq!(
         by_user(&report, "user_failed"),
         [("alice", 0.0), ("bob", 2.0)].into()

@@ -102,7 +102,13 @@ fn plugin_randomness_differs_per_phase_and_follows_seed() {
     let series = |seed: &str| {
         let args = ["run", "--profile", "profile.yaml", "--sim=", "--seed", seed];
         kperf
-            .run(&[&args[..], &["--output", "json=r.json"]].concat())
+            .run(
+                &[
+                    &args[..],
+                    &["--output=json=r.json", "--threshold=status_404 <= 20"],
+                ]
+                .concat(),
+            )
             .assert_exit_code(0);
         let phases = kperf.json("r.json")["phases"].take();
         let name = |phase: &serde_json::Value| phase["series"][0]["name"].to_string();

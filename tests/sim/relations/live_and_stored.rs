@@ -123,6 +123,7 @@ fn window_in_a_ramp_up_passes_live_and_stored() {
             "load.yaml",
             "--sim=nodes=3,pods=0",
             "--threshold=achieved_rate > 45 over 3s",
+            "--threshold=workflow_error_ratio < 90%",
             "--output=live.json",
         ]);
         violations.record(&live);
@@ -260,7 +261,7 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
             "--sim=nodes=2,pods=0",
             "--output=ungated.json",
         ])
-        .assert_exit_code(0);
+        .assert_exit_code(3);
     let count = kperf.run(&[
         "merge",
         "good.json",
@@ -272,7 +273,10 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
         (&["again.json", window][..], "PASS"),
         (&["tolerant.json", "--mixed", window], "FAIL"),
         (&["tolerant.json", "--mixed"], "PASS"),
-        (&["tolerant.json", "ungated.json", "--mixed"], "FAIL"),
+        (
+            &["tolerant.json", "ungated.json", "--mixed"],
+            "FAIL  errors ratio < 30%",
+        ),
         (&["strict.json", "--mixed"], "FAIL  errors ratio < 30%"),
         (
             &["tolerant.json", "--mixed", "--threshold=errors count < 1"],

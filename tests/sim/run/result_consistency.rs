@@ -49,7 +49,8 @@ fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]
     let is_explained = run_output.text().contains(message) || last_line.contains("threshold");
     assert!(is_explained, "{}", run_output.stdout);
     // Skip the first letter, which the HTML report capitalises.
-    let html_message = message.get(1..).unwrap_or_default().replace('<', "&lt;");
+    let html_message = message.get(1..).unwrap_or_default();
+    let html_message = html_message.replace('&', "&amp;").replace('<', "&lt;");
     assert!(read("r.html").contains(&html_message), "{message}");
     report
 }
