@@ -430,5 +430,5 @@
 - given: {--vary: "context=sim,other"}
   inputs:
     --baseline: {value: context=other, effect: {more: report/experiment/baseline level=other}}
-    --tolerance: {value: 5%, named: tolerance, effect: {differs: report/answer outcome=}}
+    --tolerance: {value: 5%, given: {--repeat: 1}, named: tolerance, effect: {differs: report/answer outcome=}}
     --fail-on-inconclusive: {}
