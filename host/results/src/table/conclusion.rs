@@ -132,27 +132,38 @@ fn magnitude(changes: &[(&Row, Change)]) -> f64 {
     sizes.sum()
 }
 
-/// Returns `by 10% to 12%` or `by a factor of 26 to 32`, for changes in one direction.
+/// Returns `by 10% to 12%` or `by a factor of 26 to 32`, for changes in one direction. If bounds leave the intervals open,
+/// the size is that of their closed ends: `by at least 5%`.
 fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> String {
+    let closed_ends = changes.iter().map(|(_, change)| {
+        let relative = Some(change.interval?.closed_end()?);
+        Some(Change {
+            relative,
+            ..*change
+        })
+    });
+    let is_inexact = (changes.iter()).any(|(row, _)| table.compares_bound(row, column));
+    let estimates = changes.iter().map(|(_, change)| *change);
+    let (qualifier, changes): (_, Vec<Change>) = match closed_ends.collect() {
+        Some(ends) => ("at least ", ends),
+        None if is_inexact => ("about ", estimates.collect()),
+        None => ("", estimates.collect()),
+    };
     let range = |size: fn(&Change) -> Option<f64>, format: &dyn Fn(f64) -> String| {
-        let sizes = changes.iter().map(|(_, change)| size(change).map(f64::abs));
+        let sizes = changes.iter().map(|change| size(change).map(f64::abs));
         let mut sizes: Vec<f64> = sizes.collect::<Option<_>>()?;
         sizes.sort_by(f64::total_cmp);
         let mut ends = vec![format(*sizes.first()?), format(*sizes.last()?)];
         ends.dedup();
         Some(ends.join(" to "))
     };
-    let is_minimum = changes
-        .iter()
-        .any(|(row, _)| table.compares_one_sided_bound(row, column));
-    let suffix = if is_minimum { " or more" } else { "" };
     let ratio =
         |change: &Change| Some(change.relative?.ln_1p().abs().exp()).filter(|ratio| *ratio >= 2.0);
     if let Some(ratios) = range(ratio, &digits) {
-        return format!("by a factor of {ratios}{suffix}");
+        return format!("by {qualifier}a factor of {ratios}");
     }
     let amount = |size| noise::absolute_size(size, &table.columns[column]);
     let sizes = range(|change| change.relative, &|size| digits(size * 100.0) + "%")
         .or_else(|| range(|change| Some(change.absolute), &amount));
-    format!("by {}{suffix}", sizes.unwrap_or_default())
+    format!("by {qualifier}{}", sizes.unwrap_or_default())
 }
