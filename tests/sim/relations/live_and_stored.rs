@@ -275,7 +275,7 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
         (&["tolerant.json", "--mixed"], "PASS"),
         (
             &["tolerant.json", "ungated.json", "--mixed"],
-            "FAIL  errors ratio < 30%",
+            "FAIL  errors count < 1",
         ),
         (&["strict.json", "--mixed"], "FAIL  errors ratio < 30%"),
         (
