@@ -119,7 +119,8 @@ impl ActiveWebhook<'_> {
                 .labels(format!("kperf-host.io/run={run_id}"))
                 .fields(format!("metadata.name={crd_name}"));
             if cluster::list(&kind, &own)?.is_empty() {
-                return Err(Failure::new("setup", existing_crd_message(crd_name)));
+                let message = existing_crd_message(crd_name);
+                return Err(Failure::invalid_config("disruptions", message));
             }
             cluster::patch(&kind, "", crd_name, "merge", "", &conversion.to_string())?;
         }
