@@ -231,7 +231,7 @@ pub(crate) fn host_metric_problem(
         return series_label_problem(threshold);
     }
     if host_metrics::has(Source::Server, name) && threshold.has_statistic() {
-        let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "< 1s");
+        let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "<= 1s");
         return Some(format!(
             "`{name}` takes no statistic; select a percentile with a label, as in `{example}`"
         ));

@@ -74,8 +74,7 @@ fn appends_one_final_summary_per_run_to_the_job_summary() {
     // With a separate server, each run also writes a provisional report before its cleanup.
     let sim = kperf.start_sim(&[]);
     let job_summary = kperf.write("job-summary", "earlier text\n");
-    let workload =
-        "jobs: [{name: empty, jobType: read, objects: [{kind: Namespace, labelSelector: {a: b}}]}]";
+    let workload = "jobs: [{name: empty, jobType: delete, objects: [{kind: Namespace, labelSelector: {a: b}}]}]";
     kperf.write("a.yaml", workload);
     kperf.write("b.yaml", workload);
     let arguments = ["run", "a.yaml", "b.yaml", "--kubeconfig", sim.kubeconfig()];
