@@ -46,8 +46,8 @@
       fix: "Raise `--shards`, or use a faster generator."
     - code: self-check/rate-missed
       severity: [warning]
-      meaning: "Fewer than 98% of the planned requests were sent."
-      fix: "Check whether the generator plugin finished early."
+      meaning: "An open loop ended before 98% of its planned requests, or more than 10% and 2 s behind its schedule. The run cannot pass."
+      fix: "Use `--client auto`, or lower the rate. Limit a finite generator plugin with `total`."
     - code: self-check/no-success
       severity: [error]
       meaning: "No request of the phase succeeded."
@@ -247,7 +247,7 @@
       fix: "Compare these figures only with those of the same distribution."
     - code: server/webhook-failed-open
       severity: [warning]
-      meaning: "Calls of an admission webhook with `failurePolicy: Ignore` failed or timed out, so requests of any client bypassed it. A run that writes is inconclusive."
+      meaning: "Calls of an admission webhook with `failurePolicy: Ignore` failed or timed out, so requests of any client bypassed it. A run is inconclusive if there are several such calls, and they exceed 1% of its writes."
       fix: "Check the webhook's capacity and `timeoutSeconds`. To tolerate such calls, set a threshold on `server_webhook_failed_open`."
     - code: server/window-begins-early
       severity: [info]
@@ -287,11 +287,11 @@
   findings:
     - code: prometheus/failed
       severity: [error]
-      meaning: "A query failed or was skipped."
+      meaning: "A query failed, had a partial response, or was skipped."
       fix: "Fix the error in the message, and repeat the queries with `audit`."
     - code: prometheus/warning
       severity: [warning]
-      meaning: "Prometheus returned a warning with the result."
+      meaning: "Prometheus returned a PromQL annotation, or a matcher on `le` or `quantile` misses series."
       fix: "Check the query."
     - code: prometheus/empty
       severity: [info, warning]

@@ -9,6 +9,7 @@ mod experiment_runs;
 mod gate_agreement;
 mod gate_evidence;
 mod gate_failed_runs;
+mod gate_inconclusive_runs;
 mod gate_proof;
 mod gate_repetitions;
 mod gated_metrics;

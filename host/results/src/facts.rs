@@ -3,12 +3,7 @@
 //! The engine does not depend on the report's types, and the plugin interface has only findings and error codes. The host
 //! translates such a code once, when it receives the code. The migration does the same for earlier reports.
 
-use kperf_formats::report_names::FindingCode;
-use kperf_report::{
-    BenchmarkThreshold, ConditionKind, CriterionStatus, Facts, Finding, LoadGeneratorStatus,
-    SelfCheck, Severity,
-};
-use run_result::names::code::THRESHOLD_MISSED;
+use kperf_report::{ConditionKind, Facts, LoadGeneratorStatus, SelfCheck, Severity};
 
 use crate::names::code;
 
@@ -42,22 +37,4 @@ pub fn record_plugin_error(facts: &mut Facts, class: &str) {
         "failure" | "denied" | "no-free-client" | "connect" => {}
         _ => facts.record(ConditionKind::PluginCrashed),
     }
-}
-
-/// Returns the threshold whose result a benchmark has reported as this finding.
-#[must_use]
-pub fn benchmark_threshold(finding: &Finding) -> Option<BenchmarkThreshold> {
-    let status = match (&FindingCode(&finding.code), finding.severity()?) {
-        (code::THRESHOLD_PASSED, Severity::Info) if finding.subject.is_some() => {
-            CriterionStatus::Passed
-        }
-        (code::THRESHOLD_NOT_EVALUATED, Severity::Warning) => CriterionStatus::Inconclusive,
-        (code::THRESHOLD_EXCEEDED | THRESHOLD_MISSED, Severity::Error) => CriterionStatus::Failed,
-        _ => return None,
-    };
-    Some(BenchmarkThreshold {
-        name: finding.subject.clone(),
-        status: status.to_string(),
-        message: finding.message.clone(),
-    })
 }

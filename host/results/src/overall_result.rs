@@ -11,6 +11,7 @@ use kperf_report::{
 use run_result::{THRESHOLD_CODE_DOCUMENT, ThresholdStatus, is_comparison, rates::Rates};
 
 use crate::{
+    descriptor::is_search,
     names::{code, metric},
     report_builder::PLUGIN_FAILURE_PREFIX,
     threshold::{self, ThresholdSpec},
@@ -117,6 +118,7 @@ pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
                 | code::RUN_TIMEOUT
                 | code::SELF_CHECK_NO_SUCCESS
                 | code::SELF_CHECK_DROPPED
+                | code::SELF_CHECK_RATE_MISSED
                 | code::SELF_CHECK_CLIENTS_BUSY
                 | code::TARGET_BACKLOG
         );
@@ -314,15 +316,46 @@ fn watches_not_held(report: &Report) -> Option<(Outcome, String)> {
     )
 }
 
-/// The result if a load dropped requests, or if its writes skipped an admission webhook.
+/// The result if a load was not delivered, or if its writes skipped an admission webhook.
 fn undelivered_work(report: &Report) -> Option<(Outcome, String)> {
     let kind = threshold::undelivered_work(report)?;
-    let code = match kind {
-        ConditionKind::WebhookFailedOpen => code::SERVER_WEBHOOK_FAILED_OPEN,
-        _ => code::SELF_CHECK_DROPPED,
+    let message = match kind {
+        ConditionKind::WebhookFailedOpen => {
+            finding_message(report, code::SERVER_WEBHOOK_FAILED_OPEN)
+        }
+        _ => describe_undelivered_load(report),
     };
-    let message = finding_message(report, code).unwrap_or_else(|| kind.to_string());
-    Some((Outcome::Inconclusive, message))
+    Some((
+        Outcome::Inconclusive,
+        message.unwrap_or_else(|| kind.to_string()),
+    ))
+}
+
+/// In a run with several loads, the message of a finding starts with the name of its load.
+fn describe_undelivered_load(report: &Report) -> Option<String> {
+    let prefix = match &threshold::undelivered_load(report)?.phase {
+        Some(name) if report.phases.len() > 1 => format!("{name}: "),
+        _ => String::new(),
+    };
+    let finding = report.findings.iter().find(|finding| {
+        let code = &FindingCode(&finding.code);
+        matches!(
+            code,
+            code::SELF_CHECK_DROPPED | code::SELF_CHECK_RATE_MISSED
+        ) && finding.message.starts_with(&prefix)
+    });
+    finding
+        .map(|finding| finding.message.clone())
+        .or_else(|| finding_message(report, code::SELF_CHECK_DROPPED))
+}
+
+/// True if the run lacks work that its values do not account for. Values do account for dropped requests and unfinished
+/// iterations, which count as slow, and a search without a result has bounds.
+pub(crate) fn has_unaccounted_work(report: &Report) -> bool {
+    let facts = &report.facts;
+    facts.benchmark_result() == Some(CriterionStatus::Inconclusive) && !is_search(report)
+        || facts.has(ConditionKind::AllDenied)
+        || facts.has(ConditionKind::WatchesNotHeld)
 }
 
 /// The result if the report lacks measurements to which its thresholds may apply.

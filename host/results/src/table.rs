@@ -12,7 +12,7 @@ mod noise;
 mod round_trip;
 mod slopes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Answer, Finding, Labels, Outcome, Report};
 use run_result::{
@@ -25,10 +25,14 @@ pub use self::columns::ColumnSpec;
 use self::{
     columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor, round_trip::RoundTrips,
 };
-use crate::compare::{
-    LoadIntensities, Measure, Stopping, Tolerance, effect::Effect, metric_extraction::measures,
-    pass_margin, run_selection, samples::is_quorum, tolerance, tolerates_failures, trim,
-    unused_tolerance, unused_tolerance_findings,
+use crate::{
+    compare::{
+        LoadIntensities, Measure, Stopping, Tolerance, effect::Effect, metric_extraction::measures,
+        pass_margin, run_selection, samples::is_quorum, tolerance, tolerates_failures, trim,
+        unused_tolerance, unused_tolerance_findings,
+    },
+    overall_result::{has_unaccounted_work, no_success_outcome},
+    threshold::undelivered_load,
 };
 
 /// The probability of any false difference or slope in a table (weighted Bonferroni correction).
@@ -68,8 +72,10 @@ pub struct TableBuilder {
     has_thresholds: bool,
     /// Includes the thresholds that a benchmark evaluates itself.
     has_any_thresholds: bool,
-    /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
+    /// Whether all requests of a run failed, or all iterations of a workflow. A gate must not ignore such a run.
     has_outage: bool,
+    /// The reports of the runs that are inconclusive only because the server could not keep up with their load.
+    overloaded: BTreeSet<String>,
     is_resumable: bool,
     stopping: Stopping,
     /// The ID of the run in each readable report, by file name.
@@ -108,7 +114,8 @@ impl TableBuilder {
         }
         self.run_ids
             .extend(report.map(|report| (run.report.clone(), report.run_id.clone())));
-        if let Some(report) = report.filter(|_| self.chosen == 0 && !self.tolerances.is_empty()) {
+        let is_compared = self.chosen == 0 && !self.tolerances.is_empty();
+        if let Some(report) = report.filter(|report| is_compared && !self.gate_excludes(report)) {
             let mut report = report.clone();
             trim(&mut report);
             self.compared
@@ -120,12 +127,30 @@ impl TableBuilder {
         records.push((run, readings.unwrap_or_default()));
     }
 
+    /// True if the values of an inconclusive run describe another test, so that they must not decide a gate.
+    fn gate_excludes(&self, report: &Report) -> bool {
+        !self.tolerances.is_empty()
+            && RunResult::of(report) == RunResult::Inconclusive
+            && has_unaccounted_work(report)
+    }
+
     fn measure(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Reading>>> {
         let reports = std::slice::from_ref(report);
         let is_valid = !run_selection::valid(reports).is_empty();
         self.has_outage |= !run_selection::without_success(reports).is_empty();
         let (result, message) = (RunResult::of(report), Some(report.answer.message.clone()));
-        self.has_thresholds |= !report.thresholds.is_empty();
+        let is_excluded = self.gate_excludes(report);
+        if is_valid && result == RunResult::Inconclusive {
+            if no_success_outcome(report).is_some() {
+                self.has_outage = true;
+            } else if undelivered_load(report).is_some() && !has_unaccounted_work(report) {
+                self.overloaded.insert(run.report.clone());
+            }
+        }
+        self.has_thresholds |= report
+            .thresholds
+            .iter()
+            .any(|threshold| !threshold.implicit);
         self.has_any_thresholds |= !ThresholdRow::from_report(report).is_empty();
         (run.status, run.reason) = match result {
             RunResult::Error => (RunStatus::Error, message),
@@ -134,11 +159,12 @@ impl TableBuilder {
                 RunStatus::Invalid,
                 Some(run_selection::exclusion_reason(report).1),
             ),
+            RunResult::Inconclusive if is_excluded => (RunStatus::Invalid, message),
             RunResult::Inconclusive => (RunStatus::Ok, message),
             RunResult::Pass | RunResult::Completed => (RunStatus::Ok, None),
         };
         let added = match self.chosen {
-            _ if !is_valid || result == RunResult::Error => return None,
+            _ if !is_valid || is_excluded || result == RunResult::Error => return None,
             0 => columns::default_columns(report),
             _ => columns::error_columns(report),
         };
@@ -428,11 +454,15 @@ impl TableBuilder {
             let conclusive = row.runs.iter().filter(|run| run.reason.is_none());
             is_quorum(conclusive.count(), row.runs.len())
         });
-        let needs_all_runs = has_criteria && self.has_outage || self.has_thresholds && !has_quorum;
+        let needs_all_runs = has_criteria && (self.has_outage || !has_quorum);
         let is_undecided = |run: &Run| match run.status {
             _ if run.reason.is_none() => false,
-            RunStatus::Invalid => needs_all_runs,
-            RunStatus::Ok => needs_all_runs || !self.has_thresholds,
+            // The gate itself counts the valid runs, because more repetitions may give it enough.
+            RunStatus::Invalid if is_gate => self.has_outage,
+            RunStatus::Invalid | RunStatus::Ok if has_criteria => needs_all_runs,
+            RunStatus::Invalid => false,
+            // Without criteria, overload is a result of the table.
+            RunStatus::Ok => self.has_any_thresholds || !self.overloaded.contains(&run.report),
             _ => true,
         };
         let has_empty_row = table.rows.iter().any(|row| row.count(RunStatus::Ok) == 0);

@@ -63,7 +63,7 @@ mod workflows;
 
 pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
 pub(crate) use failed_work::is_replaced_by;
-pub use failed_work::{FailureLimit, add_implicit_results};
+pub use failed_work::{FailureLimit, add_implicit_results, max_failures};
 pub(crate) use live_results::remove_findings;
 pub use live_results::{add_part_results, add_results};
 pub use load_metric_names::{is_series_counter, is_workflow_result};
@@ -79,7 +79,7 @@ pub use options::Options;
 pub use parse::ParseError;
 pub(crate) use parse::quote;
 pub use undelivered_work::record_undelivered_work;
-pub(crate) use undelivered_work::undelivered_work;
+pub(crate) use undelivered_work::{has_skipped_webhook, undelivered_load, undelivered_work};
 
 /// A parsed threshold expression.
 #[derive(Clone, Debug, PartialEq)]

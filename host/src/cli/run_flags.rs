@@ -99,7 +99,7 @@ impl CommonArgs {
             seed: engine_flags.seed()?,
             timeout: self.timeout,
             thresholds: self.thresholds.parse()?,
-            failure_limit: FailureLimit::Loads,
+            failure_limit: FailureLimit::LOADS,
             placement: self.placement.placement(&self.target)?,
             runners: None,
             pools: PoolPlacement::default(),

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use kperf_results::threshold::FailureLimit;
+use kperf_results::compare::{Measure, Tolerance};
 use kperf_variables::{Token, Variables, tokens, used_in, written_text};
 use serde_json::{Map, Value};
 
@@ -437,9 +437,14 @@ impl Experiment<'_> {
     pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
         let mut request = self.invocation.request(&variant.flags)?;
         request.is_in_experiment = true;
-        if self.table.tolerances.is_empty() {
-            // Without a gate, errors are a column of the table.
-            request.failure_limit = FailureLimit::Off;
+        let tolerances = &self.table.tolerances;
+        let names_errors = |text: &String| {
+            (text.parse::<Tolerance>())
+                .is_ok_and(|tolerance| tolerance.measure == Some(Measure::ErrorRatio))
+        };
+        if tolerances.is_empty() || tolerances.iter().any(names_errors) {
+            // Errors are a column of the table, which only their own tolerance limits.
+            request.failure_limit = request.failure_limit.without_errors();
         }
         request.outputs = OutputSelection::default();
         // The objects of one run would affect the next.

@@ -180,7 +180,7 @@ pub(crate) fn results(
     }
     ServerResults {
         metrics,
-        facts: scrape_findings::scrape_facts(observations, load.may_write()),
+        facts: scrape_findings::scrape_facts(observations, load.count_writes()),
         findings,
         environment: environment(observations),
     }

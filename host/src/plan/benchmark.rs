@@ -26,10 +26,12 @@ use crate::{
 /// Adjusts the implicit limit on failures to the declarations of a benchmark.
 pub(super) fn failure_limit(plugin: &Plugin, requested: FailureLimit) -> FailureLimit {
     let declarations = &plugin.manifest().declarations;
-    match requested {
-        _ if declarations.evaluates_failures => FailureLimit::Off,
-        FailureLimit::Loads if declarations.has_strict_fields => FailureLimit::LoadsAndBulkWrites,
-        requested => requested,
+    if declarations.evaluates_failures {
+        FailureLimit::Off
+    } else if declarations.has_strict_fields {
+        requested.with_bulk_writes()
+    } else {
+        requested
     }
 }
 

@@ -1,6 +1,7 @@
 //! Typed readers of a report, which the terminal summary and the exporters share.
 
 mod apf_seats;
+pub mod benchmark_threshold;
 mod breakdown;
 pub mod comparison;
 pub mod component;

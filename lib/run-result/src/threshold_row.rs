@@ -3,11 +3,11 @@
 //! A benchmark evaluates the thresholds of its own file, such as those of a kube-burner measurement or of an incident's
 //! load. The report has such a threshold among its facts.
 
-use kperf_report::{BenchmarkThreshold, CriterionStatus, Finding, Report, Severity, Threshold};
+use kperf_report::{BenchmarkThreshold, CriterionStatus, Finding, Report, Threshold};
 
 use crate::{
-    RunResult, ThresholdStatus, comparison::threshold_title, is_benchmark, missing_value,
-    names::code,
+    RunResult, ThresholdStatus, benchmark_threshold, comparison::threshold_title, is_benchmark,
+    missing_value,
 };
 
 /// A plugin can report a failed threshold without a name.
@@ -74,16 +74,10 @@ impl<'a> ThresholdRow<'a> {
 
     /// Returns true if a row shows the finding, which then need not be listed as a warning.
     pub fn covers(finding: &Finding, report: &Report) -> bool {
-        if finding.code == code::THRESHOLD_PASSED && finding.severity() == Some(Severity::Info) {
-            return finding.subject.is_some();
-        }
-        let has_failed = finding.is_error()
-            && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED);
-        let is_pending = finding.severity() == Some(Severity::Warning)
-            && finding.code == code::THRESHOLD_NOT_EVALUATED;
-        (has_failed || is_pending)
-            && is_benchmark(report)
-            && RunResult::of(report) > RunResult::Pass
+        benchmark_threshold::from_finding(finding).is_some_and(|threshold| {
+            threshold.status() == CriterionStatus::Passed
+                || is_benchmark(report) && RunResult::of(report) > RunResult::Pass
+        })
     }
 
     /// Formats the measured value. `format` receives the value, the limit and the unit.

@@ -193,8 +193,10 @@ status_enum! {
         WatchesNotHeld = "watches-not-held",
         /// A load never sent more than 1% of its scheduled requests.
         LoadNotDelivered = "load-not-delivered",
-        /// An admission webhook failed open while the run sent writes.
+        /// Admission webhooks failed open in more calls than 1% of the run's writes, and more than once.
         WebhookFailedOpen = "webhook-failed-open",
+        /// The run has its own rules, such as those of an incident, so a webhook that failed open does not decide its result.
+        FailOpenAccepted = "fail-open-accepted",
         /// Reports or intervals of a load's runners are missing.
         MissingRunners = "missing-runners",
         /// The cluster denied every operation of a check.
@@ -211,6 +213,8 @@ status_enum! {
         PluginTimedOut = "plugin-timed-out",
         /// A benchmark rejected its configuration.
         InvalidConfig = "invalid-config",
+        /// A benchmark could not continue, because the server denied one of its requests or rejected its credentials.
+        AccessDenied = "access-denied",
         /// The error of a plugin shows a defect, such as a trap or an exceeded limit. The plugin did not return it.
         PluginCrashed = "plugin-crashed",
         /// An API server restarted between two scrapes.

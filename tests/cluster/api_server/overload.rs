@@ -55,7 +55,8 @@ fn reports_429_responses_and_retries_them_with_max_retries_flag() {
         (response.status == 200).then_some(()).ok_or(response.text)
     });
     let target = ["--kubeconfig", path_str(&reader)];
-    let flags = "--total 600 --conns 2 --client 16 --threshold status_429>0";
+    let flags =
+        "--total 600 --conns 2 --client 16 --threshold status_429>0 --threshold status_429<=600";
     let report = run(&kperf, LIST_NAMESPACES, &target, flags);
     let rejected = error_counts(&report);
     assert_eq!(rejected.len(), 1, "{rejected:?}");

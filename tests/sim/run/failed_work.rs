@@ -61,6 +61,8 @@ fn threshold_replaces_the_limit_only_for_the_failures_that_it_counts() {
         (r#"response{name="get"} p99 < 1h"#, false),
         (r#"errors{name="get"} ratio < 99%"#, false),
         ("status_409 < 100", false),
+        ("errors count >= 0", false),
+        ("status_403 > 0", false),
         ("status_403 < 100", true),
         ("errors ratio < 99%", true),
         (r#"errors count < 100 in "mix""#, true),

@@ -10,9 +10,7 @@ use serde_json::{Value, json};
 fn statuses(report: &Value) -> Vec<ThresholdStatus> {
     let report: kperf_report::Report = serde_json::from_value(report.clone()).unwrap();
     let thresholds = report.thresholds.iter();
-    thresholds
-        .map(|threshold| ThresholdStatus::of(threshold))
-        .collect()
+    thresholds.map(ThresholdStatus::of).collect()
 }
 
 /// Evaluates thresholds on a stored report.

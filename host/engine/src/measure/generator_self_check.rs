@@ -16,7 +16,7 @@ use crate::{
     histogram::TimeHistogram,
     names::code,
     phase_result::{EndReason, PhaseResult, counter},
-    rate_limiter::variable_rate::planned_arrivals,
+    rate_limiter::variable_rate::{planned_arrivals, planned_time_ns},
 };
 
 /// Limits of the self-check.
@@ -63,6 +63,10 @@ pub(crate) mod limit {
     pub(super) const MIN_SAMPLES: u64 = 100;
     /// An open loop that sent less than this fraction of its planned requests missed its rate.
     pub(super) const MIN_RATE_RATIO: f64 = 0.98;
+    /// An open loop also missed its rate if sending outlasted its schedule by this fraction, and by [`MIN_OVERRUN`].
+    pub(super) const MAX_OVERRUN_RATIO: f64 = 0.1;
+    /// A busy machine can cause a shorter overrun.
+    pub(super) const MIN_OVERRUN: Duration = Duration::from_secs(2);
 }
 
 /// The status of the load generator, which determines how reliable the metrics are.
@@ -458,34 +462,52 @@ fn has_failed_dials(result: &PhaseResult) -> bool {
     errors.any(|key| super::failure_classification::is_dial_failure(key))
 }
 
+/// Finds the missed rates that the count of dropped requests does not show.
 fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Finding>) {
-    let (Some(planned), EndReason::Completed) = (planned_arrivals(phase), &result.end_reason)
-    else {
-        return;
-    };
     // A load of held watches has no more arrivals once all of them have started.
     let held_watches = result.shards.iter().map(|shard| shard.held_watches.started);
     let held_watches: u64 = held_watches.sum();
-    if result.is_replay || held_watches > 0 && held_watches == iterations(result) {
+    if result.end_reason != EndReason::Completed
+        || result.is_replay
+        || held_watches > 0 && held_watches == iterations(result)
+        || count(result, counter::DROPPED) > 0
+    {
         return;
     }
-    let expected = planned as f64;
-    let total = phase.total.map_or(f64::INFINITY, |total| total as f64);
-    let sent = iterations(result) as f64;
+    let message = describe_early_end(result, phase).or_else(|| describe_overrun(result, phase));
+    findings.extend(message.map(|message| Finding {
+        severity: Severity::Warning,
+        code: code::SELF_CHECK_RATE_MISSED,
+        message,
+    }));
+}
+
+fn describe_early_end(result: &PhaseResult, phase: &PhaseConfig) -> Option<String> {
+    let expected = planned_arrivals(phase)?.min(phase.total.unwrap_or(u64::MAX));
+    let sent = iterations(result);
     // With fewer than ten requests, a single missing request would trigger the finding.
-    if expected.min(total) >= 10.0
-        && sent < expected.min(total) * limit::MIN_RATE_RATIO
-        && count(result, counter::DROPPED) == 0
-    {
-        findings.push(Finding {
-            severity: Severity::Warning,
-            code: code::SELF_CHECK_RATE_MISSED,
-            message: format!(
-                "only {sent} of {:.0} requests were sent: the generator plugin finished early or could not sustain the rate",
-                expected.min(total)
-            ),
-        });
-    }
+    (expected >= 10 && ratio(sent, expected) < limit::MIN_RATE_RATIO).then(|| {
+        format!(
+            "only {sent} of {expected} requests were sent, because the generator plugin finished early; shorten the duration, or set a total"
+        )
+    })
+}
+
+/// A load with a total sends its whole backlog, however long that takes. A pause of the load generator does not count.
+fn describe_overrun(result: &PhaseResult, phase: &PhaseConfig) -> Option<String> {
+    let planned = Duration::from_nanos(planned_time_ns(phase, iterations(result))?);
+    let sending = result.shards.iter().map(|shard| shard.sending).max()?;
+    let lags = result
+        .shards
+        .iter()
+        .flat_map(|shard| shard.send_lag.counts());
+    let pause = Duration::from_nanos(lags.map(|(lag, _)| lag.highest()).max().unwrap_or(0));
+    let overrun = sending.checked_sub(planned + pause)?;
+    (overrun > planned.mul_f64(limit::MAX_OVERRUN_RATIO).max(limit::MIN_OVERRUN)).then(|| {
+        format!(
+            "sending took {sending:.1?} instead of {planned:.1?}; use --client auto, lower the rate, or set the rate to 0 for a closed loop"
+        )
+    })
 }
 
 fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {

@@ -97,5 +97,12 @@ pub(crate) fn planned_arrivals(phase: &PhaseConfig) -> Option<u64> {
         .then(|| schedule.count_until(end_ns))
 }
 
+/// The time at which an open-loop phase schedules the arrival with this index; `u64::MAX` after the last stage.
+pub(crate) fn planned_time_ns(phase: &PhaseConfig, index: u64) -> Option<u64> {
+    let all_shards = ShardShare::new(1, vec![0]);
+    let schedule = VariableRate::new(phase.pacing.clone(), phase.arrivals, all_shards);
+    (phase.pacing.is_open_loop()).then(|| schedule.scheduled_ns(index))
+}
+
 #[cfg(test)]
 mod tests;

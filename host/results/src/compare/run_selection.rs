@@ -14,11 +14,14 @@ use super::{
     metric_extraction::{has_success, incomplete_share, is_capacity, observations},
     samples::LAG_REMEDY,
 };
-use crate::{estimate::GeneratorEffect, names::code};
+use crate::{
+    descriptor::has_disruption, estimate::GeneratorEffect, names::code,
+    threshold::has_skipped_webhook,
+};
 
-/// Returns the runs that completed, had a successful request, and were not limited by the load generator. Runs with an
-/// overloaded server are valid, because a comparison should detect the overload. Runs with send lag are valid, because
-/// its bias is bounded.
+/// Returns the runs that completed, had a successful request, skipped no webhook, and were not limited by the load
+/// generator. Runs with an overloaded server are valid, because a comparison should detect the overload. Runs with send
+/// lag are valid, because its bias is bounded.
 pub(crate) fn valid(reports: &[Report]) -> Vec<&Report> {
     let is_valid = |report: &&Report| is_representative(report) && has_success(report);
     reports.iter().filter(is_valid).collect()
@@ -85,7 +88,13 @@ fn is_representative(report: &Report) -> bool {
         has_errors && self_check_errors(report).all(|error| has_known_effect(report, error));
     report.is_completed()
         && !is_incomplete(report)
+        && !has_webhook_bias(report)
         && (report.load_generator_status() != Some(LoadGeneratorStatus::Saturated) || is_bounded)
+}
+
+/// Writes that skip a webhook look faster. In an incident, the skipped calls are part of the measured impact.
+fn has_webhook_bias(report: &Report) -> bool {
+    has_skipped_webhook(report) && !has_disruption(report)
 }
 
 /// A run that lacks the report of a runner, for example, may have had only a part of the load.
@@ -167,6 +176,9 @@ pub(crate) fn exclusion_reason(report: &Report) -> (&str, String) {
     }
     if is_incomplete(report) {
         return ("incomplete", report.answer.message.clone());
+    }
+    if has_webhook_bias(report) {
+        return ("webhook", "an admission webhook failed open".to_owned());
     }
     match self_check_errors(report).find(|error| !has_known_effect(report, error)) {
         Some(error) => (&error.check, describe_self_check(report, error)),

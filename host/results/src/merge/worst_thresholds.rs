@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use kperf_report::{BenchmarkThreshold, ConditionKind, Finding, Report, Threshold};
-use run_result::{ThresholdRow, ThresholdStatus};
+use run_result::{ThresholdRow, ThresholdStatus, benchmark_threshold};
 
 use super::accumulator::MAX_ENTRIES;
 use crate::{ordered_map::OrderedMap, threshold::ThresholdSpec};
@@ -12,38 +12,12 @@ use crate::{ordered_map::OrderedMap, threshold::ThresholdSpec};
 pub(super) struct WorstThresholds {
     by_expression: OrderedMap<String, Option<(ThresholdStatus, Threshold)>>,
     /// A benchmark's own thresholds, keyed by name, and by occurrence for thresholds with the same name.
-    by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, OwnResult)>>,
+    by_subject: OrderedMap<(String, usize), Option<(ThresholdStatus, BenchmarkThreshold)>>,
     first_expressions: Option<BTreeSet<String>>,
     has_run_without_thresholds: bool,
     differ_between_runs: bool,
     /// True if an input is a merged report whose thresholds were not pooled.
     were_separate: bool,
-}
-
-/// The result of a benchmark's own threshold in one run, and the finding that describes it.
-#[derive(Debug)]
-struct OwnResult {
-    threshold: BenchmarkThreshold,
-    finding: Option<Finding>,
-}
-
-impl OwnResult {
-    fn new(threshold: &BenchmarkThreshold, runner: &str, report: &Report) -> Self {
-        let message = format!("{} (in {runner})", threshold.message);
-        let finding = report.findings.iter().find(|finding| {
-            finding.message == threshold.message && ThresholdRow::covers(finding, report)
-        });
-        Self {
-            finding: finding.map(|finding| Finding {
-                message: message.clone(),
-                ..finding.clone()
-            }),
-            threshold: BenchmarkThreshold {
-                message,
-                ..threshold.clone()
-            },
-        }
-    }
 }
 
 /// The worst result of each threshold.
@@ -84,7 +58,11 @@ impl WorstThresholds {
                 if let Some(worst) = self.by_subject.entry((row.name, *occurrence), MAX_ENTRIES)
                     && worst.as_ref().is_none_or(|(other, _)| row.status < *other)
                 {
-                    *worst = Some((row.status, OwnResult::new(threshold, runner, report)));
+                    let threshold = BenchmarkThreshold {
+                        message: format!("{} (in {runner})", threshold.message),
+                        ..threshold.clone()
+                    };
+                    *worst = Some((row.status, threshold));
                 }
             } else if let Some(threshold) = row.threshold
                 && let Some(worst) = self.by_expression.entry(row.name, MAX_ENTRIES)
@@ -105,11 +83,12 @@ impl WorstThresholds {
             ..WorstResults::default()
         };
         for ((name, _), worst) in self.by_subject.entries {
-            let Some((_, own)) = worst else { continue };
-            results
-                .findings
-                .extend(own.finding.map(|finding| finding.with_subject(name)));
-            results.benchmark_thresholds.push(own.threshold);
+            let Some((_, threshold)) = worst else {
+                continue;
+            };
+            let finding = benchmark_threshold::to_finding(&threshold);
+            results.findings.push(finding.with_subject(name));
+            results.benchmark_thresholds.push(threshold);
         }
         results
     }

@@ -14,6 +14,7 @@ use run_result::{
     rates::measured,
     workflow::{NAME_LABEL, Workflow},
 };
+use serde::{Deserialize, Serialize};
 
 use self::own_limits::OwnLimits;
 use super::{
@@ -28,15 +29,60 @@ const TOLERATED_FAILURES: u64 = 1;
 const INTENDED_STATUSES: [&str; 4] = ["403", "404", "409", "422"];
 
 /// The work of a run that has the implicit limit on failures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum FailureLimit {
-    /// Errors are the measurement, or the run has its own rules for them.
+    /// The run overloads or disrupts the server on purpose, or has its own rules for failed and undelivered work.
     #[default]
     Off,
-    Loads,
-    /// Also the writes of a benchmark's bulk operations whose fields the server dropped. The benchmark evaluates their
-    /// other failures.
-    LoadsAndBulkWrites,
+    /// The missed watch events of the loads, their writes whose fields the server dropped, and the selected failures.
+    On {
+        /// Failed requests and iterations.
+        errors: bool,
+        /// The writes of a benchmark's bulk operations whose fields the server dropped. The benchmark evaluates their other
+        /// failures.
+        bulk_writes: bool,
+    },
+}
+
+impl FailureLimit {
+    /// All failures of the loads.
+    pub const LOADS: Self = Self::On {
+        errors: true,
+        bulk_writes: false,
+    };
+
+    /// Leaves failed requests and iterations to the table of an experiment.
+    #[must_use]
+    pub fn without_errors(mut self) -> Self {
+        if let Self::On { errors, .. } = &mut self {
+            *errors = false;
+        }
+        self
+    }
+
+    /// Extends the limit to the writes of bulk operations.
+    #[must_use]
+    pub fn with_bulk_writes(mut self) -> Self {
+        if let Self::On { bulk_writes, .. } = &mut self {
+            *bulk_writes = true;
+        }
+        self
+    }
+
+    fn has_errors(self) -> bool {
+        matches!(self, Self::On { errors, .. } if errors)
+    }
+
+    fn has_bulk_writes(self) -> bool {
+        matches!(self, Self::On { bulk_writes, .. } if bulk_writes)
+    }
+}
+
+/// Returns how many of `total` operations may fail without a threshold.
+#[must_use]
+pub fn max_failures(total: u64) -> u64 {
+    (total.saturating_mul(MAX_FAILED_PERCENT) / 100).max(TOLERATED_FAILURES)
 }
 
 /// The kind of work, with the name of its request type or workflow.
@@ -103,7 +149,7 @@ pub(crate) fn is_replaced_by(
     let Ok(stored) = ThresholdSpec::parse(&implicit.expression) else {
         return false;
     };
-    let limit = FailureLimit::LoadsAndBulkWrites;
+    let limit = FailureLimit::LOADS.with_bulk_writes();
     let mut tallies = tally_phases(report, stored.load(), specs, limit);
     tallies.insert(Work::WatchEvents, tally_watch_events(report, specs));
     tallies
@@ -139,7 +185,7 @@ fn tally_phases(
                     .add(series.sent, (!is_counted).then_some(("", dropped)));
             }
         }
-        if phase.is_bulk() {
+        if phase.is_bulk() || !limit.has_errors() {
             continue;
         }
         for series in &phase.series {
@@ -162,7 +208,7 @@ fn tally_phases(
 /// Returns true if the user wrote the phase's manifests for this test. A replay sends those of other clients.
 fn has_own_manifests(phase: &Phase, limit: FailureLimit) -> bool {
     if phase.is_bulk() {
-        limit == FailureLimit::LoadsAndBulkWrites
+        limit.has_bulk_writes()
     } else {
         phase.setting("rate") != Some("replay")
     }
@@ -205,7 +251,7 @@ impl Tally {
     }
 
     fn max_failures(&self) -> u64 {
-        (self.total.saturating_mul(MAX_FAILED_PERCENT) / 100).max(TOLERATED_FAILURES)
+        max_failures(self.total)
     }
 
     /// Returns the most frequent cause, and its count.

@@ -217,4 +217,9 @@ impl ThresholdSpec {
     pub fn is_upper_bound(&self) -> bool {
         self.operator.is_upper_bound(self.limit)
     }
+
+    /// True if a high enough value fails the threshold. Only such a threshold limits the failures that it counts.
+    pub(super) fn has_maximum(&self) -> bool {
+        !self.operator.holds(f64::INFINITY, self.limit) && self.limit.is_finite()
+    }
 }

@@ -130,10 +130,13 @@ impl<'a> Load<'a> {
         totals
     }
 
-    /// False if all requests are reads, which admission does not apply to.
-    pub(crate) fn may_write(&self) -> bool {
+    /// Counts the requests that admission may apply to, which are all but the reads.
+    pub(crate) fn count_writes(&self) -> u64 {
         let is_read = |key: &RequestKey| matches!(&*key.verb, "GET" | "LIST" | "WATCH");
-        (self.series.iter()).any(|(key, _)| !key.as_ref().is_some_and(is_read))
+        (self.series.iter())
+            .filter(|(key, _)| !key.as_ref().is_some_and(is_read))
+            .map(|(_, series)| series.sent)
+            .fold(0, u64::saturating_add)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &RequestKey> {

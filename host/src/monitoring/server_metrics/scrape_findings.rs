@@ -22,7 +22,7 @@ use super::{
     Observations,
     client_request_stats::{ClientRequests, ClientStats},
 };
-use kperf_results::names::code;
+use kperf_results::{names::code, threshold::max_failures};
 use kperf_text::{count, line, seconds};
 
 /// Quantiles of fewer requests are unreliable.
@@ -36,7 +36,7 @@ const CPU_SATURATION: f64 = 0.9;
 const MAX_WEBHOOK_FINDINGS: usize = 10;
 
 /// Returns the conditions under which the server's metrics do not match the measured work.
-pub(super) fn scrape_facts(observations: &Observations, has_writes: bool) -> Facts {
+pub(super) fn scrape_facts(observations: &Observations, writes: u64) -> Facts {
     let mut facts = Facts::default();
     if covers_setup(observations) {
         facts.record(ConditionKind::ScrapesCoverUnmeasuredWork);
@@ -48,7 +48,8 @@ pub(super) fn scrape_facts(observations: &Observations, has_writes: bool) -> Fac
         facts.record(ConditionKind::ServerSeriesOmitted);
     }
     let failed_open = observations.changes.counters().failed_open;
-    if has_writes && failed_open.values().any(|calls| *calls > 0.0) {
+    // The server counts the calls of all clients, so a few calls do not show that the run's writes skipped a webhook.
+    if writes > 0 && failed_open.values().sum::<f64>() > max_failures(writes) as f64 {
         facts.record(ConditionKind::WebhookFailedOpen);
     }
     facts

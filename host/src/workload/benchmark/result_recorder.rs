@@ -121,7 +121,7 @@ impl RecorderState {
         if self.admit_entry(|state| state.results.findings.len()) {
             finding.subject = subject.map(|subject| truncate(subject, MAX_TEXT_BYTES));
             let thresholds = &mut self.results.facts.benchmark_thresholds;
-            thresholds.extend(facts::benchmark_threshold(&finding));
+            thresholds.extend(run_result::benchmark_threshold::from_finding(&finding));
             self.results.findings.push(finding);
         }
     }

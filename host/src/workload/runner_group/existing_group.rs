@@ -67,7 +67,9 @@ impl Waiting {
         let store = cluster_store(&self.cluster, &self.group, &run.job.stop);
         let runtime = run.runtime().map_err(|failed| failed.error)?;
         match runtime.block_on(LauncherResults::read(&store))? {
-            Some(results) => results.apply(report, &mut run.job.thresholds),
+            Some(results) => {
+                results.apply(report, &mut run.job.thresholds, &mut run.job.failure_limit)
+            }
             None => Ok(()),
         }
     }

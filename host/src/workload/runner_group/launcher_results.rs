@@ -5,7 +5,10 @@ use anyhow::Context as _;
 use kperf_engine::request::redaction::redact_output;
 use kperf_pods::ClusterStore;
 use kperf_report::{Document, Facts, Finding, Labels, Metric, Report, Threshold};
-use kperf_results::{stored_report, threshold::ThresholdSpec};
+use kperf_results::{
+    stored_report,
+    threshold::{FailureLimit, ThresholdSpec},
+};
 use serde::{Deserialize, Serialize};
 
 /// The parts of a report that replace those of the runners' merged report.
@@ -24,10 +27,16 @@ pub(super) struct LauncherResults {
     live_thresholds: Vec<Threshold>,
     /// The expressions that the conclusion evaluates.
     thresholds: Vec<String>,
+    #[serde(default)]
+    failure_limit: FailureLimit,
 }
 
 impl LauncherResults {
-    pub(super) fn new(report: &Report, thresholds: &[ThresholdSpec]) -> Self {
+    pub(super) fn new(
+        report: &Report,
+        thresholds: &[ThresholdSpec],
+        failure_limit: FailureLimit,
+    ) -> Self {
         let mut findings = report.findings.clone();
         for finding in &mut findings {
             finding.message = redact_output(&finding.message);
@@ -45,6 +54,7 @@ impl LauncherResults {
                 .iter()
                 .map(|spec| spec.expression().to_owned())
                 .collect(),
+            failure_limit,
         }
     }
 
@@ -63,12 +73,14 @@ impl LauncherResults {
             .context("invalid results of the launcher")
     }
 
-    /// Has no effect if the report has other requests than the launcher's.
+    /// Sets only the limit on failures if the report has other requests than the launcher's.
     pub(super) fn apply(
         self,
         report: &mut Report,
         thresholds: &mut Vec<ThresholdSpec>,
+        failure_limit: &mut FailureLimit,
     ) -> anyhow::Result<()> {
+        *failure_limit = self.failure_limit;
         if self.sent != report.overall.sent {
             return Ok(());
         }
@@ -89,5 +101,34 @@ impl LauncherResults {
             stored_report::infer_facts(report);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    fn restored_limit(stored: Value) -> FailureLimit {
+        let results: LauncherResults = serde_json::from_value(stored).unwrap();
+        let mut limit = FailureLimit::Off;
+        results
+            .apply(&mut Report::default(), &mut Vec::new(), &mut limit)
+            .unwrap();
+        limit
+    }
+
+    #[test]
+    fn restores_the_limit_on_failures() {
+        let results = LauncherResults::new(&Report::default(), &[], FailureLimit::LOADS);
+        let mut stored = serde_json::to_value(results).unwrap();
+        assert_eq!(restored_limit(stored.clone()), FailureLimit::LOADS);
+
+        stored["sent"] = 1.into();
+        assert_eq!(restored_limit(stored.clone()), FailureLimit::LOADS);
+
+        stored.as_object_mut().unwrap().remove("failure_limit");
+        assert_eq!(restored_limit(stored), FailureLimit::Off);
     }
 }

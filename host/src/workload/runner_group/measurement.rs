@@ -306,7 +306,8 @@ impl Measurement for GroupMeasurement {
         else {
             return Ok(());
         };
-        let results = LauncherResults::new(&measured.report, &run.job.thresholds);
+        let results =
+            LauncherResults::new(&measured.report, &run.job.thresholds, run.job.failure_limit);
         let store = cluster_store(cluster, group, shutdown::signal());
         let runtime = run.runtime().map_err(|failed| failed.error)?;
         runtime.block_on(results.write(&store)).context(

@@ -4,8 +4,6 @@ use kperf_sdk::benchmark::{prelude::*, run::Diagnosis};
 use kperf_text::seconds;
 use operator_workload::MeanLatency;
 
-use crate::names::code;
-
 /// How long a step waits for a scrape of the server metrics.
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
 /// Requests with a lower mean latency did not fail because something timed out, so their latency is not the cause.
@@ -24,6 +22,8 @@ pub(crate) struct Evidence {
     /// The name of the load or bulk whose requests are diagnosed.
     pub(crate) part: String,
     pub(crate) symptom: Symptom,
+    /// True if no threshold failed, but one was inconclusive.
+    pub(crate) has_inconclusive_thresholds: bool,
     /// Empty unless these latencies may explain the step.
     pub(crate) object_latencies: Vec<MeanLatency>,
 }
@@ -94,9 +94,7 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
         None => reason,
     };
     (diagnosis.cause, diagnosis.cause_share) = (None, 0.0);
-    let mut findings = diagnosis.findings.iter();
-    diagnosis.is_generator_limited &=
-        findings.any(|finding| finding.code == code::BENCHMARK_THRESHOLD_INCONCLUSIVE);
+    diagnosis.is_generator_limited &= attempt.has_inconclusive_thresholds;
     Ok(diagnosis)
 }
 

@@ -7,6 +7,5 @@ kperf_formats::metric_names! { pub(crate) [
 
 kperf_formats::finding_codes! { pub(crate) [
     "": CAPACITY_UNCERTAIN, DRY_RUN, INCONCLUSIVE;
-    "benchmark/": BENCHMARK_THRESHOLD_INCONCLUSIVE;
     "server/": SERVER_UNEVEN_LOAD;
 ]}

@@ -153,6 +153,7 @@ impl ObjectSteps {
             || is_complete
                 && !evaluation.failed_thresholds.is_empty()
                 && evaluation.failed_thresholds.iter().all(is_on_requests);
+        let has_inconclusive_thresholds = evaluation.is_inconclusive();
         let is_on_latency = !evaluation.is_component_failure();
         let longer = Step {
             count: *planned,
@@ -177,6 +178,7 @@ impl ObjectSteps {
                     (false, true) => Symptom::SlowRequests,
                     (false, false) => Symptom::Other,
                 },
+                has_inconclusive_thresholds,
                 object_latencies: if is_complete && !is_aborted && is_on_latency {
                     measurement.means
                 } else {

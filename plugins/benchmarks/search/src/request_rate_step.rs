@@ -321,6 +321,7 @@ impl RequestWorkload {
             outcome.is_completed() && matches!(evaluation.values.last(), Some(Some(_))),
         )?;
         let is_component_failure = evaluation.is_component_failure();
+        let has_inconclusive_thresholds = evaluation.is_inconclusive();
         let mut failures = evaluation.failures;
         if failures.is_empty() && self.has_unfinished_iterations(name)? {
             failures.push("workflow iterations did not finish".to_owned());
@@ -339,6 +340,7 @@ impl RequestWorkload {
                     (false, true) => Symptom::FailedRequests,
                     (false, false) => Symptom::SlowRequests,
                 },
+                has_inconclusive_thresholds,
                 object_latencies: Vec::new(),
             },
             failures,

@@ -216,6 +216,7 @@ impl<'c> GrowthWorkload<'c> {
         let mut evidence = Evidence {
             part,
             symptom: Symptom::Other,
+            has_inconclusive_thresholds: evaluation.is_inconclusive(),
             object_latencies: Vec::new(),
         };
         if failures.is_empty() {

@@ -9,7 +9,7 @@ use crate::{
     class::Class,
     controller_metrics::IdleObserver,
     file::{Duration, Metrics},
-    names::{code, metric},
+    names::metric,
     object::Write,
     population::Population,
     watch::{OWN, Observation, RESOURCE_VERSION, Watch},
@@ -45,12 +45,13 @@ impl IdlePeriod {
         })
     }
 
-    /// Waits for the period, and reports the work per object and minute. All objects are ready.
+    /// Waits for the period, and reports the work per object and minute. All objects are ready. Returns one sentence for each
+    /// class whose changes the watch has missed.
     pub(crate) fn measure(
         &self,
         population: &mut Population<'_>,
         part: Option<&str>,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<String>, Failure> {
         run::progress("idle", 0, 0);
         wait(population, SETTLE_NS)?;
         // The results of the whole measurement explain an unreachable controller.
@@ -65,15 +66,15 @@ impl IdlePeriod {
         let behind = waited?;
         let minutes = (end_ns - start_ns) as f64 / NS_PER_MINUTE;
         let mut all_objects = 0;
+        let mut unobserved = Vec::new();
         for (class, results) in population.results.iter().enumerate() {
             let (before, after) = (&before[class], &after[class]);
             if behind[class] > 0 {
-                let message = format!(
-                    "{}the watch missed changes of {} in the idle period, so `idle_changes` is a lower bound; check the API server and any proxy in front of it",
+                unobserved.push(format!(
+                    "{}the watch missed changes of {} in the idle period; check the API server and any proxy in front of it",
                     results.class.prefix(),
                     kperf_text::count(behind[class], "object")
-                );
-                findings::warning(code::NOT_MEASURED, &message);
+                ));
             }
             let objects = results.planned(Write::Create);
             all_objects += objects;
@@ -93,7 +94,7 @@ impl IdlePeriod {
                 Vec::from_iter(part.map(|part| label("part", part))),
             );
         }
-        Ok(())
+        Ok(unobserved)
     }
 }
 

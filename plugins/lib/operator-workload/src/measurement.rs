@@ -45,7 +45,7 @@ pub struct Measurement {
     pub problems: Vec<Problem>,
     /// Set if the creates were not sent as planned: the reason and the remedy.
     pub undelivered: Option<String>,
-    /// One sentence for each write whose result the watch did not show.
+    /// One sentence for each write or idle period whose changes the watch did not show.
     pub unobserved: Vec<String>,
     /// In a search, one sentence for each backlog that grows.
     pub growing_backlogs: Vec<String>,
@@ -79,6 +79,8 @@ struct Driver<'a> {
     schedule_ns: u64,
     offered_rate: f64,
     creates: Option<BulkOutcome>,
+    /// The changes that the watches missed in the idle period.
+    unobserved: Vec<String>,
 }
 
 pub(crate) fn run(
@@ -139,6 +141,7 @@ impl<'a> Driver<'a> {
             schedule_ns: 0,
             offered_rate: 0.0,
             creates: None,
+            unobserved: Vec::new(),
         })
     }
 
@@ -187,7 +190,8 @@ impl<'a> Driver<'a> {
                 .iter()
                 .all(|results| results.problems.is_empty())
         {
-            idle.measure(&mut self.population, self.part.map(|part| part.name))?;
+            self.unobserved =
+                idle.measure(&mut self.population, self.part.map(|part| part.name))?;
         }
         for key in [
             (Write::Update, is_measured),
@@ -540,7 +544,7 @@ impl<'a> Driver<'a> {
         self.timeline.report();
         let mut measurement = Measurement {
             undelivered,
-            unobserved: Vec::new(),
+            unobserved: self.unobserved,
             creates: self.creates,
             offered_rate: self.offered_rate,
             planned: 0,

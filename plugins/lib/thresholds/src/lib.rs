@@ -34,6 +34,11 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
+    /// Returns true if no threshold failed, but one was inconclusive.
+    pub fn is_inconclusive(&self) -> bool {
+        !self.failures.is_empty() && self.failures == self.inconclusive
+    }
+
     /// Returns true if thresholds failed, and all of them are on observed components.
     pub fn is_component_failure(&self) -> bool {
         let failed = &self.failed_thresholds;

@@ -191,10 +191,7 @@ fn wait_for_streams_in_a_closed_loop_bounds_the_response_time() {
         .chain(thresholds);
     let output = kperf.run(&Vec::from_iter(arguments)).assert_exit_code(3);
     let report: Report = serde_json::from_value(kperf.json("r.json")).unwrap();
-    let statuses = report
-        .thresholds
-        .iter()
-        .map(|result| ThresholdStatus::of(result));
+    let statuses = report.thresholds.iter().map(ThresholdStatus::of);
     // A saturated load generator decides nothing in a closed loop.
     if report.verdict != "invalid" {
         assert_eq!(

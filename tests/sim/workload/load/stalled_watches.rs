@@ -56,15 +56,21 @@ fn objects_time_out_only_if_a_list_confirms_it() {
 }
 
 #[test]
-fn idle_changes_are_a_lower_bound_if_the_watch_missed_any() {
+fn idle_period_is_inconclusive_if_the_watch_missed_changes() {
     // The limit admits the event of the create, but not that of a patch.
-    for (fault, outcome) in [(Fault::Stall(2000), "no-answer"), (HEALTHY, "missed")] {
+    let stalled = Fault::Stall(2000);
+    for (fault, thresholds, outcome) in [
+        (stalled, &["idle_changes < 1"][..], "no-answer"),
+        (HEALTHY, &["idle_changes < 1"], "missed"),
+        (stalled, &[], "no-answer"),
+        (HEALTHY, &[], "passed"),
+    ] {
         let kperf = kperf!();
         let sim = kperf.start_sim(&[]);
         let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
         let file = json!({
             "operator": "idle", "manifest": config_map(), "count": 1, "ready": {"field": "/metadata/uid"},
-            "idle": "2s", "timeout": "3s", "thresholds": ["idle_changes < 1"],
+            "idle": "2s", "timeout": "3s", "thresholds": thresholds,
         });
         let has_ended = AtomicBool::new(false);
         let deadline = Instant::now() + Duration::from_secs(120);
@@ -88,7 +94,9 @@ fn idle_changes_are_a_lower_bound_if_the_watch_missed_any() {
             report
         });
         assert_eq!(report["answer"]["outcome"], outcome, "{}", report["answer"]);
-        assert_eq!(report["thresholds"][0]["passed"], false, "{fault:?}");
+        assert_ne!(report["thresholds"][0]["passed"], true, "{fault:?}");
+        let is_reported = report["facts"].to_string().contains("in the idle period");
+        assert_eq!(is_reported, outcome == "no-answer", "{}", report["facts"]);
     }
 }
 

@@ -89,6 +89,25 @@ fn idle_load_generator_is_ok() {
 }
 
 #[test]
+fn late_total_misses_its_rate_unless_a_pause_explains_it() {
+    let phase = PhaseConfig {
+        total: Some(1000),
+        duration: None,
+        ..phase_config(OPEN)
+    };
+    for (sending, pause, is_missed) in [(11, 0, false), (13, 0, true), (13, 2, false)] {
+        let mut result = result(SENT, Duration::ZERO, Duration::from_secs(pause));
+        result.shards[0].sending = Duration::from_secs(sending);
+        let check = self_check(&result, &phase);
+        assert_eq!(
+            codes(&check).contains(&"rate-missed"),
+            is_missed,
+            "{check:?}"
+        );
+    }
+}
+
+#[test]
 fn follow_up_steps_do_not_hide_a_missed_rate() {
     let counters = [(counter::SENT, 1000), (counter::FOLLOW_UP_STEPS, 500)];
     let result = result(&counters, Duration::ZERO, Duration::ZERO);

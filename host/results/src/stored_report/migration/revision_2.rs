@@ -7,10 +7,10 @@ use kperf_formats::report_names::FindingCode;
 use kperf_report::{
     ConditionKind, CriterionStatus, Facts, Finding, Report, Severity, ThresholdCause,
 };
-use run_result::{THRESHOLD_CODE_DOCUMENT, has_finding, is_benchmark};
+use run_result::{THRESHOLD_CODE_DOCUMENT, benchmark_threshold, has_finding, is_benchmark};
 
 use crate::{
-    facts::{benchmark_threshold, record_plugin_error, record_self_check},
+    facts::{record_plugin_error, record_self_check},
     names::code,
     report_builder::PLUGIN_FAILURE_PREFIX,
 };
@@ -59,7 +59,7 @@ fn infer_facts(report: &Report) -> Facts {
     }
     // A table or a comparison repeats the warnings and errors of its runs.
     facts.benchmark_thresholds = (report.findings.iter())
-        .filter_map(benchmark_threshold)
+        .filter_map(benchmark_threshold::from_finding)
         .filter(|threshold| is_benchmark(report) || threshold.status() == CriterionStatus::Passed)
         .collect();
     facts

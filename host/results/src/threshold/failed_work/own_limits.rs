@@ -19,7 +19,9 @@ pub(super) struct OwnLimits<'a> {
 
 impl<'a> OwnLimits<'a> {
     pub(super) fn for_phase(specs: &'a [ThresholdSpec], phase: &'a Phase) -> Self {
-        let applies = |spec: &&ThresholdSpec| spec.load().is_none_or(|load| load == phase.name);
+        let applies = |spec: &&ThresholdSpec| {
+            spec.counts_failures() && spec.load().is_none_or(|load| load == phase.name)
+        };
         Self {
             specs: specs.iter().filter(applies).collect(),
             phase,
@@ -80,16 +82,19 @@ fn step_reasons(workflow: &str, series: &Series, class: &str) -> Vec<String> {
 }
 
 impl ThresholdSpec {
-    /// Returns true for a threshold on failed requests, iterations or writes.
+    /// Returns true for a threshold that limits failed requests, iterations or writes.
     pub(super) fn counts_failures(&self) -> bool {
-        self.is_on_errors()
+        let is_on_failures = self.is_on_errors()
             || self.status().is_some()
             || self.is_on_workflow_failures()
-            || self.is_on(counter::UNKNOWN_FIELD_WRITES)
+            || self.is_on(counter::UNKNOWN_FIELD_WRITES);
+        is_on_failures && self.has_maximum()
     }
 
     pub(super) fn counts_missing_events(&self) -> bool {
-        self.is_on(metric::WATCH_DELIVERY) && self.statistic == Statistic::Missing
+        self.is_on(metric::WATCH_DELIVERY)
+            && self.statistic == Statistic::Missing
+            && self.has_maximum()
     }
 
     /// The HTTP status of a threshold on a counter such as `status_409`.

@@ -60,8 +60,7 @@ impl ThresholdSpec {
     /// True for an upper limit on the failures of every cause.
     fn limits_failures(&self) -> bool {
         (self.is_on_errors() || self.is_on_workflow_failures())
-            && self.is_upper_bound()
-            && self.limit.is_finite()
+            && self.has_maximum()
             && self
                 .required_labels()
                 .all(|key| key != workflow::REASON_LABEL)

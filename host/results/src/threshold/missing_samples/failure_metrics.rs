@@ -27,7 +27,7 @@ impl ThresholdSpec {
     pub(super) fn has_failures_limited_by(&self, limit: &Self, failures: &str) -> bool {
         let mut labels = limit.selector().labels.iter();
         limit.is_on(failures)
-            && limit.is_upper_bound()
+            && limit.has_maximum()
             && labels.all(|label| self.selector().labels.contains(label))
     }
 

@@ -31,6 +31,8 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// The name of the token or password in messages.
 const SECRET_NAME: &str = "the Prometheus credentials";
+/// Starts the warnings about the query itself. Other warnings are errors of the storage, so the response lacks data.
+const ANNOTATION_PREFIX: &str = "PromQL ";
 /// Delay before a query is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
@@ -289,7 +291,12 @@ impl Client {
             let is_invalid_query = kind == "bad_data" || status == StatusCode::BAD_REQUEST;
             return Err(rejected(format!("{kind}: {error}"), is_invalid_query));
         }
-        parse_response(&json).map_err(|reason| rejected(reason, true))
+        let response = parse_response(&json).map_err(|reason| rejected(reason, true))?;
+        let mut warnings = response.warnings.iter();
+        match warnings.find(|warning| !warning.starts_with(ANNOTATION_PREFIX)) {
+            Some(warning) => Err(rejected(format!("partial response: {warning}"), false)),
+            None => Ok(response),
+        }
     }
 }
 

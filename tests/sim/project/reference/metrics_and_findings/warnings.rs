@@ -36,8 +36,8 @@ enum Effect {
 fn outcome(mut report: Report, expression: &str) -> Outcome {
     let spec = ThresholdSpec::parse(expression).unwrap();
     threshold::add_results(&mut report, &[spec]);
-    threshold::add_implicit_results(&mut report, FailureLimit::Loads);
-    threshold::record_undelivered_work(&mut report, FailureLimit::Loads);
+    threshold::add_implicit_results(&mut report, FailureLimit::LOADS);
+    threshold::record_undelivered_work(&mut report, FailureLimit::LOADS);
     conclude(&mut report, &ConclusionInputs::default())
 }
 

@@ -41,7 +41,7 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("self-check/uncounted-drops", PreventsPass(RESPONSE, nothing_else)),
     ("self-check/socket-limit", PreventsPass(RESPONSE, |report| fail_some_requests(report, "connection/too many open files"))),
     ("self-check/feed-starved", Harmless("the delay is a part of the response time, and unsent requests count as dropped")),
-    ("self-check/rate-missed", Harmless("a generator without further requests ends its load; unsent requests count as dropped")),
+    ("self-check/rate-missed", PreventsPass("errors count == 0", nothing_else)),
     ("self-check/bulk-late", Harmless("the actions were sent, and the report has their achieved rate")),
     ("self-check/bulk-rate", PreventsFailure("creation_rate >= 400", nothing_else)),
     ("self-check/tracker-cpu", PreventsFailure("pod_startup p99 < 50ms", pause_benchmark)),
@@ -87,7 +87,7 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("diagnosis/rejections", DIAGNOSIS),
     ("diagnosis/instance", DIAGNOSIS),
     // Prometheus
-    ("prometheus/warning", Harmless("quotes Prometheus; a threshold applies to the result of the user's query")),
+    ("prometheus/warning", Harmless("describes the user's query, which ran as written; a partial response is a failed query")),
     ("prometheus/empty", PreventsPass("query_result < 2", remove_metrics)),
     ("prometheus/short-window", Harmless("a query without enough samples has an empty result")),
     ("prometheus/series-cut", Harmless("thresholds are evaluated on all series")),
