@@ -24,6 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command, ExitCode, Output};
 use std::{env, fs};
 
+use data_encoding::HEXLOWER;
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
@@ -141,7 +142,7 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
         let module = LazyCell::new(|| manifests::CoreModule::from_component(&wasm));
         let describe = |name| module.as_ref().map_err(ToString::to_string)?.describe(name);
         let code_digest = Sha256::new_with_prefix(&wasm);
-        let code_sha256 = format!("{:x}", code_digest.clone().finalize());
+        let code_sha256 = HEXLOWER.encode(&code_digest.clone().finalize());
         for name in &component.plugins {
             let manifest_file = format!("{name}-{fingerprint:x}.json.z");
             let manifest = previous(&manifest_file)
@@ -149,7 +150,7 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
                 .map_err(|error| format!("cannot describe the plugin {name}: {error}"))?;
             let json = std::io::read_to_string(DeflateDecoder::new(manifest.as_slice()))?;
             let digest = code_digest.clone().chain_update(manifest_section(&json));
-            let sha256 = format!("{:x}", digest.finalize());
+            let sha256 = HEXLOWER.encode(&digest.finalize());
             bundled.push(format!(
                 "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, sha256: {sha256:?}, code_sha256: {code_sha256:?}, deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
                 summary(&json)?, component.aliases,

@@ -90,7 +90,7 @@ impl MetricsEndpoint {
     ) -> (Self, String) {
         let identity = rcgen::generate_simple_self_signed([server_name.to_owned()]).unwrap();
         let key = PrivatePkcs8KeyDer::from(identity.signing_key.serialize_der());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(kperf_engine::config::crypto_provider());
         let tls = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

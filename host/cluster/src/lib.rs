@@ -18,6 +18,9 @@
 //! connections and only takes TLS settings and headers from this crate. Secrets never appear in messages or `Debug`
 //! output.
 
+// Makes the build fail early if the WebAssembly target cannot be installed.
+use kperf_toolchain as _;
+
 pub mod access;
 pub mod api;
 pub mod object_tracking;

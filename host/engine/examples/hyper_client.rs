@@ -113,7 +113,7 @@ async fn run_client(mut sender: Sender, uri: Uri, remaining: Arc<AtomicU64>) -> 
     .map(|(name, value)| (name, HeaderValue::from_static(value)))
     .collect();
     while remaining
-        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| {
+        .try_update(Ordering::Relaxed, Ordering::Relaxed, |count| {
             count.checked_sub(1)
         })
         .is_ok()

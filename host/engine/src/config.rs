@@ -35,6 +35,10 @@ pub struct TlsConfig {
 
 /// ring's algorithms. Like client-go, prefers AES-128 to AES-256, which needs more CPU time for each byte.
 #[must_use]
+#[expect(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but starts faster than aws-lc"
+)]
 pub fn crypto_provider() -> rustls::crypto::CryptoProvider {
     use rustls::CipherSuite;
     const PREFERRED: [CipherSuite; 3] = [

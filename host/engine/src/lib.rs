@@ -7,6 +7,12 @@
 //!
 //! This crate has no knowledge of plugins, Kubernetes clients or the command line.
 
+// Only the benchmarks use criterion, but a dev-dependency cannot be optional.
+#[cfg(feature = "criterion")]
+use criterion as _;
+// Makes the build fail early if the WebAssembly target cannot be installed.
+use kperf_toolchain as _;
+
 pub mod config;
 mod engine;
 #[cfg(test)]

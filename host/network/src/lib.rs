@@ -6,6 +6,9 @@
 //! in one of four states ([`TaskState`]). The run always terminates and completed measurements are on disk, even if a
 //! tool, a worker or the orchestrator fails.
 
+// Makes the build fail early if the WebAssembly target cannot be installed.
+use kperf_toolchain as _;
+
 mod benchmark_tool;
 mod command_allow_list;
 mod error;

@@ -27,6 +27,9 @@
 //!
 //! The report types are defined in `sdk/report`, which exporters use too.
 
+// Makes the build fail early if the WebAssembly target cannot be installed.
+use kperf_toolchain as _;
+
 pub mod compare;
 pub mod component_metrics;
 pub mod descriptor;

@@ -15,6 +15,12 @@
 //! Generators and tools are called synchronously, also from within a tokio runtime; exporters and benchmarks
 //! asynchronously.
 
+// Only the benchmarks use criterion, but a dev-dependency cannot be optional.
+#[cfg(feature = "criterion")]
+use criterion as _;
+// Makes the build fail early if the WebAssembly target cannot be installed.
+use kperf_toolchain as _;
+
 pub mod benchmark;
 mod bindings_v0_1;
 mod compilation_cache;

@@ -36,8 +36,8 @@ impl Seed {
     fn to_rng(self) -> StdRng {
         let mut key = [0; 32];
         let words = [self.run, self.phase, self.shard];
-        for (bytes, word) in key.chunks_exact_mut(8).zip(words) {
-            bytes.copy_from_slice(&word.to_le_bytes());
+        for (bytes, word) in key.as_chunks_mut().0.iter_mut().zip(words) {
+            *bytes = word.to_le_bytes();
         }
         StdRng::from_seed(key)
     }

@@ -74,6 +74,10 @@ impl Credentials {
         let client_key = KeyPair::generate()?;
         let client_cert = client.signed_by(&client_key, &issuer)?;
 
+        #[expect(
+            deprecated,
+            reason = "the simulator needs no post-quantum key exchange"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut roots = RootCertStore::empty();
         roots.add(ca_cert.der().clone())?;

@@ -328,7 +328,7 @@ impl FaultState {
         let order = Ordering::Relaxed;
         let previous_free_at_ns = self
             .free_at_ns
-            .fetch_update(order, order, |free_at_ns| Some(finish_ns(free_at_ns)))
+            .try_update(order, order, |free_at_ns| Some(finish_ns(free_at_ns)))
             .unwrap_or(now_ns);
         Duration::from_nanos(finish_ns(previous_free_at_ns) - now_ns)
     }

@@ -12,6 +12,9 @@
 //! # Ok::<(), kperf_sim::SimError>(())
 //! ```
 
+// Makes the build fail early if the WebAssembly target cannot be installed.
+use kperf_toolchain as _;
+
 mod audit_log;
 mod auth;
 mod cbor;

@@ -44,7 +44,7 @@ pub(crate) async fn connect(uri: Uri, trust: Trust) -> Result<(), String> {
 }
 
 fn connector(trust: Trust) -> Result<HttpsConnector<Dialer>, String> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(kperf_engine::config::crypto_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;

@@ -111,7 +111,6 @@ impl StartArguments {
 }
 
 /// Runs the command with the arguments of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     match run(Arguments::parse().command) {
         Ok(code) => code,

@@ -69,9 +69,11 @@ impl Client {
 
     pub(crate) fn new(target: &Target) -> anyhow::Result<Self> {
         let roots = [Certificate::from_pem(target.ca_pem.as_bytes())?];
+        #[expect(deprecated, reason = "tests need no post-quantum key exchange")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut tls = TlsConfig::builder()
             .provider(TlsProvider::Rustls)
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .unversioned_rustls_crypto_provider(provider)
             .root_certs(RootCerts::new_with_certs(&roots));
         let mut token = None;
         match &target.credentials {

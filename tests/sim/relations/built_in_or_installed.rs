@@ -318,7 +318,7 @@ fn describe_report(report: &Value) -> Vec<String> {
     }
     for finding in items(&report["findings"]) {
         // The other messages have measured values.
-        let message = Some(&finding["message"]).filter(|_| finding["code"] == "input/warning");
+        let message = (finding["code"] == "input/warning").then_some(&finding["message"]);
         observations.push(format!(
             "finding {}",
             json!([finding["code"], finding["severity"], message])

@@ -35,7 +35,7 @@ impl<'a> AdmissionWebhook<'a> {
     pub fn install(client: &'a Client, kind: WebhookKind, namespace: &str) -> anyhow::Result<Self> {
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
         let key = PrivatePkcs8KeyDer::from(identity.signing_key.serialize_der());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(kperf_engine::config::crypto_provider());
         let tls = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

@@ -214,10 +214,6 @@ pub fn send_signal(pid: u32, name: &str) {
 }
 
 #[track_caller]
-#[expect(
-    clippy::panic,
-    reason = "test support: any error here is a test failure"
-)]
 pub(crate) fn fail(message: &str) -> ! {
     panic!("{message}")
 }

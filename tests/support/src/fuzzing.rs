@@ -30,7 +30,6 @@ const EXTREME_VALUES: [&str; 12] = [
 /// # Panics
 ///
 /// If `parse` panics, rejects a sample, or accepts every mutation.
-#[expect(clippy::panic, reason = "an invalid setting fails the test")]
 pub fn fuzz(samples: &[impl AsRef<[u8]>], parse: impl Fn(&[u8]) -> bool) {
     let samples: Vec<&[u8]> = samples.iter().map(AsRef::as_ref).collect();
     for sample in &samples {

@@ -4,12 +4,6 @@
 //! The expected values were not produced by the parsers under test. A script extracted them from JSON and key=value
 //! outputs; the others were transcribed from the outputs.
 
-#![expect(
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "test support: any error here is a test failure, and tests print how many inputs they checked"
-)]
-
 mod fuzz;
 mod mutate;
 mod parser_assertions;

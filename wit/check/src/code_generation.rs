@@ -113,7 +113,7 @@ fn encode_world(mut resolve: Resolve, package: PackageId, name: &str) -> anyhow:
         package
     };
     let world = resolve.select_world(&[package], Some(name))?;
-    wit_component::metadata::encode(&resolve, world, StringEncoding::UTF8, None)
+    wit_component::metadata::encode(&resolve, world, StringEncoding::UTF8, None, false)
 }
 
 /// Generates an example's bindings as paths and contents.
@@ -152,11 +152,11 @@ fn bindings(
     generator.generate(&mut resolve, world, &mut output)?;
     let mut files = Vec::new();
     for (name, text) in output.iter() {
-        let text = str::from_utf8(text)?;
+        let (name, text) = flatten_go_packages(name, str::from_utf8(text)?);
         // Drop the reference to the object file: `plugin component` adds the world instead.
         let text = text
             .split_once(OBJECT_FILE_MARKER)
-            .map_or(text, |(before, _)| before);
+            .map_or(text.as_str(), |(before, _)| before);
         match name {
             "generator.c" => files.push((name.to_owned(), optional_exports::guard_c_exports(text))),
             "wit_exports/wit_exports.go" if has_optional_exports => {
@@ -171,6 +171,17 @@ fn bindings(
         }
     }
     Ok(files)
+}
+
+/// wit-bindgen groups Go packages under `imports/` and `exports/`. A plugin's project has them at the top of its module.
+fn flatten_go_packages<'a>(name: &'a str, text: &str) -> (&'a str, String) {
+    let name = name
+        .trim_start_matches("imports/")
+        .trim_start_matches("exports/");
+    let text = text
+        .replace("\"hot_pods/imports/", "\"hot_pods/")
+        .replace("\"hot_pods/exports/", "\"hot_pods/");
+    (name, text)
 }
 
 fn rust_bindings(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {

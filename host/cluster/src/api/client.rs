@@ -51,8 +51,10 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
             HttpsConnector::new(dial, config, false, Arc::new(name))
         }
         None => {
-            let without_roots =
-                ClientConfig::builder().with_root_certificates(RootCertStore::empty());
+            let provider = kperf_engine::config::crypto_provider();
+            let without_roots = ClientConfig::builder_with_provider(provider.into())
+                .with_safe_default_protocol_versions()?
+                .with_root_certificates(RootCertStore::empty());
             HttpsConnector::from((dial, without_roots.with_no_client_auth()))
         }
     };

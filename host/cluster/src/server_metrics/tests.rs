@@ -9,7 +9,7 @@ use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use kperf_engine::config::{Proxy, ProxyKind, Target, TlsConfig};
 use kperf_sim::{Seed, Sim, SimConfig};
 use parking_lot::Mutex;
-use rustls::{ClientConfig, RootCertStore, ServerConfig, crypto::ring};
+use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::{PrivateKeyDer, ServerName};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -107,7 +107,7 @@ async fn start_instance(
 fn tls_configs() -> (Arc<ServerConfig>, Arc<ClientConfig>) {
     let certified = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(kperf_engine::config::crypto_provider());
     let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .unwrap()

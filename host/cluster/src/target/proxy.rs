@@ -28,7 +28,7 @@ pub(crate) fn select_proxy(
     let Some((key, url)) = configured else {
         return Ok(None);
     };
-    let matcher = Matcher::builder().all(url.to_owned()).build();
+    let matcher = Matcher::builder().all(url.to_owned()).build_lossy();
     let proxy = matcher
         .intercept(server)
         .and_then(|intercept| from_intercept(&intercept));

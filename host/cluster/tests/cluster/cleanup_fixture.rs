@@ -155,7 +155,7 @@ pub(crate) async fn clean_up_with_recreating_operator(
     })
     .await;
     let recreate = async {
-        for generation in 0.. {
+        for generation in 0..u64::MAX {
             let release = responses.recv().await.unwrap();
             let object = held(namespace, &format!("held-{generation}"));
             create(test, &labelled(object)).await;

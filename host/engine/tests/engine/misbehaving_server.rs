@@ -128,10 +128,13 @@ fn tls(http1: bool) -> (TlsConfig, tokio_rustls::TlsAcceptor) {
     let key = rcgen::generate_simple_self_signed(vec!["localhost".into()]).unwrap();
     let certificate = key.cert.der().clone();
     let secret = PrivateKeyDer::try_from(key.signing_key.serialize_der()).unwrap();
-    let mut server = rustls::ServerConfig::builder()
-        .with_no_client_auth()
-        .with_single_cert(vec![certificate.clone()], secret)
-        .unwrap();
+    let mut server =
+        rustls::ServerConfig::builder_with_provider(kperf_engine::config::crypto_provider().into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![certificate.clone()], secret)
+            .unwrap();
     server.alpn_protocols = if http1 {
         vec![b"http/1.1".to_vec()]
     } else {
@@ -139,9 +142,12 @@ fn tls(http1: bool) -> (TlsConfig, tokio_rustls::TlsAcceptor) {
     };
     let mut roots = rustls::RootCertStore::empty();
     roots.add(certificate).unwrap();
-    let client = rustls::ClientConfig::builder()
-        .with_root_certificates(roots)
-        .with_no_client_auth();
+    let client =
+        rustls::ClientConfig::builder_with_provider(kperf_engine::config::crypto_provider().into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
     let tls = TlsConfig {
         config: Arc::new(client),
         server_name: ServerName::try_from("localhost").unwrap(),

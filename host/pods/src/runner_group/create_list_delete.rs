@@ -71,8 +71,8 @@ pub async fn create(
     cluster: &Cluster,
     spec: &GroupSpec,
     stop: &StopSignal,
-) -> Result<(), (LaunchError, CleanupReport)> {
-    let without_cleanup = |error| (error, CleanupReport::default());
+) -> Result<(), (LaunchError, Box<CleanupReport>)> {
+    let without_cleanup = |error| (error, Box::default());
     spec.validate()
         .map_err(|error| without_cleanup(error.into()))?;
     check_service_account(cluster, spec, stop)
@@ -96,7 +96,7 @@ async fn create_or_clean_up(
     cluster: &Cluster,
     spec: &GroupSpec,
     stop: &StopSignal,
-) -> Result<(), (LaunchError, CleanupReport)> {
+) -> Result<(), (LaunchError, Box<CleanupReport>)> {
     let session = Arc::new(Session::new(
         cluster.clone(),
         spec.run.clone(),
@@ -111,7 +111,7 @@ async fn create_or_clean_up(
             let report =
                 cleanup::clean_up(cluster, &spec.run, Some(&recorded), CLEANUP_TIMEOUT, |_| {})
                     .await;
-            Err((error, report))
+            Err((error, Box::new(report)))
         }
     }
 }

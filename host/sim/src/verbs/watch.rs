@@ -239,7 +239,7 @@ impl Watch {
             if !out.is_empty() {
                 return Some(out);
             }
-            let bookmark = Some(self.next_bookmark).filter(|_| self.bookmarks);
+            let bookmark = self.bookmarks.then_some(self.next_bookmark);
             let wake = bookmark.map_or(self.deadline, |bookmark| bookmark.min(self.deadline));
             tokio::select! {
                 changed = self.changed.changed() => {

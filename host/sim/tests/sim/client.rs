@@ -66,6 +66,10 @@ impl Client {
         protocol: Protocol,
         use_client_certificate: bool,
     ) -> Self {
+        #[expect(
+            deprecated,
+            reason = "the simulator needs no post-quantum key exchange"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut roots = rustls::RootCertStore::empty();
         roots

@@ -72,7 +72,7 @@ impl WritePolicy {
         let deduct = |remaining: u64| remaining.checked_sub(bytes);
         match self
             .remaining_bytes
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, deduct)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, deduct)
         {
             Ok(_) => Ok(()),
             Err(_) => Err(self.deny(
@@ -116,7 +116,7 @@ impl WritePolicy {
             "the path exists and is not a regular file".to_owned()
         } else if self
             .remaining_files
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |remaining| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |remaining| {
                 remaining.checked_sub(1)
             })
             .is_err()

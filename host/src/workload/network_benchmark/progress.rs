@@ -15,13 +15,13 @@ pub fn progress_line(progress: Progress<'_>) -> Option<String> {
         {
             return None;
         }
-        Progress::TaskEnded { task, .. } => match &task.error {
-            None => return None,
-            Some(error) => format!(
+        Progress::TaskEnded { task, .. } => {
+            let error = task.error.as_ref()?;
+            format!(
                 "{}: {}: {}: {}",
                 task.key, task.state, error.class, error.message
-            ),
-        },
+            )
+        }
         Progress::WorkerLost { worker } => format!("worker {worker} disconnected"),
     })
 }

@@ -1,6 +1,6 @@
 //! Shows the latency breakdown of each load, as tables and as a stacked chart.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::{Breakdown, Part};
 
 use crate::{
@@ -16,7 +16,7 @@ const MAX_LOADS: usize = 10;
 const MIN_NEGATIVE: f64 = 0.02;
 
 /// Renders nothing if there are no breakdowns.
-pub(crate) fn render(breakdowns: &[Breakdown<'_>]) -> Markup {
+pub(crate) fn render(breakdowns: &[Breakdown<'_>]) -> Html {
     if breakdowns.is_empty() {
         return html! {};
     }
@@ -95,7 +95,7 @@ fn bar_group(breakdown: &Breakdown<'_>, min_negative: f64) -> BarGroup {
     BarGroup { heading, bars }
 }
 
-fn load_table(breakdown: &Breakdown<'_>) -> Markup {
+fn load_table(breakdown: &Breakdown<'_>) -> Html {
     let has_baseline = breakdown.baseline().is_some();
     let format_added = if has_baseline {
         format_change

@@ -1,7 +1,7 @@
 //! Shows a comparison of runs: the change of each metric, with its confidence interval.
 
 use kperf_sdk::report::Report;
-use maud::Markup;
+use maud::Html;
 use run_result::comparison::{Change, format_row_change};
 
 use crate::{
@@ -98,7 +98,7 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    pub(crate) fn table(&self) -> Markup {
+    pub(crate) fn table(&self) -> Html {
         let rows = self.changes.iter().map(|(verdict, change)| {
             let values = [change.before, change.after];
             let values = values.map(|value| Cell::value(value, change.unit));

@@ -1,7 +1,7 @@
 //! Renders the usage and the cost of each observed component, and the metrics that the user named.
 
 use kperf_sdk::report::{Metric, Report};
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::{
     component::{COLUMNS, Component, STATISTICS},
     format_metric,
@@ -14,7 +14,7 @@ use crate::{
 
 type Row<'a> = (String, Vec<Option<&'a Metric>>);
 
-pub(crate) fn render(report: &Report) -> Markup {
+pub(crate) fn render(report: &Report) -> Html {
     let (mut usage, mut named) = (Vec::new(), Vec::new());
     for component in Component::from_report(report) {
         let title = component.title();
@@ -37,7 +37,7 @@ fn metric_table(
     headers: &[&str],
     rows: &[Row<'_>],
     report: &Report,
-) -> Markup {
+) -> Html {
     let has_values = |column: &usize| rows.iter().any(|(_, metrics)| metrics[*column].is_some());
     let columns = || (0..headers.len()).filter(has_values);
     let rows = rows.iter().map(|(name, metrics)| {

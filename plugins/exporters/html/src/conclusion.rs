@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::Report;
 use kperf_text::capitalise;
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::{GeneratorState, ThresholdRow};
 
 use crate::{
@@ -17,7 +17,7 @@ const MAX_VISIBLE_WARNINGS: usize = 10;
 const MAX_WARNINGS: usize = 1_000;
 
 /// Renders the result, followed by the report's message and by `details`.
-pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
+pub(crate) fn result(report: &Report, details: &[String]) -> Html {
     let (word, status) = status::run_verdict(report);
     // A benchmark's message starts with the name of its plugin, which the title already has.
     let message = &run_result::conclusion(report);
@@ -74,7 +74,7 @@ pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
 }
 
 /// Lists the thresholds, the failed ones first.
-pub(crate) fn thresholds(report: &Report) -> Markup {
+pub(crate) fn thresholds(report: &Report) -> Html {
     let rows = ThresholdRow::by_status(report);
     html! {
         @if !rows.is_empty() {
@@ -98,7 +98,7 @@ pub(crate) fn thresholds(report: &Report) -> Markup {
     }
 }
 
-pub(crate) fn warnings(report: &Report) -> Markup {
+pub(crate) fn warnings(report: &Report) -> Html {
     let mut warnings = warnings::of_run(report);
     let omitted = warnings.len().saturating_sub(MAX_WARNINGS);
     warnings.truncate(MAX_WARNINGS);
@@ -117,7 +117,7 @@ pub(crate) fn warnings(report: &Report) -> Markup {
     }
 }
 
-fn warning_list(warnings: &[Warning]) -> Markup {
+fn warning_list(warnings: &[Warning]) -> Html {
     html! {
         ul.warnings {
             @for warning in warnings {
@@ -128,7 +128,7 @@ fn warning_list(warnings: &[Warning]) -> Markup {
 }
 
 /// Renders text between backticks as code, if all backticks are paired.
-pub(crate) fn with_code_spans(text: &str) -> Markup {
+pub(crate) fn with_code_spans(text: &str) -> Html {
     if text.matches('`').count() % 2 == 1 {
         return html! { (text) };
     }

@@ -1,7 +1,7 @@
 //! Renders an experiment: its conclusions, its table, its charts, and the details needed to repeat it.
 
 use kperf_sdk::report::Report;
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::experiment::{Table, formatting::FormattedTable};
 
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     units::format_value,
 };
 
-pub(crate) fn render(report: &Report, table: &Table) -> Markup {
+pub(crate) fn render(report: &Report, table: &Table) -> Html {
     let formatted = FormattedTable::new(table, format_value);
     let findings = table.further_conclusions(report);
     let provenance = &table.provenance;
@@ -40,7 +40,7 @@ pub(crate) fn render(report: &Report, table: &Table) -> Markup {
     }
 }
 
-fn results(formatted: &FormattedTable<'_>) -> Markup {
+fn results(formatted: &FormattedTable<'_>) -> Html {
     let table = formatted.table;
     let mut headers: Vec<&str> = table.factors.iter().map(|factor| &*factor.name).collect();
     headers.push("n");

@@ -2,7 +2,7 @@
 //!
 //! The x axis is the numeric factor with the most values.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::{
     experiment::{
         Column, Row, Table, Verdict,
@@ -20,7 +20,7 @@ use crate::{
 /// An error bar extends the axis by at most this factor, so that a wide interval does not flatten the lines.
 const MAX_REACH: f64 = 2.0;
 
-pub(crate) fn render(formatted: &FormattedTable<'_>) -> Markup {
+pub(crate) fn render(formatted: &FormattedTable<'_>) -> Html {
     let table = formatted.table;
     let axes = Axes::from_table(table);
     let is_nonzero = |text: &FormattedCell<'_>| text.cell.estimate.unwrap_or(0.0) != 0.0;

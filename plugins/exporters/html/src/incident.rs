@@ -1,7 +1,7 @@
 //! Reads the results of an incident: its period, its loads, and the impact on them.
 
 use kperf_sdk::report::{Phase, Report};
-use maud::Markup;
+use maud::Html;
 use run_result::{Impact, LoadImpact, names::metric};
 
 use crate::{
@@ -103,7 +103,7 @@ fn impact_tiles(before: &Impact, during: &Impact) -> [Tile; 4] {
 }
 
 /// Lists the figures of each period over all its requests, including those that were never sent.
-pub(crate) fn impact_table(report: &Report) -> Markup {
+pub(crate) fn impact_table(report: &Report) -> Html {
     let impacts = Impact::by_phase(report);
     let rows: Vec<_> = report
         .phases

@@ -1,7 +1,7 @@
 //! Lays out the HTML report: the conclusion first, then tables with their charts, and the details needed to reproduce the run.
 
 use kperf_sdk::report::Report;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use run_result::rates::is_concurrent;
 use run_result::{Breakdown, experiment::Table, workflow::Workflow};
 
@@ -25,7 +25,7 @@ const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
 
 /// Renders the whole page. If `runs` is not empty, `report` is their comparison.
-pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
+pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Html {
     let is_comparison = !runs.is_empty() || run_result::is_comparison(report);
     let network = NetworkResults::from_report(report);
     let title = page_title(report, runs, network.as_ref(), title);
@@ -49,7 +49,7 @@ pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
                 title { (title) }
                 // Prevents the browser from requesting a favicon.
                 link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body {
                 main {
@@ -61,14 +61,14 @@ pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
                     @if is_single_run { (reproduction_details(report)) }
                     @for run in first_of_each_side(runs) { (reproduction_details(run)) }
                 }
-                script { (PreEscaped(SCRIPT)) }
+                script { (Html::from_already_escaped_const(SCRIPT)) }
             }
         }
     }
 }
 
 /// Renders a load, a benchmark, an incident or a search.
-fn run_content(report: &Report) -> Markup {
+fn run_content(report: &Report) -> Html {
     let search = Search::from_report(report);
     let tiles = search.as_ref().map(Search::tiles);
     let tiles = tiles.or_else(|| incident::tiles(report));
@@ -112,7 +112,7 @@ fn run_content(report: &Report) -> Markup {
 }
 
 /// Renders a comparison of two groups of runs, or a history. The changes cover the report's thresholds.
-fn comparison_content(report: &Report, runs: &[Report]) -> Markup {
+fn comparison_content(report: &Report, runs: &[Report]) -> Html {
     let comparison = Comparison::from_report(report);
     let breakdowns = Breakdown::from_report(report);
     let mut charts = vec![history::chart(report)];
@@ -131,7 +131,7 @@ fn comparison_content(report: &Report, runs: &[Report]) -> Markup {
     }
 }
 
-fn network_content(report: &Report, network: &NetworkResults<'_>) -> Markup {
+fn network_content(report: &Report, network: &NetworkResults<'_>) -> Html {
     html! {
         (conclusion::result(report, &[network.headline(), network.confidence_note()]))
         (tile_row(&network.tiles()))
@@ -141,11 +141,11 @@ fn network_content(report: &Report, network: &NetworkResults<'_>) -> Markup {
     }
 }
 
-fn tile_row(tiles: &[Tile]) -> Markup {
+fn tile_row(tiles: &[Tile]) -> Html {
     html! { dl.tiles { @for tile in tiles { (tile) } } }
 }
 
-fn chart_grid(charts: &[Chart], section: Section) -> Markup {
+fn chart_grid(charts: &[Chart], section: Section) -> Html {
     let charts = charts
         .iter()
         .filter(|chart| chart.section == section && chart.has_data());
@@ -204,7 +204,7 @@ fn workload_name(report: &Report) -> String {
     }
 }
 
-fn run_metadata(report: &Report) -> Markup {
+fn run_metadata(report: &Report) -> Html {
     let date = report.start.get(..10).unwrap_or_default();
     let time_of_day = report.start.get(11..19).unwrap_or_default();
     html! { p.note { (report.server) " · " (date) " " (time_of_day) " UTC · run " (report.run_id) } }
@@ -225,7 +225,7 @@ fn first_of_each_side(reports: &[Report]) -> Vec<&Report> {
 }
 
 /// Renders the details needed to reproduce the run.
-fn reproduction_details(report: &Report) -> Markup {
+fn reproduction_details(report: &Report) -> Html {
     html! {
         details.card {
             summary { "Settings, plugins and environment of run " (comparison::run_name(report)) }

@@ -1,7 +1,7 @@
 //! Renders the tables of a report: requests, phases, distributions, and the metrics of benchmarks and API servers.
 
 use kperf_sdk::report::{Distribution, Histogram, Labels, Metric, Phase, Report, Series};
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::{
     Breakdown, Impact,
     names::metric,
@@ -52,7 +52,7 @@ fn request_cells(series: &Series) -> Vec<Cell> {
         .collect()
 }
 
-pub(crate) fn series_table(report: &Report) -> Markup {
+pub(crate) fn series_table(report: &Report) -> Html {
     if measured::has_one_series_per_phase(report) {
         return html! {};
     }
@@ -79,7 +79,7 @@ fn phase_cells(phases: &[Phase]) -> Vec<Cell> {
 }
 
 /// Lists the phases, except for those in the tables of an incident's impact and of a search's steps.
-pub(crate) fn phase_table(report: &Report, search: Option<&Search<'_>>) -> Markup {
+pub(crate) fn phase_table(report: &Report, search: Option<&Search<'_>>) -> Html {
     if report.phases.len() < 2 {
         return html! {};
     }
@@ -140,7 +140,7 @@ pub(crate) fn distribution_name(distribution: &Distribution, report: &Report) ->
     with_labels(&plain_name(&distribution.name), &labels)
 }
 
-pub(crate) fn distribution_table(report: &Report) -> Markup {
+pub(crate) fn distribution_table(report: &Report) -> Html {
     let rows: Vec<_> = report
         .distributions
         .iter()
@@ -168,7 +168,7 @@ pub(crate) fn distribution_table(report: &Report) -> Markup {
     )
 }
 
-pub(crate) fn metric_table(report: &Report) -> Markup {
+pub(crate) fn metric_table(report: &Report) -> Html {
     let rows: Vec<_> = report
         .metrics
         .iter()
@@ -228,7 +228,7 @@ fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Ce
     rows.collect()
 }
 
-fn instance_table(report: &Report) -> Markup {
+fn instance_table(report: &Report) -> Html {
     // A restart loses the counts since the last scrape.
     let title = match report.metric(metric::SERVER_RESTARTED) {
         Some(_) => "API servers (requests and cores used are lower bounds after a restart)",
@@ -249,7 +249,7 @@ fn instance_table(report: &Report) -> Markup {
     table(title, &header, &server_rows(report, &metrics))
 }
 
-pub(crate) fn server_tables(report: &Report) -> Markup {
+pub(crate) fn server_tables(report: &Report) -> Html {
     let rows = |metrics: &[(&str, &str)]| server_rows(report, metrics);
     let levels = rows(&[
         (metric::SERVER_SEATS_USED, ""),
@@ -272,7 +272,7 @@ pub(crate) fn server_tables(report: &Report) -> Markup {
     }
 }
 
-pub(crate) fn run_table(reports: &[Report]) -> Markup {
+pub(crate) fn run_table(reports: &[Report]) -> Html {
     let rows: Vec<_> = reports
         .iter()
         .map(|run| {

@@ -1,7 +1,7 @@
 //! Shows a capacity search: which steps passed and failed, and the capacity that it found.
 
 use kperf_sdk::report::{Histogram, Phase, Report};
-use maud::Markup;
+use maud::Html;
 use run_result::{Step, ThresholdStatus, names::metric};
 
 use crate::{
@@ -154,7 +154,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub(crate) fn table(&self) -> Markup {
+    pub(crate) fn table(&self) -> Html {
         let has_reasons = self.steps.iter().any(|step| !step.reason.is_empty());
         let has_drops = self.steps.iter().any(|step| step.dropped(self.report) > 0);
         let no_samples = Histogram::default();

@@ -1,6 +1,6 @@
 //! Renders sortable tables.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     status::{Status, Verdict},
@@ -16,7 +16,7 @@ pub(crate) struct Cell {
     text: String,
     class: Option<&'static str>,
     /// Follows the text, on lines of its own.
-    below: Markup,
+    below: Html,
 }
 
 impl Cell {
@@ -52,7 +52,7 @@ impl Cell {
         Self::text(word).with_status(status)
     }
 
-    pub(crate) fn with_below(self, below: Markup) -> Self {
+    pub(crate) fn with_below(self, below: Html) -> Self {
         Self { below, ..self }
     }
 
@@ -63,7 +63,7 @@ impl Cell {
 }
 
 /// Renders a table whose first column is the name of each row. Renders nothing if there are no rows.
-pub(crate) fn table(title: &str, headers: &[&str], rows: &[(String, Vec<Cell>)]) -> Markup {
+pub(crate) fn table(title: &str, headers: &[&str], rows: &[(String, Vec<Cell>)]) -> Html {
     let omitted = rows.len().saturating_sub(MAX_ROWS);
     html! {
         @if !rows.is_empty() {

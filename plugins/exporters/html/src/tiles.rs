@@ -1,7 +1,7 @@
 //! The summary tiles: the few figures that describe a run.
 
 use kperf_sdk::report::{Histogram, Report, Series};
-use maud::{Markup, Render, html};
+use maud::{Output, ToHtml, html};
 use run_result::rates::Rates;
 
 use crate::{
@@ -61,14 +61,14 @@ impl Tile {
     }
 }
 
-impl Render for Tile {
-    fn render(&self) -> Markup {
-        html! {
+impl ToHtml for Tile {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html! {
             div.tile.(self.status.css_class()) {
                 dt { (self.label) }
                 dd { strong { (self.value) } small { (self.detail) } }
             }
-        }
+        });
     }
 }
 

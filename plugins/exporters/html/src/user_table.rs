@@ -1,7 +1,7 @@
 //! Renders the request counts and the response time of each user, the most active first.
 
 use kperf_sdk::report::{Histogram, Report};
-use maud::Markup;
+use maud::Html;
 use run_result::user::User;
 
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     table::{Cell, table},
 };
 
-pub(crate) fn render(report: &Report) -> Markup {
+pub(crate) fn render(report: &Report) -> Html {
     let no_samples = Histogram::default();
     let rows: Vec<(String, Vec<Cell>)> = User::from_report(report)
         .into_iter()

@@ -1,7 +1,7 @@
 //! Renders the iterations and the latency of each workflow, the reasons for its failures, and the expected statuses.
 
 use kperf_sdk::report::{Histogram, Report};
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::{expected_statuses, workflow::Workflow};
 
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 
 type Rows = Vec<(String, Vec<Cell>)>;
 
-pub(crate) fn render(report: &Report) -> Markup {
+pub(crate) fn render(report: &Report) -> Html {
     let workflows = Workflow::from_metrics(&report.metrics);
     let columns = with_percentile_columns(&["workflow", "started", "succeeded", "failed"]);
     html! {

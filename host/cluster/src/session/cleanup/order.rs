@@ -130,7 +130,7 @@ impl Order {
         Some(Blocker {
             wave: batch.key.wave,
             has_finalizers: batch.key.has_finalizers,
-            oldest: Some(oldest).filter(|_| !is_container(&batch.key.resource)),
+            oldest: (!is_container(&batch.key.resource)).then_some(oldest),
             is_stalled,
             is_rejected: is_stalled && all_are(Status::is_rejected),
         })

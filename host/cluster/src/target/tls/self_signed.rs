@@ -38,7 +38,7 @@ impl SelfSignedVerifier {
             let added = roots.add(certificate.clone());
             added.map_err(|error| error.to_string())?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(kperf_engine::config::crypto_provider());
         let webpki = WebPkiServerVerifier::builder_with_provider(roots.into(), provider)
             .build()
             .map_err(|error| error.to_string())?;

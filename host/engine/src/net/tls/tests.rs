@@ -24,7 +24,7 @@ impl Pair {
     /// The server's certificate is for `localhost`.
     fn new(version: &'static SupportedProtocolVersion, name: &'static str) -> Self {
         let certified_key = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crate::config::crypto_provider());
         let key = PrivateKeyDer::Pkcs8(certified_key.signing_key.serialize_der().into());
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider));
         let server = server.with_protocol_versions(&[version]).unwrap();

@@ -108,9 +108,11 @@ impl ThresholdSpec {
 /// Returns the lower bounds of the latencies. A pause may delay both the start and the end of an object's work, but it
 /// explains no latency below that of the fastest object.
 pub(super) fn without_pause(times: &TimeHistogram, pause: Duration) -> TimeHistogram {
-    let delay = Some(2 * pause)
-        .filter(|_| pause >= MIN_LAG)
-        .unwrap_or_default();
+    let delay = if pause >= MIN_LAG {
+        2 * pause
+    } else {
+        Duration::ZERO
+    };
     let delay_ns = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
     let lower_bound = |bucket: Bucket| bucket.lowest().saturating_sub(delay_ns).max(times.min());
     let mut counts = BTreeMap::new();

@@ -124,7 +124,7 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
 fn self_signed_tls(name: &str) -> Result<(String, TlsAcceptor), Box<dyn Error + Send + Sync>> {
     let certified = rcgen::generate_simple_self_signed([name.to_owned()])?;
     let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der())?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(kperf_engine::config::crypto_provider());
     let mut tls = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

@@ -1,6 +1,6 @@
 //! Plots estimates with their confidence intervals, one in each row (a forest plot).
 
-use maud::{Markup, Render, html};
+use maud::{Output, ToHtml, html};
 
 use super::scale::Scale;
 use crate::{status::Status, units::format_tick};
@@ -33,8 +33,8 @@ pub(crate) struct Estimate {
     pub(crate) details: String,
 }
 
-impl Render for IntervalPlot {
-    fn render(&self) -> Markup {
+impl ToHtml for IntervalPlot {
+    fn append_html_to(&self, output: &mut Output) {
         let values = || self.estimates.iter().filter_map(|estimate| estimate.value);
         let reach = values().fold(self.min_reach, |reach, value| {
             reach.max(value.abs() * MAX_REACH)
@@ -46,7 +46,7 @@ impl Render for IntervalPlot {
         let bounds = intervals.flat_map(|(low, high)| [low.max(-reach), high.min(reach)]);
         let scale = Scale::linear_in(values().chain(bounds).collect(), &self.unit, STEPS);
         let left = |value: f64| format!("left:{:.1}%", scale.percent(value));
-        html! {
+        output.push(html! {
             figure.intervals.bars[self.has_bars] {
                 figcaption { strong { (self.title) } }
                 @for estimate in &self.estimates {
@@ -75,6 +75,6 @@ impl Render for IntervalPlot {
                 }
                 p.note { (self.note) }
             }
-        }
+        });
     }
 }

@@ -3,7 +3,7 @@
 //! Only the lines are SVG, which stretches to the size of the plot. Labels are HTML elements that are positioned in
 //! percent, so text keeps its size at every width. `script.js` reads the points for its tooltips from the SVG paths.
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 use run_result::group_by;
 
 use super::{
@@ -28,8 +28,8 @@ struct Plot {
     y: Scale,
 }
 
-impl Render for Chart {
-    fn render(&self) -> Markup {
+impl ToHtml for Chart {
+    fn append_html_to(&self, output: &mut Output) {
         let (thresholds, distant_thresholds) = self.partition_thresholds();
         let plot = Plot {
             x: self.x_scale(),
@@ -45,7 +45,7 @@ impl Render for Chart {
         let offset = seconds.map(|_| plot.x.min());
         let is_phase = |band: &Band| matches!(band.kind, BandKind::Phase(_));
         let has_top_labels = !self.markers.is_empty() || self.bands.iter().any(is_phase);
-        html! {
+        output.push(html! {
             figure.chart.time[seconds.is_some()] data-start=[start_ms] data-offset=[offset] data-seconds=[seconds] {
                 figcaption {
                     strong { (self.title) @if plot.y.is_log { " " small { "log scale" } } }
@@ -75,7 +75,7 @@ impl Render for Chart {
                 @for note in &self.notes { p.note { (note) } }
                 @for (_, label) in distant_thresholds { p.note { "Threshold outside the chart: " code { (label) } } }
             }
-        }
+        });
     }
 }
 
@@ -118,7 +118,7 @@ impl Chart {
         }
     }
 
-    fn legend(&self) -> Markup {
+    fn legend(&self) -> Html {
         let instants = group_by(&self.bands, |band| match band.kind {
             BandKind::Instant(status) => Some((status, &band.label)),
             _ => None,
@@ -138,7 +138,7 @@ impl Chart {
         }
     }
 
-    fn x_axis(&self, plot: &Plot) -> Markup {
+    fn x_axis(&self, plot: &Plot) -> Html {
         let label = |tick: f64| match &self.x {
             XAxis::Time {
                 start_unix_us: Some(start),
@@ -182,7 +182,7 @@ impl Plot {
         format!("bottom:{:.1}%", self.y.percent(y))
     }
 
-    fn band(&self, band: &Band) -> Markup {
+    fn band(&self, band: &Band) -> Html {
         let width = self.x.percent(band.span.end) - self.x.percent(band.span.start);
         let (kind, status) = match band.kind {
             BandKind::Phase(status) => ("phase", status),
@@ -201,7 +201,7 @@ impl Plot {
         format!("{:.1},{:.0}", x * 10.0, y * 10.0)
     }
 
-    fn line(&self, line: &Line, unit: &str) -> Markup {
+    fn line(&self, line: &Line, unit: &str) -> Html {
         let has_dots = line.values().count() <= MAX_DOTS && !line.headings.is_empty();
         let (mut path, mut dots) = (String::new(), String::new());
         let segments = line.points.split(|point| !is_finite(point));

@@ -1,6 +1,6 @@
 //! Plots groups of horizontal stacked bars on one axis. Negative segments extend to the left of zero.
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 use super::{SECONDS, scale::Scale};
 use crate::units::{format_seconds, format_tick};
@@ -56,7 +56,7 @@ impl Bar {
         texts.join(separator)
     }
 
-    fn render(&self, scale: &Scale) -> Markup {
+    fn render(&self, scale: &Scale) -> Html {
         html! {
             div.estimate data-details=(self.describe("\n")) {
                 span.name { (self.name) }
@@ -75,8 +75,8 @@ impl Bar {
     }
 }
 
-impl Render for StackedBars {
-    fn render(&self) -> Markup {
+impl ToHtml for StackedBars {
+    fn append_html_to(&self, output: &mut Output) {
         let bars = || self.groups.iter().flat_map(|group| &group.bars);
         let ends = bars().flat_map(Bar::stack);
         let scale = Scale::linear(ends.flat_map(|(_, low, high)| [low, high]), STEPS);
@@ -86,7 +86,7 @@ impl Render for StackedBars {
                 legend.push(segment);
             }
         }
-        html! {
+        output.push(html! {
             figure.intervals.stacked {
                 figcaption {
                     strong { (self.title) }
@@ -105,6 +105,6 @@ impl Render for StackedBars {
                 }
                 p.note { (self.note) }
             }
-        }
+        });
     }
 }

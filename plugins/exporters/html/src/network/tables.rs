@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::report::Metric;
 use kperf_text::capitalise;
-use maud::{Markup, html};
+use maud::{Html, html};
 use run_result::network::{CLIENT, PATH, Pair, SERVER, VARIANT, tool_metrics};
 
 use super::{NetworkResults, display_name};
@@ -17,7 +17,7 @@ const MAX_EXTRA_COLUMNS: usize = 12;
 
 impl<'a> NetworkResults<'a> {
     /// Renders the matrices, followed by tables of all pairs and all measured metrics.
-    pub(crate) fn tables(&self) -> Markup {
+    pub(crate) fn tables(&self) -> Html {
         let mut groups: Vec<(&str, &str)> = Vec::new();
         for pair in &self.pairs {
             let group = (pair.label(PATH), pair.label(VARIANT));
@@ -35,7 +35,7 @@ impl<'a> NetworkResults<'a> {
     }
 
     /// Renders a client-by-server matrix. Slower pairs are darker.
-    fn matrix(&self, path: &str, variant: &str) -> Markup {
+    fn matrix(&self, path: &str, variant: &str) -> Html {
         let in_group =
             |pair: &&Pair<'_>| pair.label(PATH) == path && pair.label(VARIANT) == variant;
         let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(in_group).collect();
@@ -92,7 +92,7 @@ impl<'a> NetworkResults<'a> {
     }
 
     /// Renders the results grouped by worker placement and traffic path.
-    fn placement_table(&self) -> Markup {
+    fn placement_table(&self) -> Html {
         let group_name = |pair: &Pair<'_>| {
             let placement = pair.label("placement").replace('_', " ");
             let parts = [placement, pair.label(PATH).to_owned()];
@@ -139,7 +139,7 @@ impl<'a> NetworkResults<'a> {
         table("Results by placement and network path", &columns, &rows)
     }
 
-    fn pairs_table(&self) -> Markup {
+    fn pairs_table(&self) -> Html {
         let pairs = self.pairs.iter();
         let pair_labels: BTreeSet<&String> = pairs.flat_map(|pair| pair.labels.keys()).collect();
         // A tool may measure a metric in several ways, which it distinguishes by its own labels.

@@ -78,7 +78,7 @@ pub(super) fn range_with_step(start: i64, stop: i64, step: i64) -> Result<Vec<Va
         if step > 0 { value < stop } else { value > stop }
     };
     let mut numbers = Vec::new();
-    let mut next = Some(start).filter(|_| step != 0);
+    let mut next = (step != 0).then_some(start);
     while let Some(number) = next.filter(|value| is_before_stop(*value)) {
         if numbers.len() == MAX_LENGTH {
             return Err(format!("list exceeds the limit of {MAX_LENGTH} numbers"));
