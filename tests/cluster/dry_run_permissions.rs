@@ -99,3 +99,47 @@ fn dry_run_warns_about_missing_permissions() {
         ["list configmaps", "watch configmaps", "delete configmaps"]
     );
 }
+
+#[test]
+#[ignore = "needs a control plane"]
+fn dry_run_and_run_agree_on_a_denied_setup() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let kperf = kperf!();
+    kperf.write(
+        "profile.yaml",
+        "{version: 1, setup: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map}}}],
+          specs: [{total: 2, requests: [{request: {path: /version}}]}]}",
+    );
+    let (admin, nobody) = (
+        plane.kubeconfig(),
+        plane.kubeconfig_for_user("nobody", &[]).unwrap(),
+    );
+    for (kubeconfig, flag, missing) in [
+        (&admin, "--seed=1", None),
+        (&nobody, "--seed=1", Some("create namespaces")),
+        (
+            &nobody,
+            "--namespace=default",
+            Some("create configmaps in default"),
+        ),
+    ] {
+        let kubeconfig = kubeconfig.to_str().unwrap();
+        let command = ["run", "profile.yaml", flag, "--kubeconfig", kubeconfig];
+        let code = if missing.is_some() { 4 } else { 0 };
+        kperf.run(&command).assert_exit_code(code);
+        let dry_run = kperf.run(&[&command[..], &["--dry-run"]].concat());
+        let text = dry_run.assert_exit_code(code).text();
+        assert_eq!(
+            text.contains("the load is valid"),
+            missing.is_none(),
+            "{text}"
+        );
+        let error = text
+            .lines()
+            .find(|line| line.contains("the run cannot start"));
+        assert!(
+            missing.is_none_or(|missing| error.is_some_and(|line| line.contains(missing))),
+            "{text}"
+        );
+    }
+}

@@ -77,6 +77,7 @@ pub struct Session {
     /// Whether this session is for the host's own requests, which need no grants.
     is_unmanaged: bool,
     checks_grants: bool,
+    has_strict_fields: bool,
 }
 
 impl Session {
@@ -110,6 +111,7 @@ impl Session {
             action_memory: Arc::new(Semaphore::new(ACTION_MEMORY_KIB as usize)),
             is_unmanaged: false,
             checks_grants: true,
+            has_strict_fields: false,
         }
     }
 
@@ -135,6 +137,16 @@ impl Session {
             retry_policy: self.retry_policy,
             checks_grants: false,
             ..Self::new(cluster, run, Vec::new(), self.epoch, self.stop.clone())
+        }
+    }
+
+    /// Returns a session of the same run in which the creation of an object with an unknown field fails.
+    #[must_use]
+    pub fn with_strict_fields(&self) -> Self {
+        Self {
+            checks_grants: self.checks_grants,
+            has_strict_fields: true,
+            ..self.without_grant_checks()
         }
     }
 

@@ -184,6 +184,11 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
             return (Outcome::Unreachable, server_lost);
         }
         let cause = plugin_failure_suffix(report);
+        let facts = &report.facts;
+        if facts.has(ConditionKind::AccessDenied) && !facts.has(ConditionKind::PluginCrashed) {
+            let message = format!("the server denied a request{cause}");
+            return (Outcome::Unreachable, message);
+        }
         return (
             Outcome::Error,
             format!("the run ended early with an error{cause}"),
@@ -457,7 +462,6 @@ fn threshold_failure(report: &Report) -> Option<(Outcome, String)> {
         .iter()
         .filter(|threshold| !threshold.passed)
         .partition(is_unevaluated);
-    let total = thresholds.len();
     match (failed.as_slice(), unevaluated.as_slice()) {
         ([], []) => None,
         ([threshold], _) if threshold.implicit => Some((Outcome::Failed, threshold.reason.clone())),
@@ -478,10 +482,16 @@ fn threshold_failure(report: &Report) -> Option<(Outcome, String)> {
                 ),
             ))
         }
-        (failed, _) => Some((
-            Outcome::Failed,
-            format!("{} of {total} thresholds failed", failed.len()),
-        )),
+        (failed, _) => {
+            let is_explicit = |threshold: &&Threshold| !threshold.implicit;
+            let count = failed.iter().copied().filter(is_explicit).count();
+            let total = thresholds.iter().filter(is_explicit).count();
+            let total = kperf_text::count(total, "threshold");
+            let mut parts =
+                Vec::from_iter((count > 0).then(|| format!("{count} of {total} failed")));
+            parts.extend(threshold::describe_exceeded_limits(report));
+            Some((Outcome::Failed, parts.join("; ")))
+        }
     }
 }
 

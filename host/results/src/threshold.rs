@@ -62,8 +62,8 @@ mod unit;
 mod workflows;
 
 pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
-pub(crate) use failed_work::is_replaced_by;
 pub use failed_work::{FailureLimit, add_implicit_results, max_failures};
+pub(crate) use failed_work::{describe_exceeded_limits, is_replaced_by};
 pub(crate) use live_results::remove_findings;
 pub use live_results::{add_part_results, add_results};
 pub use load_metric_names::{is_series_counter, is_workflow_result};

@@ -38,7 +38,7 @@ impl Exit {
         ),
         (
             Exit::Target,
-            "the target could not be resolved, reached or authenticated, forbade the set-up, or was unreachable for longer than `--max-outage`",
+            "the target could not be resolved, reached or authenticated, denied the set-up or a request that a benchmark needs, or was unreachable for longer than `--max-outage`",
         ),
         (
             Exit::Plugin,

@@ -119,8 +119,8 @@ pub(super) fn dry_run<W: Preflight>(
                 plan.setup.find_reused_objects(inspector).await
             })
         });
-        plan.setup
-            .print_plan(&reused.transpose()?.unwrap_or_default());
+        let reused = reused.transpose()?.unwrap_or_default();
+        plan.setup.print_plan(&reused);
         plan.description.iter().for_each(print_message);
         print_message(cleanup);
         plan.setup.add_intents(&mut plan.intents);
@@ -129,9 +129,30 @@ pub(super) fn dry_run<W: Preflight>(
             .cluster
             .as_ref()
             .map(|cluster| Preview::query(cluster, &plan));
-        print_dry_run(preview.transpose()?.as_ref(), &plan.intents);
+        let preview = preview.transpose()?;
+        print_dry_run(preview.as_ref(), &plan.intents);
+        if let Some(cluster) = &plan.cluster
+            && preview.is_some_and(|preview| preview.lacks_permissions())
+        {
+            check_setup_permissions(cluster, &plan.setup.required_intents(&reused))?;
+        }
     }
     Ok(finished)
+}
+
+/// Fails with the exit code of the real run if the server would deny the set-up.
+fn check_setup_permissions(cluster: &RunTarget, required: &Intents) -> Result<(), ExitError> {
+    let missing = inspect(cluster, shutdown::signal(), async |inspector| {
+        inspector.missing_permissions(required).await
+    })?;
+    let missing = missing.or_exit(Exit::Target)?;
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(Exit::Target.with_error(anyhow!(
+        "the run cannot start, because its set-up needs these RBAC permissions: {}",
+        kperf_text::line(&truncated(missing, MAX_PERMISSIONS).join("; "))
+    )))
 }
 
 fn describe_cleanup(job: &Job) -> &'static str {
@@ -196,6 +217,10 @@ struct Preview {
 }
 
 impl Preview {
+    fn lacks_permissions(&self) -> bool {
+        (self.missing_permissions.as_ref()).is_ok_and(|missing| !missing.is_empty())
+    }
+
     fn query(target: &RunTarget, plan: &Plan) -> Result<Self, ExitError> {
         let Plan {
             intents,

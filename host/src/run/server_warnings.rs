@@ -33,7 +33,7 @@ pub(super) fn move_to(report: &mut Report) {
     *pending() = Warnings::new();
 }
 
-/// Prints the warnings so far, such as an unknown field of the set-up, and keeps them for the report.
+/// Prints the warnings so far, such as a deprecated API in the set-up, and keeps them for the report.
 pub(super) fn print_pending(live: &LiveView) {
     live.warn_all(&messages(&pending()));
 }

@@ -446,6 +446,30 @@ impl Setup {
         }
     }
 
+    /// Returns the requests without which the set-up fails. `reused` is the result of [`Self::find_reused_objects`].
+    pub(super) fn required_intents(&self, reused: &BTreeSet<usize>) -> Intents {
+        let mut intents = Intents::default();
+        if self.namespace().is_some() && !self.namespace_exists {
+            intents.add_access(Verb::Create, "v1", "Namespace", "");
+        }
+        for (position, step) in self.steps.iter().enumerate() {
+            let (steps, verb) = match step {
+                Step::WaitUntilReady { steps, .. } => {
+                    (self.steps.get(steps.clone()).unwrap_or_default(), Verb::Get)
+                }
+                Step::Create { template, .. } if self.is_existing_namespace(template) => continue,
+                _ if reused.contains(&position) => continue,
+                _ => (std::slice::from_ref(step), Verb::Create),
+            };
+            for template in steps.iter().filter_map(Step::template) {
+                let manifest = template.first();
+                let namespace = self.namespace_of(manifest);
+                intents.add_access(verb, &manifest.api_version, &manifest.kind, namespace);
+            }
+        }
+        intents
+    }
+
     /// Adds the requests of the set-up and of its cleanup, for the check of permissions and quotas.
     pub fn add_intents(&self, intents: &mut Intents) {
         for template in self.templates() {

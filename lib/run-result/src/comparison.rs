@@ -8,7 +8,7 @@ pub use self::row_kind::{RowKind, apf_queue_row, row_title};
 use crate::{experiment::Bound, named, names::metric};
 
 /// Larger factors are not shown exactly.
-const MAX_FACTOR: f64 = 10_000.0;
+pub const MAX_FACTOR: f64 = 10_000.0;
 /// A confidence interval is uninformative if its ends are further apart than this factor.
 pub(crate) const MAX_INTERVAL_SPAN: f64 = 10.0;
 /// Stands for an uninformative confidence interval.

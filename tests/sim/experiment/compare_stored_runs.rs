@@ -319,6 +319,20 @@ fn baseline_of_an_older_release_has_no_breakdown() {
 }
 
 #[test]
+fn huge_regression_that_could_be_missed_is_unbounded() {
+    for (noise, expected) in [(0.2, "up to"), (7.0, "any size")] {
+        let kperf = write_runs(|report, _, deviation| {
+            let factor = (noise * deviation).exp();
+            set_latency(report, factor, factor);
+        });
+        let text = compare(&kperf, &[]).assert_exit_code(0).text();
+        let words = Vec::from_iter(text.split_whitespace()).join(" ");
+        let expected = format!("could have missed a regression of {expected}");
+        assert!(words.contains(&expected), "{text}");
+    }
+}
+
+#[test]
 fn gate_passes_only_if_it_rules_out_a_regression() {
     let write_noisy_runs = |change: f64| {
         write_runs(|report, is_after, deviation| {

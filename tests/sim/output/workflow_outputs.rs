@@ -158,7 +158,7 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
     let merged = kperf.json("m.json");
     assert_contains(
         merged["answer"]["message"].as_str().unwrap(),
-        &["3 of 3 thresholds failed"],
+        &["1 of 1 threshold failed; too many iterations failed; too many requests failed"],
     );
     for scope in [&merged, &merged["phases"][0]] {
         let values = ["started", "succeeded", "failed", "error_ratio"]

@@ -44,3 +44,36 @@ fn exit_code_follows_the_cause_in_every_kind_of_file() {
         let _ = kperf.run(&["report", "r.json"]).assert_exit_code(4);
     }
 }
+
+#[test]
+fn denied_request_of_a_benchmark_has_the_exit_code_of_a_denied_setup() {
+    let kperf = kperf!();
+    kperf.write(
+        "operator.yaml",
+        "{operator: test, count: 2, ready: {field: /metadata/uid},
+          manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}",
+    );
+    kperf.write(
+        "map.yml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: map}}",
+    );
+    kperf.write(
+        "burner.yml",
+        "jobs: [{name: maps, namespace: maps, jobIterations: 1, qps: 20, burst: 20, objects: [{objectTemplate: map.yml, replicas: 1}]}]",
+    );
+    for (file, denied) in [
+        ("operator.yaml", "watch:configmaps"),
+        ("burner.yml", "create:namespaces"),
+    ] {
+        let command = ["run", file, "--sim", "--output=json=r.json"];
+        kperf.run(&command).assert_exit_code(0);
+        let faults = format!("--sim-faults=respond=403:{denied}");
+        let output = kperf.run(&[&command[..], &[faults.as_str()]].concat());
+        let text = output.assert_exit_code(4).text();
+        assert!(text.contains("the server denied a request"), "{text}");
+        assert!(!text.contains("plugin failed"), "{text}");
+        let facts = kperf.json("r.json")["facts"].to_string();
+        assert!(facts.contains("access-denied"), "{facts}");
+        kperf.run(&["report", "r.json"]).assert_exit_code(4);
+    }
+}

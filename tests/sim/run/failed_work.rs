@@ -109,6 +109,30 @@ fn every_output_names_the_failures_and_the_remedy() {
 }
 
 #[test]
+fn result_line_names_the_cause_and_counts_only_explicit_thresholds() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", MIX);
+    let passing = r#"--threshold=response{name="get"} p99 < 1h"#;
+    let failing = r#"--threshold=response{name="get"} p99 < 1ns"#;
+    for (flags, expected) in [
+        (&[passing][..], "PASS (1 of 1 threshold passed)"),
+        (&[DENIED], "FAIL (too many requests failed, exit code 3)"),
+        (
+            &[DENIED, passing],
+            "FAIL (too many requests failed, exit code 3)",
+        ),
+        (
+            &[DENIED, passing, failing],
+            "FAIL (1 of 2 thresholds failed; too many requests failed, exit code 3)",
+        ),
+    ] {
+        let output = kperf.run(&[&["run", "p.yaml", SIM], flags].concat());
+        let expected = format!("RESULT: {expected}\n");
+        assert!(output.stdout.ends_with(&expected), "{output:?}");
+    }
+}
+
+#[test]
 fn error_threshold_counts_failed_steps_but_not_failed_checks() {
     let kperf = kperf!();
     kperf.write("p.yaml", WORKFLOW);
@@ -193,7 +217,19 @@ fn writes_whose_fields_the_server_drops_fail_loads_and_flows() {
         let failed = implicit(&kperf, &command);
         assert_eq!(failed.len(), 1, "{file}: {failed:?}");
         assert!(failed[0].starts_with("unknown_field_writes"), "{failed:?}");
+        let text = kperf.run(&["report", "r.json"]).text();
+        assert!(
+            text.contains("FAIL (the server dropped unknown fields"),
+            "{text}"
+        );
         let allowed = [&command[..], &["--threshold=unknown_field_writes < 100"]].concat();
         assert!(implicit(&kperf, &allowed).is_empty());
+        // An experiment without a tolerance exempts only failed requests and iterations.
+        for (command, code) in [(&command[..], 3), (&allowed[..], 0)] {
+            let flags = ["--repeat=2", "--threshold=errors ratio < 50%"];
+            kperf
+                .run(&[command, &flags].concat())
+                .assert_exit_code(code);
+        }
     }
 }

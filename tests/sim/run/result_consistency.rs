@@ -46,7 +46,9 @@ fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]
         "{run_output:?}"
     );
     // The summary has threshold rows instead of a message about thresholds.
-    let is_explained = run_output.text().contains(message) || last_line.contains("threshold");
+    let is_explained = run_output.text().contains(message)
+        || last_line.contains("threshold")
+        || last_line.contains("too many");
     assert!(is_explained, "{}", run_output.stdout);
     // Skip the first letter, which the HTML report capitalises.
     let html_message = message.get(1..).unwrap_or_default();

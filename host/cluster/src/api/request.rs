@@ -230,6 +230,11 @@ impl PreparedRequest {
         self.clone().with_query("dryRun", "All")
     }
 
+    /// Makes the server reject an unknown field instead of dropping it.
+    pub(crate) fn with_strict_fields(self) -> Self {
+        self.with_query("fieldValidation", "Strict")
+    }
+
     /// Adds a resource version precondition, so that the server rejects the write if the object has changed. Returns
     /// `None` if the body has no `metadata`.
     pub(crate) fn with_resource_version(&self, version: &str) -> Option<Self> {

@@ -2,7 +2,7 @@
 
 use kperf_report::Outcome;
 use kperf_text::count;
-use run_result::comparison::RowKind;
+use run_result::comparison::{MAX_FACTOR, RowKind};
 
 use super::{
     Cause, Measure, Row, Verdict, describe_ruled_out, metric_extraction::is_capacity,
@@ -139,7 +139,7 @@ impl<'a> Conclusion<'a> {
             Some((row, if row.measure.sign() < 0.0 { -low } else { high }))
         });
         if let Some((row, size)) = missed.max_by(|a, b| a.1.total_cmp(&b.1)) {
-            let size = match size.is_finite() {
+            let size = match 1.0 + size <= MAX_FACTOR {
                 true => format!(
                     "up to {}",
                     format_margin((size * 100.0).ceil() / 100.0, row.measure)

@@ -116,8 +116,7 @@ impl Gate {
         let flags = groups.into_iter().map(|(measure, forecasts)| {
             let tolerances = forecasts.iter().map(|(_, forecast)| forecast.tolerance);
             let percent = (100.0 * tolerances.fold(0.0, f64::max)).ceil();
-            percent
-                .is_finite()
+            (1.0 + percent / 100.0 <= run_result::comparison::MAX_FACTOR)
                 .then(|| format!("--tolerance '{measure} {percent}%'"))
         });
         let flags = flags.collect::<Option<Vec<_>>>()?.join(" ");

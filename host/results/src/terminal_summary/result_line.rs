@@ -11,7 +11,7 @@ use crate::{
     compare::{Measure, capacity::CapacityMetrics, stored_result_reason},
     descriptor::{MetricRole, is_search, with_role},
     overall_result::{no_success_outcome, no_successful_request, unfinished_workflow},
-    threshold::undelivered_work,
+    threshold::{describe_exceeded_limits, undelivered_work},
 };
 
 /// The result of a run or a comparison, and its reason.
@@ -58,6 +58,9 @@ impl ResultLine {
             RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated")
                 .unwrap_or_else(|| inconclusive_reason(report).to_owned()),
             RunResult::Fail => thresholds(ThresholdStatus::Failed, "failed")
+                .into_iter()
+                .chain(describe_exceeded_limits(report))
+                .reduce(|count, causes| format!("{count}; {causes}"))
                 .unwrap_or_else(|| format!("{subject} failed")),
             RunResult::Error => error_reason(report).to_owned(),
             RunResult::Completed => load_result(report).unwrap_or_default(),
@@ -158,6 +161,8 @@ fn inconclusive_reason(report: &Report) -> &'static str {
         "iterations did not finish"
     } else if undelivered_work(report).is_some() {
         "the load was not delivered"
+    } else if report.thresholds.iter().any(|threshold| threshold.implicit) {
+        "too much work may have failed"
     } else if run_result::is_comparison(report) {
         "a regression cannot be ruled out"
     } else {
@@ -177,9 +182,10 @@ fn error_reason(report: &Report) -> &'static str {
     }
 }
 
-/// Returns `1 of 2 thresholds failed`, or `None` if no threshold has the status.
+/// Returns `1 of 2 thresholds failed`, or `None` if no threshold has the status. Implicit thresholds do not count.
 fn count_thresholds(report: &Report, status: ThresholdStatus, verb: &str) -> Option<String> {
-    let rows = ThresholdRow::from_report(report);
+    let mut rows = ThresholdRow::from_report(report);
+    rows.retain(|row| row.threshold.is_none_or(|threshold| !threshold.implicit));
     let matching = rows.iter().filter(|row| row.status == status).count();
     // A benchmark need not report those of its own thresholds that passed, so their total is unknown.
     let count = if rows.iter().all(|row| row.threshold.is_some()) {

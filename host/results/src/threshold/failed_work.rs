@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, Distribution, Phase, Report, Threshold};
 use run_result::{
+    ThresholdStatus,
     rates::measured,
     workflow::{NAME_LABEL, Workflow},
 };
@@ -138,6 +139,30 @@ fn add_result(report: &mut Report, work: &Work, tally: &Tally, load: Option<&str
         }
     }
     report.thresholds.push(threshold);
+}
+
+/// Names the kinds of work whose implicit thresholds failed, in a few words and without text from the report.
+pub(crate) fn describe_exceeded_limits(report: &Report) -> Option<String> {
+    let causes: BTreeSet<&str> = (report.thresholds.iter())
+        .filter(|threshold| threshold.implicit)
+        .filter(|threshold| ThresholdStatus::of(threshold) == ThresholdStatus::Failed)
+        .map(|threshold| {
+            let subject = ThresholdSpec::parse(&threshold.expression).map(|spec| spec.subject);
+            let is_on = |name: &str| {
+                matches!(&subject, Ok(Subject::Named(selector)) if selector.name.as_deref() == Some(name))
+            };
+            if is_on(counter::UNKNOWN_FIELD_WRITES) {
+                "the server dropped unknown fields"
+            } else if is_on(metric::WATCH_DELIVERY.as_str()) {
+                "too many watch events were missed"
+            } else if is_on(metric::WORKFLOW_ERROR_RATIO.as_str()) {
+                "too many iterations failed"
+            } else {
+                "too many requests failed"
+            }
+        })
+        .collect();
+    (!causes.is_empty()).then(|| Vec::from_iter(causes).join("; "))
 }
 
 /// Returns true if `specs` count all the failures that a stored implicit threshold has limited.

@@ -82,7 +82,7 @@ impl Setup {
             self.create_namespace(session, namespace).await?;
         }
         // The user wrote the set-up, so it needs no grants.
-        let session = &Arc::new(session.without_grant_checks());
+        let session = &Arc::new(session.without_grant_checks().with_strict_fields());
         let mut settled_at = Instant::now();
         let total: u64 = self.templates().map(|template| template.count).sum();
         let mut done = 0;
@@ -187,7 +187,10 @@ impl Setup {
             .find(|template| template.first().kind == "Namespace" && template.first().name == name);
         let cluster_scoped = Resource::default();
         let created = match template.map(|template| template.render_for(&cluster_scoped, 0)) {
-            Some(manifest) => session.create(&manifest.to_string()).await.map(drop),
+            Some(manifest) => {
+                let session = session.with_strict_fields();
+                session.create(&manifest.to_string()).await.map(drop)
+            }
             None => session.create_namespace(name, &[]).await,
         };
         created.map_err(|mut failure| {

@@ -131,13 +131,22 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
     Some(format!("{}:{line}:{column}", problem.file?.display()))
 }
 
+/// Returns whether the plugin passed on the failure of a request that the server denied or did not authenticate.
+fn is_access_denied(error: &PluginError) -> bool {
+    let code = error.details().plugin_code.as_deref();
+    matches!(code, Some("forbidden" | "unauthorized"))
+}
+
 pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
     let details = error.details();
-    if let (Some("unreachable"), Some(message)) =
-        (details.plugin_code.as_deref(), &details.plugin_message)
+    if let Some(message) = &details.plugin_message
+        && (details.plugin_code.as_deref() == Some("unreachable") || is_access_denied(error))
     {
         // This error is not the fault of the plugin.
-        return format!("{}: {message}", details.plugin);
+        return match &details.hint {
+            Some(hint) => format!("{}: {message} ({hint})", details.plugin),
+            None => format!("{}: {message}", details.plugin),
+        };
     }
     match (config_location(error, benchmark), details.config_problem()) {
         (Some(location), Some(problem)) => format!("{location}: {problem}"),
@@ -194,6 +203,9 @@ impl PluginOutcome {
                 add_finding(Severity::Error, &code, message.clone());
                 host.recorder
                     .update_facts(|facts| record_plugin_error(facts, details.code));
+                if is_access_denied(error) {
+                    host.recorder.record(ConditionKind::AccessDenied);
+                }
                 if self.is_invalid_config() {
                     host.recorder.record(ConditionKind::InvalidConfig);
                     let message = format!("{name} rejected its configuration");

@@ -71,7 +71,11 @@ impl Session {
                 self.set_pod_security_level(&mut manifest.value).await?;
             }
         }
-        let request = PreparedRequest::create(&resource, namespace, manifest.value.to_string())?;
+        let mut request =
+            PreparedRequest::create(&resource, namespace, manifest.value.to_string())?;
+        if self.has_strict_fields {
+            request = request.with_strict_fields();
+        }
         Ok(PreparedOperation {
             // A retry would create another object with a different generated name.
             idempotent: Idempotent::from_bool(!name.is_empty()),
