@@ -41,6 +41,7 @@ mod pod_exec_measurements;
 mod prometheus;
 mod pushgateway;
 mod rbac;
+mod setup_fields;
 mod shell_completion;
 mod tenant_cleanup;
 mod unavailable_api;
