@@ -47,7 +47,7 @@ def rewrite_links(text: str, source: str, sources: set[str]) -> str:
         target = posixpath.normpath(posixpath.join(posixpath.dirname(source), match["file"]))
         if not (ROOT / target).exists():
             sys.exit(f"{source}: broken link to {match['file']}")
-        media_type = mimetypes.guess_type(target)[0] or ""
+        media_type = mimetypes.guess_file_type(target)[0] or ""
         # The table of contents is the site's sidebar, not one of its pages.
         is_copied = target.startswith("docs/") and target != "docs/SUMMARY.md" and (ROOT / target).is_file()
         if target in sources or is_copied:

@@ -7,6 +7,8 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+env:
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   kind:
@@ -28,8 +30,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - name: Install Rust
+        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target wasm32-wasip2
+      # This release of kind runs Kubernetes 1.34, the version of the fixture in tests/nodes.
       - name: Install kind and the network tools
         run: |
           go install sigs.k8s.io/kind@v0.30.0

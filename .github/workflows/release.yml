@@ -58,7 +58,7 @@ jobs:
       - name: Install a C compiler for static binaries, and buildah
         if: runner.os == 'Linux'
         run: |
-          sudo pip install --break-system-packages cargo-zigbuild==0.24.1 ziglang==0.17.1
+          sudo pip install --break-system-packages cargo-zigbuild==0.25.1 ziglang==0.17.1
           sudo apt-get update
           sudo apt-get install --yes buildah
       - name: Build

@@ -7,6 +7,8 @@ on:
 permissions:
   contents: read
 concurrency: site
+env:
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   build:
@@ -15,6 +17,11 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - name: Install Rust
+        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Build the site and check its links
         run: .ci/site
       - uses: actions/upload-pages-artifact@v4

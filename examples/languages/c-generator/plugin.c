@@ -11,7 +11,7 @@
 
 #define PATH "/api/v1/namespaces/ns-%u/pods/pod-%u?resourceVersion=0"
 // Each `%u` expands to at most 10 digits.
-enum { MAX_PATH_SIZE = sizeof PATH + 2 * (10 - 2) };
+constexpr size_t MAX_PATH_SIZE = sizeof PATH + 2 * (10 - 2);
 
 // The host validates the configuration against this schema before calling `open`.
 static const char schema[] = {
@@ -32,7 +32,7 @@ void exports_kperf_core_identity_describe(exports_kperf_core_identity_plugin_inf
 
 // Every key in the schema is numeric and always present, so no JSON library is needed.
 static double config_number(const char *config, const char *key) {
-    return strtod(strchr(strstr(config, key), ':') + 1, NULL);
+    return strtod(strchr(strstr(config, key), ':') + 1, nullptr);
 }
 
 bool exports_kperf_workload_generator_open(exports_kperf_workload_generator_open_context_t *context,

@@ -1,7 +1,7 @@
 // Kueue, for the benchmark `compare kueue`. CI does not build it.
 module kperf-kueue
 
-go 1.25.0
+go 1.27.0
 
 tool sigs.k8s.io/kueue/cmd/kueue
 

@@ -1,7 +1,7 @@
 // kwok at the version of the default image of node pools. It does not compile with the Kubernetes libraries of ../go.
 module kperf-kwok
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/kwok/cmd/kwok
 

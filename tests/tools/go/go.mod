@@ -1,6 +1,6 @@
 module kperf-tools
 
-go 1.26.7
+go 1.27.0
 
 tool (
 	fortio.org/fortio
