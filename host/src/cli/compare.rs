@@ -242,8 +242,9 @@ pub struct CompareArgs {
     /// affect the result only if a tolerance names them. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT")]
     pub tolerances: Vec<Tolerance>,
-    /// Exit with code 3 if a regression cannot be ruled out [default: true with a tolerance].
+    /// Exit with code 3 if a regression cannot be ruled out.
     ///
+    /// This is the default with a tolerance.
     /// Applies if the 95% confidence interval of a main metric includes a regression beyond the tolerance, or beyond
     /// 5% if there is none. For p90 and higher percentiles, it must include a doubling, unless a tolerance names them.
     /// With `=false`, runs that are too few or too noisy pass.

@@ -208,6 +208,8 @@ spec:
   requests:
     - {name: inventory, shares: 1, staleList: {version: v1, resource: nodes}}
     - {name: save, shares: 1, put: {version: v1, resource: configmaps, namespace: default, name: cm, keySpaceSize: 1, valueSize: 1}}
+# The ConfigMap does not exist.
+thresholds: [status_404 <= 60]
 ";
     kperf.write("profile.yaml", profile);
     for runners in [&[][..], &["--runners=2", "--local"]] {

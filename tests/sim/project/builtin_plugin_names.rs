@@ -31,6 +31,7 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     // The pacing of a phase in the report.
     ("src/workload/load/phases.rs", &["replay"]),
     ("results/src/table/columns.rs", &["replay"]),
+    ("results/src/threshold/failed_work.rs", &["replay"]),
     ("results/src/terminal_summary/loads.rs", &["replay"]),
     // A source of observed metrics.
     ("src/monitoring/observe/findings.rs", &["kubelets"]),

@@ -135,14 +135,14 @@ fn tolerance_for_errors_replaces_their_implicit_limit() {
     }
 }
 
-/// A server whose webhook fails open between any two scrapes, and a load for it.
+/// A load, and a server whose webhook fails open during the first requests of each run.
 struct FailOpenServer {
     kperf: Kperf,
     _sim: Sim,
 }
 
 impl FailOpenServer {
-    fn start(request: &Value, total: u64, calls_per_scrape: u64) -> Self {
+    fn start(request: &Value, total: u64, calls_per_run: u64) -> Self {
         let sim = Sim::start(SimConfig {
             tls: false,
             open: true,
@@ -150,11 +150,16 @@ impl FailOpenServer {
             ..SimConfig::default()
         })
         .unwrap();
-        let (address, scrapes) = (sim.address().to_string(), AtomicU64::new(0));
+        let address = sim.address().to_string();
+        let (requests, calls) = (AtomicU64::new(0), AtomicU64::new(0));
         let url = serve(move |request| {
             if request.line.starts_with("GET /metrics") {
-                let calls = scrapes.fetch_add(calls_per_scrape, Ordering::SeqCst);
-                return Action::Respond(200, webhook_metrics(calls));
+                return Action::Respond(200, webhook_metrics(calls.load(Ordering::SeqCst)));
+            }
+            let is_load = request.head.contains("/configmaps?dryRun=All")
+                || request.head.starts_with("GET /api/v1/nodes ");
+            if is_load && requests.fetch_add(1, Ordering::SeqCst) % total < calls_per_run {
+                calls.fetch_add(1, Ordering::SeqCst);
             }
             Action::Forward(address.clone())
         });
@@ -191,13 +196,13 @@ fn write() -> Value {
 fn writes_that_skip_a_webhook_are_inconclusive() {
     let read = json!({"path": "/api/v1/nodes"});
     let tolerant: &[&str] = &["--threshold=server_webhook_failed_open < 100"];
-    for (request, calls_per_scrape, flags, exit_code) in [
+    for (request, calls_per_run, flags, exit_code) in [
         (&write(), 2, &[][..], 3),
         (&write(), 2, tolerant, 0),
         (&write(), 0, &[], 0),
         (&read, 2, &[], 0),
     ] {
-        let text = FailOpenServer::start(request, 2, calls_per_scrape).run(flags, exit_code);
+        let text = FailOpenServer::start(request, 2, calls_per_run).run(flags, exit_code);
         let is_inconclusive = text.contains("RESULT: INCONCLUSIVE (a webhook failed open");
         assert_eq!(is_inconclusive, exit_code == 3, "{text}");
     }
@@ -205,9 +210,8 @@ fn writes_that_skip_a_webhook_are_inconclusive() {
 
 #[test]
 fn few_failed_open_calls_are_tolerated() {
-    let flags = ["--server-metrics=ends"];
     for (writes, calls, exit_code) in [(2, 1, 0), (200, 2, 0), (200, 3, 3)] {
-        let text = FailOpenServer::start(&write(), writes, calls).run(&flags, exit_code);
+        let text = FailOpenServer::start(&write(), writes, calls).run(&[], exit_code);
         assert!(text.contains("failed open"), "{text}");
     }
 }

@@ -16,8 +16,13 @@ fn partial_response_passes_no_threshold() {
         ),
     ] {
         let data = json!({"resultType": "vector", "result": [{"metric": {}, "value": [1, "0"]}]});
-        let response = json!({"status": "success", "warnings": [warning], "data": data});
-        let url = serve(move |_| Action::Respond(200, response.to_string()));
+        let url = serve(move |request| {
+            // The connection check, `vector(1)`, reads no store.
+            let is_check = request.body.contains("vector");
+            let warnings = Vec::from_iter((!is_check).then_some(warning));
+            let response = json!({"status": "success", "warnings": warnings, "data": data});
+            Action::Respond(200, response.to_string())
+        });
         let kperf = kperf!();
         kperf.write(
             "q.yaml",
