@@ -115,7 +115,7 @@ fn dry_run_and_run_agree_on_a_denied_setup() {
         plane.kubeconfig_for_user("nobody", &[]).unwrap(),
     );
     for (kubeconfig, flag, missing) in [
-        (&admin, "--seed=1", None),
+        (&admin, "--namespace=default", None),
         (&nobody, "--seed=1", Some("create namespaces")),
         (
             &nobody,

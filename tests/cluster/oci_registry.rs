@@ -85,8 +85,16 @@ fn run(kperf: &Kperf, cache: &str, arguments: &[&str]) -> ProcessOutput {
     ChildProcess::start(command).wait()
 }
 
+/// The simulator has only some of the pods that the component requests.
 fn load_args(plugin: &str) -> [&str; 6] {
-    ["run", "--plugin", plugin, "--sim=", "--total", "100"]
+    [
+        "run",
+        "--plugin",
+        plugin,
+        "--sim=",
+        "--total=100",
+        "--expect=2xx,404",
+    ]
 }
 
 #[test]
@@ -266,7 +274,7 @@ fn rejects_tag_whose_digest_differs_from_lock_file() {
     let locked = push(&component_path()).stdout;
     let profile = |plugin: &str| {
         format!(
-            "version: 1\nspecs:\n- total: 10\n  requests:\n  - {{shares: 1, plugin: quorum_list}}\n  - {{shares: 1, plugin: '{plugin}'}}\n"
+            "version: 1\nspecs:\n- total: 10\n  requests:\n  - {{shares: 1, plugin: quorum_list}}\n  - {{shares: 1, plugin: '{plugin}', expect: [200, 404]}}\n"
         )
     };
     kperf.write("load.yaml", &profile(&reference));

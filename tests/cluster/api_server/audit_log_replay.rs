@@ -63,7 +63,9 @@ fn replays_requests_from_audit_log() {
     let kubeconfig = plane.kubeconfig();
     let target = ["--kubeconfig", path_str(&kubeconfig)];
     let profile = repo_root().join("examples/profiles/nine-kinds.yaml");
-    let profile = [&["run", path_str(&profile), "--total", "600"], &target[..]].concat();
+    // The cluster lacks some of the profile's objects, so the log has errors too.
+    let flags = ["--total=600", "--threshold=status_404 < 600"];
+    let profile = [&["run", path_str(&profile)][..], &flags, &target].concat();
     kperf.run(&profile).assert_exit_code(0);
     let full_log = fs::read_to_string(&log).unwrap();
     let recorded: String = load_events(&full_log)

@@ -225,7 +225,9 @@ fn check_webhook_and_apf_metrics(kperf: &Kperf, plane: &ControlPlane) {
         tenant_client.post(path, &configmap).unwrap();
     }
 
-    let report = run(
+    // The webhook fails open, which makes the run inconclusive.
+    let report = run_with_exit_code(
+        3,
         kperf,
         path_str(&tenant),
         "put version=v1 resource=configmaps namespace=default name=map keySpaceSize=1 payloadSize=64",

@@ -36,6 +36,8 @@ const BINARY_UNDER_TEST: &str = env!("CARGO_BIN_EXE_kperf-host-under-test");
 const BINARY_PATH: &str = "/usr/local/bin/kperf-host";
 const PRECOMPILED_PATH: &str = "/usr/local/lib/kperf-host";
 const CA_BUNDLE_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
+/// Without it, the dynamic loader misses libraries outside its default directories, such as those of another GCC.
+const LIBRARY_CACHE_PATH: &str = "/etc/ld.so.cache";
 const USER_ID: u32 = 65532;
 const WORKER_TOOLS: [&str; 2] = ["iperf3", "qperf"];
 /// The worker image inherits this variable from Debian's image.
@@ -85,8 +87,10 @@ fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
         let destination = format!("{PRECOMPILED_PATH}/{entry}");
         install_file(&code_cache.join(entry), &base, &destination)?;
     }
-    if Path::new(CA_BUNDLE_PATH).exists() {
-        install_file(Path::new(CA_BUNDLE_PATH), &base, CA_BUNDLE_PATH)?;
+    for path in [CA_BUNDLE_PATH, LIBRARY_CACHE_PATH] {
+        if Path::new(path).exists() {
+            install_file(Path::new(path), &base, path)?;
+        }
     }
     for tool in WORKER_TOOLS {
         install_tool(tool, &tools)?;
