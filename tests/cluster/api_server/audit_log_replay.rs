@@ -79,6 +79,8 @@ fn replays_requests_from_audit_log() {
     let user_agent = top["user_agents"][0]["name"].as_str().unwrap();
     assert!(user_agent.starts_with("kperf-host/"), "{top:#}");
 
+    // The recorded run has already created the pods.
+    let target = [&target[..], &["--threshold=status_409 < 600"]].concat();
     let generator = format!("replay log={} writes=true", "recorded.log");
     let directory = recorded_file.parent().unwrap();
     let files = ["--files", path_str(directory)];

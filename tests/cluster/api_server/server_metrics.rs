@@ -152,7 +152,11 @@ fn server_metrics_match_requests_sent() {
     // A restart during the run is reported, and the request counts are not compared.
     let mut load = kperf.start_load(&run_args(
         "quorum_list version=v1 resource=podtemplates",
-        &["--kubeconfig", kubeconfig],
+        &[
+            "--kubeconfig",
+            kubeconfig,
+            "--threshold=errors ratio < 100%",
+        ],
         "--rate 20 --total 200 --server-metrics-interval=1s",
     ));
     plane.kill_api_server().unwrap();
