@@ -2,11 +2,10 @@
 
 import json
 
-from wit.exports.kperf.benchmark_v0_1 import benchmark
-from wit.exports.kperf.benchmark_v0_1.benchmark import RunContext, Verdict
-from wit.exports.kperf.core_v0_1 import identity
-from wit.imports.kperf.benchmark_v0_1 import cluster, run
-from wit.imports.kperf.core_v0_1.vocabulary import PluginInfo
+from wit_world import exports
+from wit_world.exports.benchmark import RunContext, Verdict
+from wit_world.imports import cluster, run
+from wit_world.imports.vocabulary import PluginInfo
 
 # The host validates the configuration against this schema, and applies its defaults, before calling `run`.
 SCHEMA = {
@@ -28,8 +27,7 @@ SCHEMA = {
 CONFIG_MAP = cluster.Kind(api_version="v1", kind="ConfigMap")
 
 
-@identity.guest
-class Identity:
+class Identity(exports.Identity):
     def describe(self) -> PluginInfo:
         return PluginInfo(
             name="hot-pods",
@@ -56,8 +54,7 @@ def run_bulk(verb: str, namespace: str, objects: int, rate: float) -> cluster.Bu
     return outcome
 
 
-@benchmark.guest
-class Benchmark:
+class Benchmark(exports.Benchmark):
     def wanted_grants(self) -> list[str]:
         return []
 

@@ -1,8 +1,8 @@
 import unittest
 from unittest import mock
 
-from wit.exports.kperf.benchmark_v0_1.benchmark import RunContext, Verdict
-from wit.imports.kperf.benchmark_v0_1 import cluster
+from wit_world.exports.benchmark import RunContext, Verdict
+from wit_world.imports import cluster
 
 import plugin
 

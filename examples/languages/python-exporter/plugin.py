@@ -5,10 +5,10 @@ import io
 import json
 from typing import ClassVar
 
-from wit.exports.kperf.core_v0_1 import identity
-from wit.exports.kperf.report_v0_1 import exporter
-from wit.imports.kperf.core_v0_1.vocabulary import PluginInfo
-from wit.imports.kperf.report_v0_1 import sink
+from wit_world import exports
+from wit_world.exports.exporter import BeginContext
+from wit_world.imports import sink
+from wit_world.imports.vocabulary import PluginInfo
 
 
 def escape_formula(name: str) -> str:
@@ -16,8 +16,7 @@ def escape_formula(name: str) -> str:
     return "'" + name if name.startswith(("=", "+", "-", "@", "\t", "\r", "\n")) else name
 
 
-@identity.guest
-class Identity:
+class Identity(exports.Identity):
     def describe(self) -> PluginInfo:
         return PluginInfo(
             name="hot-pods",
@@ -27,12 +26,11 @@ class Identity:
         )
 
 
-@exporter.guest
-class Exporter:
+class Exporter(exports.Exporter):
     # Each call runs on a new instance, so state is stored on the class.
     destination: ClassVar[str]
 
-    def begin(self, context: exporter.BeginContext, config: str) -> None:
+    def begin(self, context: BeginContext, config: str) -> None:
         Exporter.destination = context.sink
 
     def intervals(self, batch: str) -> None:

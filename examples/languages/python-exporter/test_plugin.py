@@ -2,8 +2,8 @@ import json
 import unittest
 from unittest import mock
 
-from wit.exports.kperf.report_v0_1.exporter import BeginContext
-from wit.imports.kperf.report_v0_1 import sink
+from wit_world.exports.exporter import BeginContext
+from wit_world.imports import sink
 
 import plugin
 

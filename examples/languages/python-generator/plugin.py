@@ -4,10 +4,10 @@ import json
 from random import Random
 from typing import Any
 
-from wit.exports.kperf.core_v0_1 import identity
-from wit.exports.kperf.workload_v0_1 import generator
-from wit.imports.kperf.core_v0_1.vocabulary import PluginInfo
-from wit.imports.kperf.workload_v0_1.requests import Batch, OpenContext
+from wit_world import exports
+from wit_world.exports import generator
+from wit_world.imports.requests import Batch, OpenContext
+from wit_world.imports.vocabulary import PluginInfo
 
 import kperf_sdk as sdk
 
@@ -33,8 +33,7 @@ SCHEMA: dict[str, Any] = {
 }
 
 
-@identity.guest
-class Identity:
+class Identity(exports.Identity):
     def describe(self) -> PluginInfo:
         return PluginInfo(
             name="hot-pods",
@@ -63,10 +62,7 @@ class Source(generator.Source):
         return sdk.encode_batch([self.request() for _ in range(limit)])
 
 
-@generator.guest
-class Generator:
-    source = Source
-
+class Generator(exports.Generator):
     def open(self, context: OpenContext, config: str) -> generator.Opened:
         # Derive all randomness from the seed, so runs are reproducible. All shards get the same seed, so mix in the shard index.
         random = Random(f"{context.seed}/{context.shard}")

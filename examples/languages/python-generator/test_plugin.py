@@ -1,7 +1,7 @@
 import json
 import unittest
 
-from wit.imports.kperf.workload_v0_1.requests import OpenContext
+from wit_world.imports.requests import OpenContext
 
 import plugin
 

@@ -10,8 +10,8 @@ from itertools import accumulate, pairwise
 from typing import Any, Literal
 
 from componentize_py_types import Err
-from wit.imports.kperf.core_v0_1.vocabulary import Failure, Label
-from wit.imports.kperf.workload_v0_1.requests import Batch, Column, Outcomes, Template
+from wit_world.imports.requests import Batch, Column, Outcomes, Template
+from wit_world.imports.vocabulary import Failure, Label
 
 
 @dataclass(slots=True)

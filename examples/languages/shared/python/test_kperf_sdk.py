@@ -1,6 +1,6 @@
 import unittest
 
-from wit.imports.kperf.workload_v0_1.requests import Batch, Column, Outcomes
+from wit_world.imports.requests import Batch, Column, Outcomes
 
 from kperf_sdk import Outcome, Request, decode_outcomes, encode_batch
 

@@ -128,9 +128,6 @@ pub(super) fn is_compatible(version: &str, supported: &str, exported: bool) -> b
         && (exported || requested.patch <= supported.patch)
 }
 
-/// componentize-py leaves this import in its components. It has only types, so the host links nothing for it.
-const COMPONENTIZE_PY_TYPES: &str = "componentize-py:init/types";
-
 /// Returns the WASI imports. Fails if another import does not belong to the plugin's world.
 pub(super) fn check_imports(
     errors: &InspectErrorBuilder<'_>,
@@ -184,7 +181,7 @@ pub(super) fn check_imports(
             ));
         } else if ALLOWED_WASI_IMPORTS.contains(&interface) {
             wasi.push(import.clone());
-        } else if interface != COMPONENTIZE_PY_TYPES {
+        } else {
             return Err(forbidden_import(
                 errors,
                 &display_name,
