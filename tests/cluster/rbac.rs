@@ -103,9 +103,10 @@ impl<'a> User<'a> {
 
     /// Runs a command whose result depends on the machine's speed, such as a search. The audit log shows that it ran.
     #[track_caller]
-    fn run_to_any_result(&self, args: &str) {
+    fn run_to_any_result(&self, args: &str) -> ProcessOutput {
         let output = self.start(args).wait();
         assert!(matches!(output.code, Some(0 | 3)), "{}", output.text());
+        output
     }
 
     /// Interrupts a long run once it has sent a request that it sends only after some time.

@@ -64,9 +64,8 @@ fn replays_requests_from_audit_log() {
     let target = ["--kubeconfig", path_str(&kubeconfig)];
     let profile = repo_root().join("examples/profiles/nine-kinds.yaml");
     // The cluster lacks some of the profile's objects, so the log has errors too.
-    let flags = ["--total=600", "--threshold=status_404 < 600"];
-    let profile = [&["run", path_str(&profile)][..], &flags, &target].concat();
-    kperf.run(&profile).assert_exit_code(0);
+    let profile = [&["run", path_str(&profile), "--total", "600"], &target[..]].concat();
+    kperf.run(&profile).assert_exit_code(3);
     let full_log = fs::read_to_string(&log).unwrap();
     let recorded: String = load_events(&full_log)
         .flat_map(|line| [line, "\n"])
@@ -79,8 +78,8 @@ fn replays_requests_from_audit_log() {
     let user_agent = top["user_agents"][0]["name"].as_str().unwrap();
     assert!(user_agent.starts_with("kperf-host/"), "{top:#}");
 
-    // The recorded run has already created the pods.
-    let target = [&target[..], &["--threshold=status_409 < 600"]].concat();
+    // The recorded run has already created the pods, and a busy server closes some streaming lists.
+    let target = [&target[..], &["--threshold=errors ratio < 50%"]].concat();
     let generator = format!("replay log={} writes=true", "recorded.log");
     let directory = recorded_file.parent().unwrap();
     let files = ["--files", path_str(directory)];

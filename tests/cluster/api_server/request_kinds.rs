@@ -80,7 +80,7 @@ fn runner_result_has_same_request_urls_on_simulator_and_real_server() {
         let arguments = [
             &["run", "--profile", path_str(&profile)],
             &kubeconfig[..],
-            &["--total", "300", "--output", "json=r.json"],
+            &["--rate", "0", "--total", "300", "--output", "json=r.json"],
             &["--threshold", "errors count < 10"],
             flags,
         ]

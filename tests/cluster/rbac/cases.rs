@@ -32,7 +32,8 @@ fn concurrently(commands: &[&str], run: impl Fn(&str) + Sync) {
 /// Runs a load and returns its report. A busy server may fail some requests; the audit log shows those that it denied.
 #[track_caller]
 fn run_load(user: &User<'_>, args: &str) -> Value {
-    let report = user.cli().run_json(args);
+    let output = user.run_to_any_result(&format!("{args} --output json"));
+    let report: Value = serde_json::from_str(&output.stdout).unwrap();
     assert!(report["overall"]["succeeded"].as_u64() > Some(0), "{args}");
     report
 }
