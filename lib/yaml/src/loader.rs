@@ -97,15 +97,18 @@ impl<'t> Loader<'t> {
         }
     }
 
-    /// Fails if another document follows.
+    /// Fails if another document with content follows.
     pub(crate) fn expect_end(&mut self) -> Result<(), YamlError> {
         const MESSAGE: &str =
             "a second document starts here; only one YAML document per file is supported";
+        let mut start = None;
         loop {
             match self.next_event()? {
                 (Event::DocumentEnd, _) => {}
+                (Event::DocumentStart(..), position) => start = Some(position),
+                (Event::Scalar(text, ScalarStyle::Plain, ..), _) if matches!(&*text, "" | "~") => {}
                 (Event::StreamEnd, _) => return Ok(()),
-                (_, position) => return Err(YamlError::at(position, MESSAGE)),
+                (_, position) => return Err(YamlError::at(start.unwrap_or(position), MESSAGE)),
             }
         }
     }
@@ -188,8 +191,11 @@ impl<'t> Loader<'t> {
             let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, ..));
             let node = self.parse_node(event, position)?;
             let (key, resolved_key) = node.to_key(self.rules)?;
-            if is_plain && key.starts_with(is_non_ascii_space) {
-                return Err(node.error(&describe_invalid_whitespace(&key)));
+            let space = (key.strip_prefix(is_non_ascii_space))
+                .or_else(|| key.strip_suffix(is_non_ascii_space))
+                .and_then(|_| key.matches(is_non_ascii_space).next());
+            if let Some(space) = space.filter(|_| is_plain) {
+                return Err(node.error(&describe_invalid_whitespace(space)));
             }
             self.path.push(PathSegment::Key(key.clone()));
             let (event, value_position) = self.next_event()?;

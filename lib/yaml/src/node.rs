@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     YamlError,
+    invalid_whitespace::find_invalid_whitespace,
     loader::{Loader, Rules},
     scalar::{Scalar, ScalarValue},
 };
@@ -45,10 +46,15 @@ pub struct Entry {
 impl Node {
     /// Parses the first document of a text. Returns null if there is none.
     pub fn parse_first(text: &str, rules: Rules) -> Result<Self, YamlError> {
-        Ok(Loader::new(text, rules)
-            .next()
-            .transpose()?
-            .unwrap_or_default())
+        let root = Loader::new(text, rules).next().transpose()?;
+        let root = root.unwrap_or_default();
+        // Without a regular space after its colon, a mapping entry is a valid string.
+        if matches!(root.content, Content::Scalar(_))
+            && let Some(error) = find_invalid_whitespace(text, root.position.0)
+        {
+            return Err(error);
+        }
+        Ok(root)
     }
 
     pub(crate) fn error(&self, message: &str) -> YamlError {
