@@ -109,6 +109,7 @@ fn to_request(
     )?;
     flags.allow.add_to(&mut request);
     request.failure_limit = FailureLimit::Off;
+    request.is_kperf_command = true;
     request.given_flags.clone_from(&flags.given.0);
     request.warnings.extend_from_slice(warnings);
     request.parameters.sets.0.extend_from_slice(overrides);

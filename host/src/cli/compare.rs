@@ -208,7 +208,7 @@ code is 3 if a metric has not recovered from a regression, is no longer reported
 Examples:
   # Record five runs per side; the change lowers the latency from 30 to 20 ms
   kperf-host run --plugin stale_get --sim --rate 40 --duration 2s \\
-    --client auto --vary sim-faults=latency=30ms,latency=20ms --repeat 5 \\
+    --vary sim-faults=latency=30ms,latency=20ms --repeat 5 \\
     --results-dir runs/
   kperf-host compare runs/*30ms.json -- runs/*20ms.json
   # Tolerate a small regression, and write the results for a pull request

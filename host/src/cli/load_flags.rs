@@ -52,8 +52,8 @@ pub struct LoadArgs {
     pub conns: Option<CountOrAuto>,
     /// Concurrent clients, or `auto` to add them on demand.
     ///
-    /// Defaults to the value in the profile, or 1. An open loop with stages, arrivals, request, steps or `--conns auto`
-    /// defaults to `auto`. A closed loop needs a number.
+    /// Defaults to the value in the profile, or else to `auto` with a rate, and to 1 without one. In `runner run`, kperf's
+    /// request types default to 1. A closed loop needs a number.
     #[arg(long, aliases = ["clients", "concurrency", "vus"], value_name = "N")]
     pub client: Option<CountOrAuto>,
     /// Response content type to request in the Accept header.

@@ -64,7 +64,7 @@ fn to_request(args: &RunArgs) -> Result<RunRequest, ExitError> {
   kperf-host run load.yaml --output report.json --output report.html
   # Send 200 requests per second from a built-in generator, and check an SLO
   kperf-host run --plugin stale_get --set name=node-1 --sim --rate 200 \\
-    --duration 10s --client auto --threshold 'response p99 < 1s'
+    --duration 10s --threshold 'response p99 < 1s'
   # Compare two variants in an experiment
   kperf-host run --plugin stale_get --set name=node-1 --sim --total 100 \\
     --vary client=1,4 --repeat 3

@@ -100,6 +100,7 @@ impl CommonArgs {
             timeout: self.timeout,
             thresholds: self.thresholds.parse()?,
             failure_limit: FailureLimit::LOADS,
+            is_kperf_command: false,
             placement: self.placement.placement(&self.target)?,
             runners: None,
             pools: PoolPlacement::default(),

@@ -99,7 +99,7 @@ A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`,
 
 Examples:
   printf '%s\\n' 'count: 3' 'loadProfile:' '  version: 1' '  specs:' \\
-    '  - rate: 50' '    duration: 10s' '    client: auto' \\
+    '  - rate: 50' '    duration: 10s' \\
     '    requests: [request: {path: /version}]' > reads.yaml
   # Run three local processes against the simulator
   kperf-host rg run --runnergroup reads.yaml --local 3 --sim

@@ -130,6 +130,9 @@ pub struct Profile {
     pub order: PhaseOrder,
     /// Values from command-line flags. They override the spec, and are only allowed if there is a single spec.
     pub flags: LoadSpec,
+    /// Whether one of kperf's commands runs the profile. A spec with only kperf's keys then defaults to one client, even
+    /// with a rate, and only the first spec has defaults.
+    pub has_kperf_defaults: bool,
     /// The files that plugins may read. `None` means the files in the profile's directory.
     pub files: Option<FileAccess>,
     /// The file with the plugin's configuration, for a profile built from flags.
@@ -369,6 +372,7 @@ impl Profile {
             }],
             order: PhaseOrder::Sequential,
             flags: LoadSpec::default(),
+            has_kperf_defaults: false,
             files: None,
             config_file: None,
             document: None,

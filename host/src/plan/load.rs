@@ -118,6 +118,7 @@ impl Resolver<'_> {
         self.warn_all(&parsed.warnings);
         let mut profile = parsed.profile;
         profile.set_files_directory(request.files.as_deref());
+        profile.has_kperf_defaults = request.is_kperf_command;
         Ok(profile)
     }
 

@@ -59,6 +59,8 @@ pub struct RunRequest {
     pub thresholds: Vec<ThresholdSpec>,
     /// Off for kperf's commands, and for an experiment without a tolerance.
     pub failure_limit: FailureLimit,
+    /// Whether the command replaces one of kperf's, and so has kperf's defaults.
+    pub is_kperf_command: bool,
     pub server: ServerMetrics,
     pub observe: Vec<String>,
     pub allowed_tokens: Vec<String>,

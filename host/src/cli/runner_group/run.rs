@@ -101,6 +101,7 @@ fn to_request(common: &CommonArgs, seed: Option<u64>) -> Result<GroupRequest, Ex
     };
     let mut run = common.to_request(input, &LoadArgs::default(), &EngineArgs::defaults(seed)?)?;
     run.failure_limit = FailureLimit::Off;
+    run.is_kperf_command = true;
     run.timeout = run.timeout.filter(|timeout| !timeout.is_zero());
     let outputs = std::mem::take(&mut run.outputs);
     Ok(GroupRequest { run, outputs })

@@ -1,9 +1,10 @@
-//! Applies flags and kperf's defaults to a profile.
+//! Applies flags and defaults to a profile.
 //!
-//! The rules are those of kperf's runner. Defaults apply only to the first spec, so later specs must be complete.
 //! Connections, content type and HTTP version come from the first spec. Flags are only allowed if there is a single
-//! spec. A spec with `auto`, `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients
-//! on demand. Each entry of `loads` is resolved like a first spec.
+//! spec. An open loop adds clients on demand. Each entry of `loads` is resolved like a first spec.
+//!
+//! In kperf's commands, a spec with only kperf's keys follows kperf's runner: it defaults to one client, and must be
+//! complete unless it is the first.
 
 use std::{iter::zip, ops::RangeInclusive, time::Duration};
 
@@ -280,7 +281,7 @@ impl Profile {
 
 struct Resolver<'a> {
     profile: &'a Profile,
-    /// Whether the current spec is the first on its connections. Only the first spec gets defaults.
+    /// Whether the current spec is the first on its connections.
     is_first: bool,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
@@ -360,7 +361,11 @@ impl Resolver<'_> {
     }
 
     fn has_defaults(&self, spec: &LoadSpec) -> bool {
-        self.is_first || spec.extends_kperf()
+        self.is_first || !self.follows_kperf(spec)
+    }
+
+    fn follows_kperf(&self, spec: &LoadSpec) -> bool {
+        self.profile.has_kperf_defaults && !spec.extends_kperf()
     }
 
     /// Determines what is added on demand. The connections are those of the first spec.
@@ -371,7 +376,8 @@ impl Resolver<'_> {
         let is_on_demand = match (flags.client, spec.client) {
             (Some(count), _) => count == CountOrAuto::Auto,
             (None, None | Some(CountOrAuto::Fixed(0))) => {
-                (spec.extends_kperf() || conns == Some(CountOrAuto::Auto)) && pacing.is_open_loop()
+                (!self.follows_kperf(spec) || conns == Some(CountOrAuto::Auto))
+                    && pacing.is_open_loop()
             }
             (None, Some(count)) => count == CountOrAuto::Auto,
         };
@@ -393,6 +399,8 @@ impl Resolver<'_> {
         if !self.is_first
             && first_rate > 0.0
             && is_slower
+            // kperf rejects a later spec without `client`.
+            && spec.client.is_some()
             && !self.profile.specs.iter().any(LoadSpec::extends_kperf)
         {
             let message = format!(

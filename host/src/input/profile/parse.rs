@@ -62,8 +62,7 @@ pub const SPEC_KEYS: &[Key] = keys! {
     /// a stream.
     "conns": AnyOf(&[Count(Some(MAX_CONNS)), Enum(&[CountOrAuto::AUTO])]), default("1");
     /// Number of concurrent clients, each with one request in flight. 0 selects the default. `auto` adds up to 10000
-    /// clients on demand in an open loop, and is the default of an open loop with `stages`, `arrivals`, `request`,
-    /// `steps` or `conns: auto`.
+    /// clients on demand, and is the default with a `rate` or `stages`, except in kperf's commands.
     "client": AnyOf(&[Count(Some(MAX_CLIENTS)), Enum(&[CountOrAuto::AUTO])]), default("1");
     /// Response format. `table` is the format that `kubectl get` requests.
     "contentType": Enum(&ContentType::NAMES), default("json");
@@ -112,6 +111,7 @@ pub(super) fn from_document(
             },
             specs,
             flags: LoadSpec::default(),
+            has_kperf_defaults: false,
             files: None,
             config_file: None,
             document: Some(document),

@@ -172,7 +172,9 @@ pub fn parse_group(
     let profile = match profile {
         Some(Ok(parsed)) => {
             warnings.extend(parsed.warnings);
-            Some(parsed.profile)
+            let mut profile = parsed.profile;
+            profile.has_kperf_defaults = true;
+            Some(profile)
         }
         Some(Err(error)) => {
             problems.extend(error.problems);

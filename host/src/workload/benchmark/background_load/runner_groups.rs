@@ -259,6 +259,7 @@ impl Host {
         );
         let mut file = file.map_err(|error| invalid(&error))?;
         file.profile.files.clone_from(&request.profile.files);
+        file.profile.has_kperf_defaults = request.profile.has_kperf_defaults;
         // The run evaluates the thresholds of its loads.
         file.profile.common.thresholds.clear();
         if let phases @ [_, _, ..] = &request.resolved.phases[..] {
