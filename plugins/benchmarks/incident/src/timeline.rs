@@ -305,31 +305,8 @@ pub(crate) fn disruption_profile(spec: &Map<String, Value>, periods: Periods) ->
     json!({"version": 1, "specs": [phase_spec(spec, None, periods.during)]})
 }
 
-/// Only the first spec of a profile has defaults, unless the spec has `auto`, `stages`, `arrivals`, `request` or `steps`.
-/// Such a spec adds clients and connections on demand, which explicit numbers would prevent.
-fn has_defaults_in_every_phase(spec: &Map<String, Value>) -> bool {
-    let entries = spec.get("requests").and_then(Value::as_array);
-    let is_iteration = |entry: &Value| !entry["request"].is_null() || !entry["steps"].is_null();
-    let has = |key: &str| spec.get(key).is_some_and(|value| !value.is_null());
-    let is_auto = |key: &str| spec.get(key).is_some_and(|count| count == "auto");
-    has("stages")
-        || has("arrivals")
-        || is_auto("client")
-        || is_auto("conns")
-        || entries.into_iter().flatten().any(is_iteration)
-}
-
 fn phase_spec(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Value {
     let mut spec = spec.clone();
-    if !has_defaults_in_every_phase(&spec) {
-        for (key, default) in [
-            ("client", json!(1)),
-            ("conns", json!(1)),
-            ("contentType", json!("json")),
-        ] {
-            spec.entry(key).or_insert(default);
-        }
-    }
     if let Some(name) = name {
         spec.insert("name".to_owned(), name.into());
         if name != DURING {

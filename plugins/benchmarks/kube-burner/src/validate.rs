@@ -8,6 +8,8 @@ use crate::{
     kubevirt, measure, readiness_wait, standalone_measurement,
 };
 
+/// The limit on the iterations of a job, and on the replicas of an object. The plugin keeps lists of iterations in memory.
+const MAX_COUNT: u64 = 1_000_000;
 /// Media types of patches.
 const PATCH_TYPES: [&str; 4] = [
     "application/json-patch+json",
@@ -55,6 +57,14 @@ fn check_one_of(path: String, value: &str, allowed: &[&str]) -> Result<(), Failu
     Err(invalid(path, message))
 }
 
+fn check_count(path: String, count: u64) -> Result<(), Failure> {
+    if count <= MAX_COUNT {
+        return Ok(());
+    }
+    let message = format!("{count} exceeds the limit of {MAX_COUNT}; split the job");
+    Err(invalid(path, message))
+}
+
 fn check_job(path: &str, job: &Job) -> Result<(), Failure> {
     let types = ["create", "delete", "patch", "read", "kubevirt"];
     let modes = ["", "parallel", "sequential"];
@@ -72,6 +82,8 @@ fn check_job(path: &str, job: &Job) -> Result<(), Failure> {
             "must be greater than 0",
         ));
     }
+    check_count(format!("{path}.jobIterations"), job.job_iterations)?;
+    check_count(format!("{path}.incrementalLoad"), job.max_iterations())?;
     if !job.qps.is_finite() {
         return Err(invalid(format!("{path}.qps"), "must be a finite number"));
     }
@@ -96,6 +108,7 @@ fn check_job(path: &str, job: &Job) -> Result<(), Failure> {
 }
 
 fn check_object(path: &str, job: &Job, object: &Object) -> Result<(), Failure> {
+    check_count(format!("{path}.replicas"), object.replicas)?;
     // An empty selector would match every object of that kind in the cluster.
     if job.job_type != "create" && object.label_selector.is_empty() {
         let message = format!("is required in a {} job", job.job_type);

@@ -27,7 +27,6 @@ pub(crate) fn conclude(
     Dimension {
         display_unit: unit,
         upper_bound_hint,
-        load_generator_hint,
         ..
     }: Dimension,
     highest_passed: Option<(f64, StepResult)>,
@@ -74,9 +73,8 @@ pub(crate) fn conclude(
         ));
     }
     if is_generator_limited {
-        let reason = load_generator_hint.unwrap_or("the load generator was the bottleneck");
         return Verdict::failed(format!(
-            "inconclusive: the server sustains at least {passed_rate} {unit}, but {reason}{bottleneck}"
+            "inconclusive: the server sustains at least {passed_rate} {unit}, but the load generator was the bottleneck{bottleneck}"
         ));
     }
     Verdict::passed(format!(

@@ -16,8 +16,6 @@ pub(crate) struct Dimension {
     pub(crate) unit: &'static str,
     /// The explanation for a search that ends although all thresholds pass.
     pub(crate) upper_bound_hint: &'static str,
-    /// The advice if the load generator is the bottleneck.
-    pub(crate) load_generator_hint: Option<&'static str>,
 }
 
 pub(crate) const REQUESTS: Dimension = Dimension {
@@ -26,7 +24,6 @@ pub(crate) const REQUESTS: Dimension = Dimension {
     metric_names: [metric::HIGHEST_RATE, metric::LOWEST_RATE_MISSED],
     unit: "requests-per-second",
     upper_bound_hint: RAISE_TO_HINT,
-    load_generator_hint: None,
 };
 pub(crate) const ITERATIONS: Dimension = Dimension {
     display_unit: "iterations/s",
@@ -36,17 +33,10 @@ pub(crate) const ITERATIONS: Dimension = Dimension {
 pub(crate) const PODS: Dimension = Dimension {
     display_unit: "pods/s",
     unit: "objects-per-second",
-    // Pods are always created from this machine, so more runners would not help.
-    load_generator_hint: Some(
-        "the load generator cannot create pods any faster: run the search from another machine",
-    ),
     ..REQUESTS
 };
 pub(crate) const OBJECTS: Dimension = Dimension {
     display_unit: "objects/s",
-    load_generator_hint: Some(
-        "the load generator cannot create objects any faster: run the search from another machine",
-    ),
     ..PODS
 };
 

@@ -265,7 +265,6 @@ fn search_growth(
         metric_names: [metric::HIGHEST_COUNT, metric::LOWEST_COUNT_MISSED],
         unit: "count",
         upper_bound_hint: RAISE_TO_HINT,
-        load_generator_hint: None,
     };
     search(
         config,

@@ -295,6 +295,14 @@ impl<'a> ClassResults<'a> {
             );
             findings::warning(code::NOT_MEASURED, &message);
         }
+        let untimed = self.latencies.untimed.iter().zip(&self.class.milestones);
+        for (count, milestone) in untimed.filter(|(count, _)| **count > 0) {
+            let message = format!(
+                "{prefix}{count} of {total} objects reached the milestone `{}`, but have no latency for it because the watch was interrupted or stalled",
+                milestone.name
+            );
+            findings::warning(code::NOT_MEASURED, &message);
+        }
         let mut reasons = Vec::new();
         for (write, counts) in self.writes.iter().filter(|(_, counts)| counts.untimed > 0) {
             let message = format!(

@@ -16,6 +16,8 @@ pub(crate) const DEFAULT_RATE: f64 = 10.0;
 const MAX_CONDITIONS: usize = 8;
 /// Each class has its own watch.
 const MAX_CLASSES: usize = 16;
+/// No API server comes close, and the number of planned objects cannot overflow.
+pub(crate) const MAX_RATE: f64 = 1e6;
 const MAX_SECONDS: f64 = 100.0 * 365.0 * 86_400.0;
 
 /// Objects that an operator reconciles, and the rate at which they are created, updated and deleted.
@@ -215,14 +217,20 @@ impl Duration {
                 .or_else(|| Some(go_duration::parse(text).ok()? as f64 / 1e9)),
         };
         let seconds = seconds.filter(|seconds| (0.0..=MAX_SECONDS).contains(seconds));
-        let seconds = seconds
-            .ok_or_else(|| Failure::invalid_config(key, "expected a duration, such as 30s"))?;
+        let seconds = seconds.ok_or_else(|| {
+            Failure::invalid_config(key, "expected a duration of at most 100 years, such as 30s")
+        })?;
         Ok((seconds * 1e9).round() as u64)
     }
 
     pub(crate) fn to_positive_ns(&self, key: &str) -> Result<u64, Failure> {
         let ns = self.to_ns(key).ok().filter(|ns| *ns > 0);
-        ns.ok_or_else(|| Failure::invalid_config(key, "expected a positive duration, such as 30s"))
+        ns.ok_or_else(|| {
+            Failure::invalid_config(
+                key,
+                "expected a positive duration of at most 100 years, such as 30s",
+            )
+        })
     }
 }
 

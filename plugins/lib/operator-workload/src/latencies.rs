@@ -56,6 +56,8 @@ pub(crate) struct Latencies {
     distributions: Vec<Distribution>,
     /// The number of ready objects that have not reached each milestone.
     pub(crate) skipped: Vec<u64>,
+    /// The number of objects that have reached each milestone before `ready` at an unknown time.
+    pub(crate) untimed: Vec<u64>,
     /// The objects that have reached the goal of their create, but whose events may still show further milestones.
     unsettled: BTreeSet<u64>,
 }
@@ -109,6 +111,7 @@ impl Latencies {
         Ok(Self {
             distributions: distributions.collect::<Result<_, Failure>>()?,
             skipped: vec![0; class.milestones.len()],
+            untimed: vec![0; class.milestones.len() - 1],
             unsettled: BTreeSet::new(),
         })
     }
@@ -163,6 +166,9 @@ impl Latencies {
             self.unsettled.remove(&id);
             for (skipped, reached) in self.skipped.iter_mut().zip(&object.milestones) {
                 *skipped += u64::from(ready.is_some() && reached.is_none());
+            }
+            for (untimed, reached) in self.untimed.iter_mut().zip(&object.milestones) {
+                *untimed += u64::from(reached.is_some_and(|time| !time.is_exact));
             }
         }
     }

@@ -42,7 +42,7 @@ use crate::{
     measurement::SearchStep,
     names::metric,
     object::Write,
-    schedule::{Length, Pace, Plan},
+    schedule::{Length, Mix, Pace, Plan},
 };
 pub use crate::{
     file::{MAX_OBJECTS, OperatorFile},
@@ -149,7 +149,20 @@ impl OperatorWorkload {
 
     /// Checks the file for a run of its own.
     pub fn check_run(&self) -> Result<(), Failure> {
-        self.plan.check(self.is_flow())
+        self.plan.check(self.is_flow())?;
+        let mix = Mix::new(self.classes.iter().map(|class| class.shares));
+        let existing: f64 = (self.classes.iter().enumerate())
+            .filter_map(|(index, class)| {
+                Some(self.plan.peak_count(class.lifetime_ns?) as f64 * mix.ratio(index))
+            })
+            .sum();
+        if existing.round() > MAX_OBJECTS as f64 {
+            let message = format!(
+                "{existing:.0} objects would exist at once, which exceeds the limit of {MAX_OBJECTS}; lower the rate or `lifetime`"
+            );
+            return Err(Failure::invalid_config("lifetime", message));
+        }
+        Ok(())
     }
 
     /// Checks the file for a search.

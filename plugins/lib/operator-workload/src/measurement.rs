@@ -277,7 +277,7 @@ impl<'a> Driver<'a> {
                 }
                 Some(_) if schedule.is_over(elapsed_ns) => {
                     if is_measured {
-                        self.dropped = schedule.drop_remaining(elapsed_ns);
+                        self.dropped = schedule.remaining();
                     }
                     break;
                 }

@@ -99,6 +99,8 @@ pub(crate) struct Object {
     pub(crate) sent_ns: u64,
     /// The end of the current wait or rest.
     pub(crate) deadline_ns: Option<u64>,
+    /// True if the response to the current write arrived after the write's timeout.
+    pub(crate) has_late_response: bool,
     /// When the object first reached each milestone of its class.
     pub(crate) milestones: Vec<Option<EventTime>>,
     /// The latest event of each source, which explains a timeout.
@@ -127,6 +129,7 @@ impl Object {
             created_ns: 0,
             sent_ns: 0,
             deadline_ns: None,
+            has_late_response: false,
             milestones: vec![None; class.1.milestones.len()],
             latest: Vec::new(),
             generation: 0,

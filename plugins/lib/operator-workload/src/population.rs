@@ -370,10 +370,11 @@ impl<'a> Population<'a> {
         }
         match outcome {
             Some(outcome) => self.finish_write(id, &outcome),
-            None if self.workload.is_flow() => self.set_deadline(
-                id,
-                Some(event.sent_ns.saturating_add(self.workload.timeout_ns)),
-            ),
+            None if self.workload.is_flow() => {
+                let deadline_ns = event.sent_ns.saturating_add(self.workload.timeout_ns);
+                object.has_late_response = run::now_ns() > deadline_ns;
+                self.set_deadline(id, Some(deadline_ns));
+            }
             None => {}
         }
     }

@@ -5,7 +5,9 @@ use std::{fmt, time::Duration};
 use kperf_formats::stages::{Stage, Stages};
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::file::{Arrivals, Clients, DEFAULT_COUNT, DEFAULT_RATE, MAX_OBJECTS, OperatorFile};
+use crate::file::{
+    Arrivals, Clients, DEFAULT_COUNT, DEFAULT_RATE, MAX_OBJECTS, MAX_RATE, OperatorFile,
+};
 
 /// The concurrency without a rate limit.
 pub(crate) const UNPACED_IN_FLIGHT: u32 = 50;
@@ -46,6 +48,7 @@ impl Plan {
         } else {
             DEFAULT_RATE
         });
+        check_rate("rate", rate)?;
         let constant = if rate > 0.0 {
             Pace::Constant(rate)
         } else {
@@ -76,6 +79,7 @@ impl Plan {
                 }];
                 for (index, stage) in written.iter().enumerate() {
                     let ns = stage.duration.to_ns(&format!("stages[{index}].duration"))?;
+                    check_rate(&format!("stages[{index}].rate"), stage.rate)?;
                     stages.push(Stage {
                         duration: Duration::from_nanos(ns),
                         rate_per_sec: stage.rate,
@@ -88,7 +92,10 @@ impl Plan {
                         "no object would be created; raise the `rate` or the `duration` of a stage",
                     );
                 }
-                let length = Length::Nanos(stages.duration().as_nanos() as u64);
+                let Ok(ns) = u64::try_from(stages.duration().as_nanos()) else {
+                    return invalid("stages", "the stages last for centuries; shorten them");
+                };
+                let length = Length::Nanos(ns);
                 (Pace::Staged(stages), length)
             }
         };
@@ -149,6 +156,21 @@ impl Plan {
         }
     }
 
+    /// Estimates the highest number of arrivals within any period of this length. Returns 0 if the plan has no duration.
+    pub(crate) fn peak_count(&self, period_ns: u64) -> u64 {
+        const SAMPLES: u64 = 1000;
+        let Length::Nanos(duration_ns) = self.length else {
+            return 0;
+        };
+        let count_by = |ns| self.expected_count(Length::Nanos(ns));
+        (1..=SAMPLES)
+            .map(|sample| duration_ns / SAMPLES * sample)
+            .map(|end_ns| {
+                count_by(end_ns).saturating_sub(count_by(end_ns.saturating_sub(period_ns)))
+            })
+            .fold(0, u64::max)
+    }
+
     /// The rate of the updates and deletes of a batch; 0 for no limit.
     pub(crate) fn peak_rate(&self) -> f64 {
         match &self.pace {
@@ -178,6 +200,16 @@ impl Plan {
     pub(crate) fn clients(&self) -> u32 {
         self.clients.unwrap_or_else(|| self.default_in_flight())
     }
+}
+
+fn check_rate(key: &str, rate: f64) -> Result<(), Failure> {
+    if rate > MAX_RATE {
+        let message = format!(
+            "exceeds the limit of {MAX_RATE} objects per second; for no rate limit, set `rate: 0`"
+        );
+        return Err(Failure::invalid_config(key, message));
+    }
+    Ok(())
 }
 
 /// For example `100 objects at 10 per second`.
@@ -270,13 +302,10 @@ impl Schedule {
         matches!(self.length, Length::Nanos(ns) if elapsed_ns >= ns)
     }
 
-    /// Skips the arrivals that remain after the duration, and returns their number.
-    pub(crate) fn drop_remaining(&mut self, elapsed_ns: u64) -> u64 {
-        let arrived = self.count;
-        while self.next_ns(elapsed_ns).is_some() {
-            self.advance();
-        }
-        self.count - arrived
+    /// Returns the number of arrivals from the next one on. For Poisson arrivals, it is the expected number.
+    pub(crate) fn remaining(&self) -> u64 {
+        let planned = self.plan.expected_count(self.length);
+        planned.saturating_sub(self.position as u64).max(1)
     }
 
     /// The mean rate of the arrivals so far, which Poisson arrivals make differ from the planned rate.

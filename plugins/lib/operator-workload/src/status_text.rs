@@ -10,8 +10,11 @@ use crate::{
 };
 
 const MAX_BYTES: usize = 400;
+/// Shorter lists of conditions are stored without being parsed.
+const MAX_UNPARSED_BYTES: usize = 1024;
+const MAX_CONDITIONS: usize = 32;
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
 struct Condition {
     #[serde(rename = "type")]
@@ -36,11 +39,39 @@ impl Condition {
     }
 }
 
+/// Shortens a text to the part that a message can quote.
+pub(crate) fn shorten(text: &mut String) {
+    if text.len() > MAX_BYTES {
+        *text = kperf_text::one_line(text, MAX_BYTES);
+    }
+}
+
+/// Like [`shorten`], for the JSON of a list of conditions.
+pub(crate) fn shorten_conditions(json: &mut String) {
+    if json.len() <= MAX_UNPARSED_BYTES {
+        return;
+    }
+    let mut conditions: Vec<Condition> = serde_json::from_str(json).unwrap_or_default();
+    conditions.truncate(MAX_CONDITIONS);
+    for condition in &mut conditions {
+        shorten(&mut condition.name);
+        shorten(&mut condition.status);
+        shorten(&mut condition.reason);
+        shorten(&mut condition.message);
+    }
+    *json = serde_json::to_string(&conditions).unwrap_or_default();
+    json.shrink_to_fit();
+}
+
 /// Explains why the object has not reached the goal of its current write.
 pub(crate) fn unfinished(class: &Class, object: &Object) -> String {
     let own = |path| class.sources.field(latest(object, OWN)?, path);
     let name = &object.name;
     match (object.write, &class.update) {
+        (write, _) if object.has_late_response => format!(
+            "the {} request for {name} alone took longer; check the API server and its webhooks, or raise `timeout`",
+            write.verb()
+        ),
         (Write::Update, Some(update)) => {
             let mut text = match &update.end {
                 UpdateEnd::Goal(updated) => state(class, object, updated),

@@ -7,6 +7,9 @@ use workload::manifest;
 
 use crate::names::code;
 
+/// As for the objects of `setup`. kube-apiserver accepts 3 MiB by default.
+const MAX_OBJECT_MIB: u64 = 16;
+
 /// The values that all templates of a class share.
 pub(crate) struct Renderer<'a> {
     pub(crate) variables: Variables,
@@ -35,6 +38,11 @@ impl Template {
             seed: derive_seed(renderer.seed, key),
             default_namespace: None,
         };
+        if template.variables.rendered_size(&template.source, 0) > MAX_OBJECT_MIB << 20 {
+            return Err(template.invalid(format!(
+                "the object exceeds the limit of {MAX_OBJECT_MIB} MiB; reduce its `$padding`"
+            )));
+        }
         template.render(0)?;
         Ok(template)
     }

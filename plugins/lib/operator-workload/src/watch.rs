@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use kperf_sdk::benchmark::{prelude::*, tracking::ObjectEvent};
 
-use crate::{file::Child, goal::Goal};
+use crate::{file::Child, goal::Goal, status_text};
 
 pub(crate) const CONDITIONS: &str = "/status/conditions";
 pub(crate) const FINALIZERS: &str = "/metadata/finalizers";
@@ -15,6 +15,8 @@ pub(crate) const RESOURCE_VERSION: &str = "/metadata/resourceVersion";
 pub(crate) const STATUS_DETAILS: [&str; 2] = ["/status/reason", "/status/message"];
 /// The index of the source that has the measured objects themselves.
 pub(crate) const OWN: usize = 0;
+/// The position of [`CONDITIONS`] in the captures of every source.
+const CONDITIONS_CAPTURE: usize = 1;
 /// The host returns at most this many events at once.
 const PAGE_SIZE: usize = 1000;
 /// The minimum time from the end of a list to the next list of the same source.
@@ -163,6 +165,17 @@ impl Sources {
 }
 
 impl Observation {
+    /// Each object keeps its latest observations, so their size must not depend on the length of its status.
+    fn new(source: usize, mut event: ObjectEvent) -> Self {
+        for (index, json) in event.captures.iter_mut().enumerate() {
+            match index {
+                CONDITIONS_CAPTURE => status_text::shorten_conditions(json),
+                _ => status_text::shorten(json),
+            }
+        }
+        Self { source, event }
+    }
+
     /// The state of a listed object. A list does not show when the state was reached.
     fn from_record(source: usize, record: ObjectRecord, received_ns: u64) -> Self {
         let satisfied = record.timestamps.iter().map(Timestamp::is_reached);
@@ -176,7 +189,7 @@ impl Observation {
             deleted: false,
             captures: record.captures,
         };
-        Self { source, event }
+        Self::new(source, event)
     }
 
     /// The deletion of a measured object that a list no longer has.
@@ -262,7 +275,7 @@ impl Watch {
                 observations.extend(
                     events
                         .into_iter()
-                        .map(|event| Observation { source, event }),
+                        .map(|event| Observation::new(source, event)),
                 );
                 if is_last_page {
                     break;
