@@ -103,6 +103,11 @@ impl LiveThresholds {
         self.is_live() || self.specs().iter().any(ThresholdSpec::needs_api_calls)
     }
 
+    /// True once a signal, the timeout or a threshold has stopped the run.
+    pub fn is_run_stopped(&self) -> bool {
+        self.stop.is_stopped()
+    }
+
     /// Announces a load that starts to send. `stop` ends that load.
     #[must_use]
     pub fn feed(&self, stop: &StopSignal) -> LoadFeed {

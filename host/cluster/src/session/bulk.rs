@@ -131,6 +131,32 @@ pub struct Bulk {
     dispatcher: AbortOnDrop,
 }
 
+/// The measurements of a bulk. They outlive the bulk, so that its owner can report them even if it cannot wait.
+#[derive(Debug)]
+pub struct BulkRecording {
+    name: String,
+    shared: Arc<Shared>,
+}
+
+impl BulkRecording {
+    pub fn is_interrupted(&self) -> bool {
+        self.shared.session.stop().is_stopped()
+    }
+
+    /// Removes and returns the measurements so far. Requests in flight are not counted.
+    pub fn take_outcome(&self) -> BulkOutcome {
+        let mut recorder = std::mem::take(&mut *self.shared.recorder.lock());
+        if recorder.error.is_none() && self.shared.halt.is_stopped() {
+            recorder.actions = recorder.started_actions;
+        }
+        let has_unstarted = recorder.started_actions < recorder.actions;
+        if recorder.error.is_none() && (has_unstarted || self.is_interrupted()) {
+            recorder.error = Some(ApiFailure::interrupted());
+        }
+        recorder.into_outcome(&self.name)
+    }
+}
+
 #[derive(Debug)]
 struct AbortOnDrop(JoinHandle<()>);
 
@@ -341,6 +367,7 @@ impl Bulk {
         let dispatched = tokio::select! {
             result = &mut dispatcher.0 => result,
             () = grace_period => Ok(()),
+            () = shared.session.stop().aborted() => Ok(()),
         };
         if let Err(error) = dispatched {
             shared.stop_with(&ApiFailure::new(
@@ -348,19 +375,14 @@ impl Bulk {
                 format!("the dispatcher task of a bulk operation failed: {error}"),
             ));
         }
-        let mut recorder = std::mem::take(&mut *shared.recorder.lock());
-        if recorder.error.is_none() && shared.halt.is_stopped() {
-            recorder.actions = recorder.started_actions;
-        }
-        let has_unstarted = recorder.started_actions < recorder.actions;
-        if recorder.error.is_none() && (has_unstarted || shared.session.stop().is_stopped()) {
-            recorder.error = Some(ApiFailure::interrupted());
-        }
-        recorder.into_outcome(&name)
+        BulkRecording { name, shared }.take_outcome()
     }
 
-    pub fn is_interrupted(&self) -> bool {
-        self.shared.session.stop().is_stopped()
+    pub fn recording(&self) -> BulkRecording {
+        BulkRecording {
+            name: self.name.clone(),
+            shared: Arc::clone(&self.shared),
+        }
     }
 }
 

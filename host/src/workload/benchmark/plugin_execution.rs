@@ -25,6 +25,8 @@ use crate::{run::Run, workload::load::required_grants};
 
 /// How long a plugin may take to return after the run is stopped.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// After a second signal, nothing waits for the server, so the plugin only has to report its samples.
+const ABORT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 pub(super) enum PluginOutcome {
     Returned(Verdict),
@@ -104,10 +106,14 @@ async fn wait_for_plugin(
         },
         () = stop.stopped() => {}
     }
+    let aborted = async {
+        stop.aborted().await;
+        tokio::time::sleep(ABORT_GRACE_PERIOD).await;
+    };
     tokio::select! {
         // Ignore the plugin's result, which would only report that the run was stopped.
         _ = &mut plugin => {}
-        () = stop.aborted() => {}
+        () = aborted => {}
         () = tokio::time::sleep(GRACE_PERIOD) => {}
     }
     PluginOutcome::Interrupted

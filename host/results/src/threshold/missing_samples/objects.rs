@@ -73,7 +73,8 @@ impl<'a> Population<'a> {
         self.was_cut_short = run.end_state() == Some(EndState::Interrupted)
             || run.facts.has(ConditionKind::TimedOut)
             || run.facts.has(ConditionKind::PluginTimedOut);
-        if self.unfinished > 0 && (self.was_cut_short || run.facts.has(ConditionKind::Aborted)) {
+        let has_unstarted = self.unfinished > 0 || self.count_pending(|age| age == 0.0) > 0;
+        if has_unstarted && (self.was_cut_short || run.facts.has(ConditionKind::Aborted)) {
             self.noun = "planned objects, including any that were not yet created when the run ended early,";
         }
     }

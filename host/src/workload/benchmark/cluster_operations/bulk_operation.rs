@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use kperf_cluster::{
     Operation as ApiOperation, OperationType,
     api::Code,
-    session::bulk::{self, Bulk},
+    session::bulk::{self, Bulk, BulkRecording},
 };
 use kperf_engine::{
     measure::{Finding, SelfCheckResult, Severity, generator_self_check::check_credentials},
@@ -59,6 +59,13 @@ pub(super) async fn start(
 
 struct RunningBulk {
     bulk: Bulk,
+    phase: PendingPhase,
+}
+
+/// The phase of a running bulk. An interrupted run reports it even if the plugin is terminated before the bulk ends.
+struct PendingPhase {
+    /// `None` once the phase is in the report.
+    recording: Option<BulkRecording>,
     options: bulk::BulkOptions,
     recorder: Arc<Recorder>,
     thresholds: LiveThresholds,
@@ -99,17 +106,54 @@ impl RunningBulk {
         } else {
             BulkIntervals::start(&bulk, &options.name, &host.loads)
         };
-        Ok(Self {
+        let phase = PendingPhase {
+            recording: Some(bulk.recording()),
             thresholds: host.loads.thresholds.clone(),
             _intervals: intervals,
             work,
             observation: host.observation.clone(),
             classes: Arc::clone(&host.loads.classes),
             earlier_pauses: host.recorder.pauses.total(),
-            bulk,
             options: session_options,
             recorder: Arc::clone(&host.recorder),
-        })
+        };
+        Ok(Self { bulk, phase })
+    }
+}
+
+impl PendingPhase {
+    fn report(&mut self, outcome: &mut bulk::BulkOutcome) {
+        self.recording = None;
+        // Actions are queued before they are due. A stopped run cannot pass anyway, so they must not fail its thresholds.
+        let is_stopped = matches!(&outcome.error, Some(error) if error.code == Code::Interrupted);
+        if is_stopped || self.thresholds.has_aborted() {
+            outcome.phase.counters.insert(counter::DROPPED, 0);
+        }
+        // Without a schedule to catch up with, every pause lowers the rate.
+        if !self.options.scheduled && self.options.rate_per_sec == 0.0 && self.work.is_some() {
+            let pauses = self.recorder.pauses.total();
+            outcome.generator_lag = pauses.saturating_sub(self.earlier_pauses);
+        }
+        let mut phase = to_phase(&self.options, outcome);
+        if self.work.is_none() {
+            if let Some(observation) = &self.observation {
+                observation.add_unmeasured(count_work(&phase.report.series, &self.classes));
+            }
+            phase = phase.into_setup();
+        }
+        self.recorder.add_phase(phase);
+    }
+
+    fn is_interrupted(&self) -> bool {
+        (self.recording.as_ref()).is_some_and(BulkRecording::is_interrupted)
+    }
+}
+
+impl Drop for PendingPhase {
+    fn drop(&mut self) {
+        if let Some(recording) = self.recording.take().filter(BulkRecording::is_interrupted) {
+            self.report(&mut recording.take_outcome());
+        }
     }
 }
 
@@ -168,35 +212,16 @@ impl BulkHandle for RunningBulk {
     }
 
     async fn cancel(self: Box<Self>) {
-        // The report of an interrupted run keeps the requests so far.
-        if self.bulk.is_interrupted() {
+        // An interrupted run waits for its requests in flight.
+        if self.phase.is_interrupted() {
             self.finish().await.ok();
         }
     }
 
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
-        let mut outcome = self.bulk.finish().await;
-        // Actions are queued before they are due. A stopped run cannot pass anyway, so they must not fail its thresholds.
-        let is_stopped = matches!(&outcome.error, Some(error) if error.code == Code::Interrupted);
-        if is_stopped || self.thresholds.has_aborted() {
-            outcome.phase.counters.insert(counter::DROPPED, 0);
-        }
-        // Without a schedule to catch up with, every pause lowers the rate.
-        if !self.options.scheduled && self.options.rate_per_sec == 0.0 && self.work.is_some() {
-            outcome.generator_lag = self
-                .recorder
-                .pauses
-                .total()
-                .saturating_sub(self.earlier_pauses);
-        }
-        let mut phase = to_phase(&self.options, &outcome);
-        if self.work.is_none() {
-            if let Some(observation) = &self.observation {
-                observation.add_unmeasured(count_work(&phase.report.series, &self.classes));
-            }
-            phase = phase.into_setup();
-        }
-        self.recorder.add_phase(phase);
+        let Self { bulk, mut phase } = *self;
+        let mut outcome = bulk.finish().await;
+        phase.report(&mut outcome);
         match outcome.error {
             Some(error) => Err(to_plugin_failure(error)),
             None => Ok(to_plugin_outcome(&outcome)),

@@ -220,10 +220,12 @@ impl LatencyRecorderHandle for LatencyRecorder {
         self.pending
             .iter()
             .for_each(|object| latencies.add(object.sample));
-        latencies.absent.unfinished = latencies
-            .absent
-            .unfinished
-            .saturating_add(self.unstarted.min(1 << 53));
+        // A stopped run has not created the remaining objects, so they are not missing.
+        let count = match self.reporter.thresholds.is_run_stopped() {
+            true => &mut latencies.absent.uncreated,
+            false => &mut latencies.absent.unfinished,
+        };
+        *count = count.saturating_add(self.unstarted.min(1 << 53));
         Ok(self.report(latencies))
     }
 }
