@@ -159,7 +159,7 @@
   by: [perfscale]
   labels: [workload, kind, iteration, object]
   metrics:
-    - {name: creation_rate, unit: objects-per-second, meaning: "Objects created per second."}
+    - {name: creation_rate, unit: objects-per-second, labels: [cycle], meaning: "Objects created per second, at the start and in each churn cycle."}
     - {name: churn_cycles, unit: cycles, meaning: "Completed churn cycles."}
 
 - title: Object latencies
@@ -172,7 +172,7 @@
     kind of object: for example `created`, `scheduled`, `running`, `ready`, `bound` or `complete`.
   metrics:
     - {name: ORIGIN_to_STATE, in: [distributions], meaning: "Time until a watch observes the state. `ORIGIN` is `sent` (the create request), or `created` for objects with generated names."}
-    - {name: created_to_STATE, in: [distributions], labels: [clock], meaning: "With `clock=\"api\"`: time from the creation to the state, by the object's own timestamps. For `ready` of KubeVirt's VMs and VMIs: time from the create response to the watch event."}
+    - {name: created_to_STATE, in: [distributions], labels: [clock], meaning: "With `clock=\"api\"`: time from the creation to the state, by the object's own timestamps. For `ready` of KubeVirt's VMs and VMIs: time from the object's first watch event to the event with that condition."}
     - {name: deletion, in: [distributions], meaning: "Time from the delete request until an object is gone. Only `kubevirt_density`."}
     - {name: watch_events, unit: events, meaning: "Events of the watch on the objects."}
     - {name: watch_reconnects, unit: connections, meaning: "Reconnects of the watch. States that are reached while it is disconnected have no sample."}
