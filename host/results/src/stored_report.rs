@@ -12,7 +12,7 @@ use kperf_report::{REVISION, Report, SCHEMA};
 use kperf_text::file::Kind;
 use serde::{Deserialize, de::IgnoredAny};
 
-pub use self::migration::revision_2::migrate as infer_facts;
+pub use self::migration::{migrate_measurements, revision_2::migrate as infer_facts};
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Any file may decompress to this size in bytes.

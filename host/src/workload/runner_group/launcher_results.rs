@@ -14,15 +14,17 @@ use serde::{Deserialize, Serialize};
 /// The parts of a report that replace those of the runners' merged report.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LauncherResults {
+    /// The revision of the report that the parts come from.
+    #[serde(default)]
+    revision: u32,
     /// The requests of the runners that the launcher has merged. A runner may have delivered its report later.
     sent: u64,
     ended: String,
     environment: Labels,
     metrics: Vec<Metric>,
     documents: Vec<Document>,
-    /// Absent if an earlier release has stored the results.
     #[serde(default)]
-    facts: Option<Facts>,
+    facts: Facts,
     findings: Vec<Finding>,
     live_thresholds: Vec<Threshold>,
     /// The expressions that the conclusion evaluates.
@@ -42,12 +44,13 @@ impl LauncherResults {
             finding.message = redact_output(&finding.message);
         }
         Self {
+            revision: report.revision,
             sent: report.overall.sent,
             ended: report.ended.clone(),
             environment: report.environment.clone(),
             metrics: report.metrics.clone(),
             documents: report.documents.clone(),
-            facts: Some(report.facts.clone()),
+            facts: report.facts.clone(),
             findings,
             live_thresholds: report.thresholds.clone(),
             thresholds: thresholds
@@ -95,18 +98,17 @@ impl LauncherResults {
         report.documents = self.documents;
         report.findings = self.findings;
         report.thresholds = self.live_thresholds;
-        let is_complete = self.facts.is_some();
-        report.facts = self.facts.unwrap_or_default();
-        if !is_complete {
-            stored_report::infer_facts(report);
-        }
+        report.facts = self.facts;
+        report.revision = self.revision;
+        stored_report::migrate_measurements(report);
         Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
+    use kperf_report::{ConditionKind, REVISION};
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -117,6 +119,22 @@ mod tests {
             .apply(&mut Report::default(), &mut Vec::new(), &mut limit)
             .unwrap();
         limit
+    }
+
+    #[test]
+    fn migrates_results_without_a_revision() {
+        let stored = json!({
+            "sent": 0, "ended": "aborted", "environment": {}, "metrics": [], "documents": [],
+            "findings": [{"severity": "error", "code": "threshold/aborted", "message": "stopped"}],
+            "live_thresholds": [], "thresholds": [],
+        });
+        let results: LauncherResults = serde_json::from_value(stored).unwrap();
+        let mut report = Report::default();
+        results
+            .apply(&mut report, &mut Vec::new(), &mut FailureLimit::Off)
+            .unwrap();
+        assert!(report.facts.has(ConditionKind::Aborted));
+        assert_eq!(report.revision, REVISION);
     }
 
     #[test]

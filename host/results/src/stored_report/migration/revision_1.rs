@@ -30,8 +30,9 @@ pub(super) fn migrate(report: &mut Report) {
     add_search_steps(report);
     intervals::migrate(report);
     pod_documents::migrate(report);
-    // The result depends on the facts.
-    super::revision_2::migrate(report);
+}
+
+pub(super) fn correct_result(report: &mut Report) {
     derive_missing_result(report);
     correct_inconclusive_benchmark(report);
     correct_inconclusive_comparison(report);

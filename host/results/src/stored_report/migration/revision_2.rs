@@ -19,7 +19,7 @@ use crate::{
 pub fn migrate(report: &mut Report) {
     add_threshold_causes(report);
     if report.facts.is_empty() {
-        report.facts = infer_facts(report);
+        report.facts = facts_from_findings(report);
     }
 }
 
@@ -49,7 +49,7 @@ fn cause_of_reason(reason: &str) -> Option<ThresholdCause> {
     })
 }
 
-fn infer_facts(report: &Report) -> Facts {
+fn facts_from_findings(report: &Report) -> Facts {
     let mut facts = Facts {
         benchmark_result: benchmark_result(report).map(|result| result.to_string()),
         ..Facts::default()
