@@ -176,8 +176,10 @@ fn split_all_keys(
         .into_iter()
         .flatten()
         .map(|(key, _)| key.as_str());
-    let (hidden, overrides) =
-        (overrides.0.iter().cloned()).partition(|item| is_hidden_by_common_key(schema, item.key()));
+    // The name of a variable follows the rule for collisions.
+    let is_variable = |name: &str| document.value["variables"].get(name).is_some();
+    let (hidden, overrides) = (overrides.0.iter().cloned())
+        .partition(|item| is_hidden_by_common_key(schema, item.key()) && !is_variable(item.key()));
     let overrides = &Overrides(overrides);
     let format = Format {
         keys: own_keys.chain(key_names(COMMON_KEYS)).collect(),

@@ -115,4 +115,9 @@ fn set_reaches_the_keys_of_a_plugin_that_have_names_of_the_host() {
     let report = kperf.json("r.json");
     let values = ["observe", "experiment", "repeat"].map(|name| metric(&report, name, &[]));
     assert_eq!(values, [2.0, 3.0, 4.0].map(Some));
+
+    kperf.write("test.yaml", "variables: {observe: 1}\nrepeat: $observe");
+    run(&kperf, &command)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[AMBIGUOUS]);
 }

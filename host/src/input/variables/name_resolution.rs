@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::Format;
 use crate::input::{field_types, overrides::Override};
 
-/// These keys describe the file, and are no settings of the test.
+/// These keys describe the file, and are not settings of the test.
 const FILE_METADATA: [&str; 2] = ["version", "description"];
 
 impl Format<'_> {
@@ -44,8 +44,8 @@ impl Format<'_> {
         let value = item.value(file, self.schema);
         let is_single_value = !is_nested && !is_collection(&value) && !value.is_null();
         let fits_key = !is_single_value || field_types::accepts_scalar(self.schema, file, name);
-        if key_uses_variable || !fits_key || FILE_METADATA.contains(&name) && self.schema.is_null()
-        {
+        let is_profile_metadata = FILE_METADATA.contains(&name) && self.schema.is_null();
+        if key_uses_variable || !fits_key || is_profile_metadata {
             return Ok(false);
         }
         Err(format!(
