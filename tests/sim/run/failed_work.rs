@@ -54,6 +54,26 @@ fn implicit(kperf: &Kperf, command: &[&str]) -> Vec<String> {
 }
 
 #[test]
+fn large_load_does_not_hide_the_failures_of_a_small_load() {
+    let kperf = kperf!();
+    kperf.write(
+        "p.yaml",
+        "
+version: 1
+variables: {node: node-0}
+specs:
+  - {name: large, total: 400, requests: [{request: {name: get, path: /version}}]}
+  - {name: small, total: 3, requests: [{request: {name: get, path: /api/v1/nodes/$node}}]}
+",
+    );
+    assert!(implicit(&kperf, &["run", "p.yaml", SIM]).is_empty());
+    assert_eq!(
+        implicit(&kperf, &["run", "p.yaml", SIM, "--set=node=absent"]),
+        [r#"errors{name="get"} ratio <= 1% in "small""#]
+    );
+}
+
+#[test]
 fn threshold_replaces_the_limit_only_for_the_failures_that_it_counts() {
     let kperf = kperf!();
     kperf.write("p.yaml", MIX);

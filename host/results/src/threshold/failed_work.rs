@@ -1,5 +1,5 @@
-//! The implicit thresholds on failed work: at most 1% of each request type, of each workflow and of the watch events may
-//! fail, and a single failure is tolerated.
+//! The implicit thresholds on failed work: at most 1% of each request type and workflow of a load, and of the run's watch
+//! events, may fail. A single failure is tolerated.
 //!
 //! A threshold of the user's replaces the limit for the failures that it counts. The report has only the implicit
 //! thresholds that did not pass.
@@ -111,7 +111,7 @@ pub fn add_implicit_results(report: &mut Report, limit: FailureLimit) {
         return;
     }
     let specs = stored_specs(report);
-    for load in scopes(report, &specs) {
+    for load in scopes(report) {
         for (work, tally) in tally_phases(report, load.as_deref(), &specs, limit) {
             add_result(report, &work, &tally, load.as_deref());
         }
@@ -182,12 +182,16 @@ pub(crate) fn is_replaced_by(
         .any(|(work, tally)| tally.failed() == 0 && work.subject() == stored.subject)
 }
 
-/// The whole run, or each load if a threshold limits the failures of a single load.
-fn scopes(report: &Report, specs: &[ThresholdSpec]) -> BTreeSet<Option<String>> {
-    let is_by_load = (specs.iter()).any(|spec| spec.load().is_some() && spec.counts_failures());
-    measured::phases(&report.phases)
-        .map(|phase| is_by_load.then(|| phase.name.clone()))
-        .collect()
+/// Each load has its own limit, so that a large load cannot hide the failures of a small one. The only load of a run
+/// needs no name.
+fn scopes(report: &Report) -> Vec<Option<String>> {
+    let loads: BTreeSet<&String> = measured::phases(&report.phases)
+        .map(|phase| &phase.name)
+        .collect();
+    match loads.len() {
+        1 => vec![None],
+        _ => loads.into_iter().cloned().map(Some).collect(),
+    }
 }
 
 fn tally_phases(

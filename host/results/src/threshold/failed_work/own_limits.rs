@@ -83,7 +83,7 @@ fn step_reasons(workflow: &str, series: &Series, class: &str) -> Vec<String> {
 
 impl ThresholdSpec {
     /// Returns true for a threshold that limits failed requests, iterations or writes.
-    pub(super) fn counts_failures(&self) -> bool {
+    fn counts_failures(&self) -> bool {
         let is_on_failures = self.is_on_errors()
             || self.status().is_some()
             || self.is_on_workflow_failures()

@@ -162,7 +162,7 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("no-churn", AS_ORIGINAL),
     ("images-pulled", Harmless("the preload precedes the measurement")),
     ("images-not-pulled", Harmless("an image pull can only raise a latency, and is a part of it")),
-    ("watch-failed", AS_ORIGINAL),
+    ("watch-failed", Harmless("the limit on failed work counts these requests")),
     ("not-enforced", AS_ORIGINAL),
     ("alert", Harmless("the alert's severity does not fail the run; otherwise the finding is an error")),
     ("query-failed", Harmless("the query belongs to no criterion")),
