@@ -72,7 +72,8 @@ pub struct TableBuilder {
     has_thresholds: bool,
     /// Includes the thresholds that a benchmark evaluates itself.
     has_any_thresholds: bool,
-    /// Whether all requests of a run failed, or all iterations of a workflow. A gate must not ignore such a run.
+    /// Whether a run ended early, or all of its requests or of a workflow's iterations failed. The remaining runs are the
+    /// better ones, so they cannot stand in for that run.
     has_outage: bool,
     /// The reports of the runs that are inconclusive only because the server could not keep up with their load.
     overloaded: BTreeSet<String>,
@@ -137,7 +138,8 @@ impl TableBuilder {
     fn measure(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Reading>>> {
         let reports = std::slice::from_ref(report);
         let is_valid = !run_selection::valid(reports).is_empty();
-        self.has_outage |= !run_selection::without_success(reports).is_empty();
+        self.has_outage |= run_selection::has_ended_early(report)
+            || !run_selection::without_success(reports).is_empty();
         let (result, message) = (RunResult::of(report), Some(report.answer.message.clone()));
         let is_excluded = self.gate_excludes(report);
         if is_valid && result == RunResult::Inconclusive {
@@ -449,18 +451,17 @@ impl TableBuilder {
             return (Answer::new(Outcome::Failed, message), false);
         }
         let has_criteria = is_gate || self.has_thresholds;
-        // Other repetitions can stand in for an invalid or inconclusive run, but not for an outage.
+        // Other repetitions can stand in for a disturbed measurement, but not for work that the target did not do.
         let has_quorum = table.rows.iter().all(|row| {
             let conclusive = row.runs.iter().filter(|run| run.reason.is_none());
             is_quorum(conclusive.count(), row.runs.len())
         });
-        let needs_all_runs = has_criteria && (self.has_outage || !has_quorum);
+        let needs_all_runs = self.has_outage || !self.overloaded.is_empty() || !has_quorum;
         let is_undecided = |run: &Run| match run.status {
             _ if run.reason.is_none() => false,
             // The gate itself counts the valid runs, because more repetitions may give it enough.
-            RunStatus::Invalid if is_gate => self.has_outage,
+            RunStatus::Invalid if is_gate || !has_criteria => self.has_outage,
             RunStatus::Invalid | RunStatus::Ok if has_criteria => needs_all_runs,
-            RunStatus::Invalid => false,
             // Without criteria, overload is a result of the table.
             RunStatus::Ok => self.has_any_thresholds || !self.overloaded.contains(&run.report),
             _ => true,

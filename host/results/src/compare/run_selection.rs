@@ -34,7 +34,7 @@ pub(crate) fn without_success(reports: &[Report]) -> Vec<&Report> {
 }
 
 /// True if the server may have prevented the run from completing. The remaining runs would then be the better ones.
-pub(super) fn has_ended_early(report: &Report) -> bool {
+pub(crate) fn has_ended_early(report: &Report) -> bool {
     let causes = [
         ConditionKind::ServerUnreachable,
         ConditionKind::Aborted,
