@@ -6,7 +6,7 @@
 
 use kperf_report::{ConditionKind, Metric, Report};
 
-use super::ThresholdSpec;
+use super::{Measurement, Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit};
 use crate::{
     descriptor::host_metrics::Kind,
     estimate::{Estimate, MissingCause, Uncertainty},
@@ -16,6 +16,31 @@ use crate::{
 
 /// A larger fraction of uncounted requests may also be the share of an API server that was never scraped.
 const MAX_UNCOUNTED_LOAD: f64 = 0.2;
+
+impl Measurement {
+    /// Reads a server-side metric, with the bounds that an upper limit on exactly that metric has.
+    pub(crate) fn from_server_metric(metric: &Metric, report: &Report) -> Self {
+        let spec = ThresholdSpec {
+            expression: metric.name.clone(),
+            subject: Subject::Named(Selector {
+                name: Some(metric.name.clone()),
+                labels: metric.labels.clone().into_iter().collect(),
+            }),
+            statistic: Statistic::Value,
+            operator: Operator::AtMost,
+            limit: metric.value,
+            unit: Unit::Plain,
+            options: Options::default(),
+            load: None,
+            is_preset: false,
+            location: None,
+            column: None,
+        };
+        let mut measurement = Self::from_metric(metric, report);
+        measurement.estimate = spec.bound_by_scrapes(measurement.estimate, report);
+        measurement
+    }
+}
 
 impl ThresholdSpec {
     pub(super) fn bound_by_scrapes(&self, mut estimate: Estimate, report: &Report) -> Estimate {

@@ -69,7 +69,7 @@ impl Collector {
                     };
                     let row = self.observations.len();
                     if let Some(observation) = self.add(&name, Measure::Mean, metric.value, false) {
-                        observation.set_bounds(Measurement::from_metric(metric, report));
+                        observation.set_bounds(Measurement::from_server_metric(metric, report));
                     }
                     self.mark_explanatory(row, |_| !known_traffic.includes(metric));
                 }
