@@ -25,7 +25,7 @@ impl Recorder {
         self.spec.is_control_plane && self.gaps.reason.is_none() && !self.has_readings()
     }
 
-    fn has_readings(&self) -> bool {
+    pub(super) fn has_readings(&self) -> bool {
         let mut instances = self.instances.values();
         instances.any(|record| record.last_reading.is_some())
     }

@@ -247,6 +247,11 @@ impl Period {
         observed
     }
 
+    /// True if any component has had a reading.
+    pub fn has_readings(&self) -> bool {
+        (self.recorders.iter()).any(|recorder| recorder.lock().has_readings())
+    }
+
     async fn wait_until(&self, is_done: fn(&Recorder) -> bool, limit: Duration, failure: &str) {
         let pending = || {
             self.recorders

@@ -10,7 +10,6 @@ use std::{
 use kperf_cluster::observe::ComponentSpec;
 use kperf_engine::{StopSignal, config::Target};
 use kperf_report::{Finding, Severity};
-use kperf_results::names::code;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Observation, ObserverHandle, OpenObserver},
@@ -103,9 +102,9 @@ impl Components {
         let deadline = Instant::now() + BASELINE_TIMEOUT;
         let first = observer.open().await;
         let mut retry = None;
-        while let Some(reason) = no_data_reason(&first, specs.len()) {
+        while !first.has_readings() {
             if Instant::now() > deadline {
-                return Err(failure("unreachable", reason));
+                return Err(failure("unreachable", no_data_reason(&first)));
             }
             tokio::time::sleep(RETRY_DELAY).await;
             retry = Some(observer.open().await);
@@ -114,11 +113,9 @@ impl Components {
     }
 }
 
-/// Returns `None` if any source has had a reading.
-fn no_data_reason(period: &Period, sources: usize) -> Option<String> {
-    let mut findings = period.results_so_far(Work::default()).findings;
-    findings.retain(|finding| finding.code == code::OBSERVE_NO_DATA);
-    (findings.len() == sources).then_some(findings.pop()?.message)
+fn no_data_reason(period: &Period) -> String {
+    let findings = period.results_so_far(Work::default()).findings;
+    Vec::from_iter(findings.into_iter().map(|finding| finding.message)).join("; ")
 }
 
 #[async_trait]
