@@ -7,7 +7,6 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use kperf_results::compare::{Measure, Tolerance};
 use kperf_variables::{Token, Variables, tokens, used_in, written_text};
 use serde_json::{Map, Value};
 
@@ -437,13 +436,8 @@ impl Experiment<'_> {
     pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
         let mut request = self.invocation.request(&variant.flags)?;
         request.is_in_experiment = true;
-        let tolerances = &self.table.tolerances;
-        let names_errors = |text: &String| {
-            (text.parse::<Tolerance>())
-                .is_ok_and(|tolerance| tolerance.measure == Some(Measure::ErrorRatio))
-        };
-        if tolerances.is_empty() || tolerances.iter().any(names_errors) {
-            // Errors are a column of the table, which only their own tolerance limits.
+        if self.table.tolerances.is_empty() {
+            // Errors are a column of the table. A gate keeps their limit, because a tolerance limits only a difference.
             request.failure_limit = request.failure_limit.without_errors();
         }
         request.outputs = OutputSelection::default();

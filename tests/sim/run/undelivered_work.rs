@@ -119,12 +119,17 @@ fn experiment_with_dropped_requests_has_a_table_but_cannot_pass() {
 }
 
 #[test]
-fn tolerance_for_errors_replaces_their_implicit_limit() {
+fn gate_fails_if_all_variants_exceed_the_limit_on_errors() {
     let gate = "run --plugin=stale_get --sim=pods=0,configmaps=0 --total=100 --client=10 --server-metrics=off \
                 --sim-faults=5xx=0.2 --vary=conns=1,2 --repeat=2 --column=run_duration --tolerance=10000% \
                 --fail-on-inconclusive=false";
     let gate = Vec::from_iter(gate.split_whitespace());
-    for (flags, exit_code) in [(&[][..], 3), (&["--tolerance=failed 50%"], 0)] {
+    let tolerance = "--tolerance=failed 50%";
+    for (flags, exit_code) in [
+        (&[][..], 3),
+        (&[tolerance], 3),
+        (&[tolerance, "--threshold=errors ratio < 50%"], 0),
+    ] {
         let output = kperf!().run(&[&gate[..], flags].concat());
         let text = output.assert_exit_code(exit_code).text();
         assert_eq!(
