@@ -304,7 +304,7 @@ impl<'a> Experiment<'a> {
             let outcome = match error.exit {
                 Exit::Leftovers => Outcome::Leftovers,
                 _ if shutdown::is_requested() => Outcome::Interrupted,
-                _ => Outcome::Incomplete,
+                exit => exit.to_error_outcome(),
             };
             report.answer.outcome = outcome.to_string();
             report.answer.message = execution::summarise(&error);

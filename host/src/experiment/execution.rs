@@ -370,8 +370,7 @@ impl<'a> Execution<'a> {
             return self.delete_leftovers(index, &request);
         };
         self.directory.update(index, |state| {
-            state.end =
-                (result.is_saved && !result.is_interrupted).then_some(RunEnd { error: None });
+            state.end = (result.is_saved && !result.is_interrupted).then(RunEnd::default);
             state.pending_export = !result.is_exported;
             state.pending_cleanup.take_if(|_| !result.has_leftovers);
         })?;
@@ -428,6 +427,7 @@ impl<'a> Execution<'a> {
         self.directory.update(index, |state| {
             state.end = Some(RunEnd {
                 error: Some(summarise(error)),
+                outcome: Some(error.exit.to_error_outcome().to_string()),
             })
         })
     }

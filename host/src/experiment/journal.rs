@@ -157,10 +157,13 @@ impl RunState {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RunEnd {
     /// The reason if the run has no report.
     pub error: Option<String>,
+    /// The outcome that corresponds to `error`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<String>,
 }
 
 /// The content of a journal.

@@ -23,6 +23,7 @@ use kperf_results::{
     threshold::ThresholdSpec,
 };
 use run_result::{
+    RunResult,
     experiment::{DOCUMENT, Run, RunStatus, Table},
     is_comparison,
 };
@@ -150,6 +151,7 @@ fn evaluate(
     if reader.builder.clear_if_incomplete() {
         reader.runs.clear();
         reader.unreadable.clear();
+        reader.errors.clear();
         reader.warnings = RunWarnings::default();
         reader.read(paths, &journals)?;
     }
@@ -188,6 +190,8 @@ struct Reader {
     caveats: Labels,
     is_interleaved: bool,
     unreadable: Vec<Finding>,
+    /// The exit code of each run that ended in an error.
+    errors: Vec<Exit>,
 }
 
 impl Reader {
@@ -210,8 +214,13 @@ impl Reader {
             let report = match &state.end {
                 None => Err((RunStatus::Missing, "the run has not finished".to_owned())),
                 Some(RunEnd {
-                    error: Some(error), ..
-                }) => Err((RunStatus::Error, error.clone())),
+                    error: Some(error),
+                    outcome,
+                }) => {
+                    let outcome = outcome.as_deref().and_then(Outcome::parse);
+                    self.errors.extend(outcome.map(Exit::from));
+                    Err((RunStatus::Error, error.clone()))
+                }
                 Some(_) => read_run(&stored_path(directory.join(&planned.report)))
                     .map(|report| report.filter(|report| is_new(report)))
                     .and_then(|report| report.ok_or_else(|| anyhow!("not the report of this run")))
@@ -274,6 +283,9 @@ impl Reader {
                 .insert((report.run_id.clone(), report.start_unix_us))
             {
                 return;
+            }
+            if RunResult::of(report) == RunResult::Error {
+                self.errors.push(Exit::from_report(report));
             }
             let pairs = self.by.iter().zip(&levels);
             let variant = Vec::from_iter(pairs.map(|(name, level)| format!("{name}={level}")));
@@ -420,6 +432,13 @@ impl Reader {
         findings.splice(..0, self.metric_names.empty_column_findings(&table));
         if !cause.is_empty() && answer.outcome() != Some(Outcome::Failed) {
             answer = Answer::new(Outcome::Inconclusive, "not every report is readable");
+        }
+        if let Some(exit) = self.errors.iter().copied().reduce(Exit::combine) {
+            if answer.outcome() == Some(Outcome::Failed) {
+                let runs = kperf_text::count(self.errors.len(), "run");
+                answer.message = format!("{runs} ended in an error; {}", answer.message);
+            }
+            answer.outcome = exit.to_error_outcome().to_string();
         }
         table.provenance.versions = self.versions;
         if let Some(header) = header {

@@ -72,6 +72,18 @@ impl Exit {
         }
     }
 
+    /// The outcome of a command that an error with this code has ended.
+    #[must_use]
+    pub fn to_error_outcome(self) -> Outcome {
+        match self {
+            Exit::Target => Outcome::Unreachable,
+            Exit::Plugin => Outcome::Error,
+            Exit::Leftovers => Outcome::Leftovers,
+            Exit::Interrupted => Outcome::Interrupted,
+            _ => Outcome::Incomplete,
+        }
+    }
+
     /// Selects the code that takes precedence, if a command has several problems or several runs.
     #[must_use]
     pub fn combine(self, other: Exit) -> Exit {
