@@ -168,10 +168,11 @@ fn uses_etcd_operation(request: &SeriesClass, operation: &str) -> bool {
     let is_create = verb == "POST" && !request.resource.contains('/');
     match operation {
         "create" => is_write && verb != "DELETE",
-        "update" => is_write && !is_create,
-        "delete" => is_write && !is_create && !matches!(verb, "PUT" | "PATCH"),
+        "update" | "updateGet" => is_write && !is_create,
+        "delete" | "deleteGet" => is_write && !is_create && !matches!(verb, "PUT" | "PATCH"),
         // Modifications read the object first, and consistent lists read the current revision.
         "get" => !is_create,
+        "getCurrentResourceVersion" => matches!(verb, "GET" | "LIST" | "WATCH" | "DELETE"),
         _ => matches!(verb, "LIST" | "WATCH" | "DELETE"),
     }
 }
