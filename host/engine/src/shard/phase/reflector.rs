@@ -26,7 +26,7 @@ use crate::net::{
 /// The reflector's backoff. Jitter makes each delay up to twice as long.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(800);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
-/// The backoff starts again after this time without one.
+/// The backoff starts again after this time, even during an outage.
 const BACKOFF_RESET: Duration = Duration::from_secs(120);
 /// A watch that ends sooner and without an event counts as a failed attempt.
 const MIN_HEALTHY_AGE: Duration = Duration::from_secs(1);
@@ -39,10 +39,12 @@ pub(super) struct Reflector {
     path: PathAndQuery,
     /// True if the latest request asked for the existing objects.
     is_listing: bool,
+    /// True if the server ends the existing objects with a bookmark.
+    expects_initial_end: bool,
     /// True if the way in which the latest request ended keeps the resource version.
     can_resume: bool,
     is_reopened: bool,
-    /// The length and the start of the latest backoff, without jitter.
+    /// The length of the latest backoff without jitter, and when the backoff last had its initial length.
     backoff: Option<(Duration, Instant)>,
     has_opened: bool,
     /// Set from the end of an accepted watch, or the start of a failed attempt, until the server accepts the next one.
@@ -59,6 +61,8 @@ impl Reflector {
         Self {
             path: path.clone(),
             is_listing: requests_existing_objects(path),
+            expects_initial_end: has_parameter(path, "sendInitialEvents=true")
+                && has_parameter(path, "allowWatchBookmarks=true"),
             can_resume: false,
             is_reopened: false,
             backoff: None,
@@ -103,13 +107,18 @@ impl Reflector {
     ) -> (Option<PathAndQuery>, bool) {
         self.is_reopened = true;
         let has_lasted = age >= Some(MIN_HEALTHY_AGE);
+        self.expects_initial_end |= events.is_some_and(WatchScanner::is_initial_end);
         // The existing objects have no order, so a resumed watch would skip those that were cut off.
         let may_lack_objects = events.is_some_and(|events| {
             self.is_listing
                 && events.has_only_additions()
-                && (events.is_within_event() || !has_lasted)
+                && (self.expects_initial_end || events.is_within_event() || !has_lasted)
         });
-        if !self.can_resume || may_lack_objects {
+        let is_empty = events.is_none_or(|events| {
+            events.highest_version().is_none() && events.error_status().is_none()
+        });
+        let is_very_short = age.is_some() && !has_lasted && is_empty;
+        if !self.can_resume || may_lack_objects || is_very_short {
             self.is_listing = true;
             return (with_version(&self.path, None), true);
         }
@@ -123,13 +132,13 @@ impl Reflector {
     }
 
     fn next_backoff(&mut self, now: Instant, random: u64) -> Duration {
-        let backoff = match self.backoff {
+        let (backoff, since) = match self.backoff {
             Some((last, since)) if now.saturating_duration_since(since) < BACKOFF_RESET => {
-                (2 * last).min(MAX_BACKOFF)
+                ((2 * last).min(MAX_BACKOFF), since)
             }
-            _ => INITIAL_BACKOFF,
+            _ => (INITIAL_BACKOFF, now),
         };
-        self.backoff = Some((backoff, now));
+        self.backoff = Some((backoff, since));
         backoff + backoff.mul_f64(random as f64 / u64::MAX as f64)
     }
 }
@@ -168,11 +177,13 @@ fn keeps_version(status: u16, end: &ExchangeEnd) -> bool {
 
 fn requests_existing_objects(path: &PathAndQuery) -> bool {
     let mut parameters = path.query().unwrap_or_default().split('&');
-    let version = parameters
-        .clone()
-        .find_map(|parameter| parameter.strip_prefix("resourceVersion="));
-    matches!(version, None | Some("" | "0"))
-        || parameters.any(|parameter| parameter == "sendInitialEvents=true")
+    let version = parameters.find_map(|parameter| parameter.strip_prefix("resourceVersion="));
+    matches!(version, None | Some("" | "0")) || has_parameter(path, "sendInitialEvents=true")
+}
+
+fn has_parameter(path: &PathAndQuery, wanted: &str) -> bool {
+    let mut parameters = path.query().unwrap_or_default().split('&');
+    parameters.any(|parameter| parameter == wanted)
 }
 
 /// Builds the path of a watch that resumes from `version`, or that starts with the existing objects.
@@ -321,16 +332,16 @@ mod tests {
     }
 
     #[test]
-    fn backoff_doubles_until_two_minutes_have_passed_without_one() {
+    fn backoff_doubles_and_starts_again_every_two_minutes() {
         let mut reflector = Reflector::for_path(&PathAndQuery::from_static("/"));
         let start = Instant::now();
-        let delays = [0, 1, 3, 7, 20, 40, 100, 219, 340].map(|second| {
+        let delays = [0, 1, 3, 7, 20, 40, 100, 121, 125].map(|second| {
             let now = start + Duration::from_secs(second);
             reflector.next_backoff(now, 0).as_millis()
         });
         assert_eq!(
             delays,
-            [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000, 800]
+            [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 800, 1600]
         );
     }
 
@@ -362,12 +373,17 @@ mod tests {
             "{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"resourceVersion\":\"7\"}}}\n";
         let (cut, modified) = (format!("{ADDED}{{"), ADDED.replace("ADDED", "MODIFIED"));
         let (short, long) = (Duration::ZERO, MIN_HEALTHY_AGE);
+        let watch_list = "/?watch=true&sendInitialEvents=true&allowWatchBookmarks=true";
+        let complete = format!("{ADDED}{}", ADDED.replace("ADDED", "BOOKMARK"));
         for (path, events, age, resumes) in [
             ("/?watch=true", ADDED, long, true),
             ("/?watch=true", ADDED, short, false),
             ("/?watch=true", &cut, long, false),
             ("/?watch=true", &modified, short, true),
             ("/?watch=true&resourceVersion=5", &cut, short, true),
+            ("/?watch=true&resourceVersion=7", "", short, false),
+            (watch_list, ADDED, long, false),
+            (watch_list, &complete, short, true),
         ] {
             let mut scanner = WatchScanner::new(b"application/json", false);
             scanner.track_last_version();
