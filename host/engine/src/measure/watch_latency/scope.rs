@@ -39,10 +39,11 @@ impl Scope {
 
     pub(super) fn from_watch(path: &str, query: &str) -> Option<Self> {
         let parsed = ApiPath::parse(path)?;
-        let selectors = ["labelSelector", "fieldSelector"].map(|name| parameter(query, name));
+        let selectors =
+            ["labelSelector", "fieldSelector", "shardSelector"].map(|name| parameter(query, name));
         let selects = parsed.name.is_some() || selectors.iter().any(Option::is_some);
         let run = match (parsed.name, selectors) {
-            (None, [Some(labels), None]) => RunLabel::from_selector(labels),
+            (None, [Some(labels), None, None]) => RunLabel::from_selector(labels),
             _ => None,
         };
         Some(Self {

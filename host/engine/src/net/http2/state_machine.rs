@@ -822,7 +822,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             return Ok(());
         }
         stream.has_head = true;
-        if stream.expects_body && response.status != 304 {
+        if stream.expects_body && !matches!(response.status, 204 | 304) {
             stream.content_length = response.content_length;
         }
         stream.handler.head(&response);
