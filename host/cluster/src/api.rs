@@ -47,6 +47,7 @@ pub use format_object_count::count_objects;
 pub use manifest::Manifest;
 pub use pagination::ListLimits;
 pub(crate) use pagination::Pager;
+pub(crate) use request::ACCEPT_JSON;
 pub use request::{FIELD_MANAGER, PatchType, PreparedRequest, Scope};
 pub(crate) use resource_path::{core_object_path, is_resource_name};
 pub use resource_path::{is_label_value, is_namespace_name};
@@ -113,7 +114,7 @@ impl Cluster {
 
     /// Sends a GET request for a raw path, without retries, and accepts any content type.
     pub async fn get_path(&self, path: &str, max_bytes: usize) -> Result<Bytes, ApiFailure> {
-        let request = PreparedRequest::for_path(path).with_accept("application/json, */*");
+        let request = PreparedRequest::for_path(path).with_any_content();
         Ok(self.transport.send_once(&request, max_bytes).await?.1)
     }
 

@@ -20,6 +20,9 @@ use super::{
 /// The field manager under which the server records the fields that the host sets.
 pub const FIELD_MANAGER: &str = "kperf-host";
 
+/// client-go's header. Some aggregated APIs declare no media type for their responses, and reject a header without `*/*`.
+pub(crate) const ACCEPT_JSON: &str = "application/json, */*";
+
 const ACCEPT_METADATA_LIST: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 
@@ -97,6 +100,8 @@ pub struct PreparedRequest {
     path: String,
     query: String,
     accept: &'static str,
+    /// False if the caller does not parse the response.
+    expects_json: bool,
     content_type: &'static str,
     body: Bytes,
     series: String,
@@ -109,7 +114,8 @@ impl PreparedRequest {
             method,
             path: target.path,
             query: String::new(),
-            accept: JSON,
+            accept: ACCEPT_JSON,
+            expects_json: true,
             content_type: "",
             body: Bytes::new(),
         }
@@ -173,7 +179,7 @@ impl PreparedRequest {
     pub(super) fn expected_content(&self) -> ExpectedContent {
         match ExpectedContent::from_request(&self.method, &self.path) {
             // Discovery and `/version` name no resource, but their responses are parsed as JSON.
-            ExpectedContent::Any if self.method == Method::GET && !self.accept.ends_with("*/*") => {
+            ExpectedContent::Any if self.method == Method::GET && self.expects_json => {
                 ExpectedContent::Object
             }
             expected => expected,
@@ -222,6 +228,11 @@ impl PreparedRequest {
 
     pub(super) fn with_accept(mut self, accept: &'static str) -> Self {
         self.accept = accept;
+        self
+    }
+
+    pub(super) fn with_any_content(mut self) -> Self {
+        self.expects_json = false;
         self
     }
 

@@ -4,7 +4,7 @@ use http::{Request, header};
 use kube::client::Body;
 
 use super::{error::TrackError, options::TrackOptions, spec::TrackSpec};
-use crate::api::root;
+use crate::api::{ACCEPT_JSON, root};
 
 /// The URL path of the tracked objects, and the selectors that filter them.
 #[derive(Clone, Debug)]
@@ -110,7 +110,7 @@ impl Collection {
 
 fn get(uri: String) -> Result<Request<Body>, http::Error> {
     Request::get(uri)
-        .header(header::ACCEPT, "application/json")
+        .header(header::ACCEPT, ACCEPT_JSON)
         // With compression, events could only be timestamped once a whole block has arrived.
         .header(header::ACCEPT_ENCODING, "identity")
         .body(Body::empty())

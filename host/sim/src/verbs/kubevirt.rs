@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::StatusCode;
+use http::{HeaderMap, StatusCode, header::ACCEPT};
 use serde_json::{Value, json};
 
 use crate::{
@@ -49,6 +49,10 @@ pub(super) fn run(call: &ApiCall<'_>, verb: &str, body: &Bytes) -> Result<ApiRes
     }
     if verb != "update" {
         return Err(Status::method_not_allowed());
+    }
+    if !accepts_any_media_type(call.headers) {
+        let message = "406: Not Acceptable\n\nAvailable representations: ";
+        return Ok(ApiResponse::text(StatusCode::NOT_ACCEPTABLE, message));
     }
     let options = super::decode(call, body)?;
     let stored = |plural: &str| {
@@ -109,6 +113,14 @@ pub(super) fn run(call: &ApiCall<'_>, verb: &str, body: &Bytes) -> Result<ApiRes
         })?,
     }
     Ok(ApiResponse::empty(StatusCode::ACCEPTED))
+}
+
+/// virt-api declares no media type for these responses, so its router matches only `*/*`, which is also the default.
+fn accepts_any_media_type(headers: &HeaderMap) -> bool {
+    headers.get(ACCEPT).is_none_or(|header| {
+        let mut media_types = header.to_str().unwrap_or_default().split(',');
+        media_types.any(|media| media.trim_start().starts_with("*/*"))
+    })
 }
 
 fn find(call: &ApiCall<'_>, resource: &Arc<Resource>) -> Option<Arc<Object>> {
