@@ -196,8 +196,11 @@ impl GoType {
     }
 }
 
-fn decode_base64(text: &str) -> Result<Vec<u8>, base64::DecodeError> {
-    base64::engine::general_purpose::STANDARD.decode(text)
+/// Go's base64 decoder skips these characters.
+pub(crate) const LINE_BREAKS: [char; 2] = ['\r', '\n'];
+
+pub(crate) fn decode_base64(text: &str) -> Result<Vec<u8>, base64::DecodeError> {
+    base64::engine::general_purpose::STANDARD.decode(text.replace(LINE_BREAKS, ""))
 }
 
 #[cfg(test)]

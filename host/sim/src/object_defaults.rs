@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     faults::mix,
+    go_types::LINE_BREAKS,
     json_accessors::{array_items, ensure_object, object_entries, str_or_empty},
     name_generation::new_uid,
     resource_registry::Resource,
@@ -189,9 +190,15 @@ fn random_cluster_ip() -> String {
     format!("10.{}.{b}.{}", 96 + a % 16, 1 + c % 254)
 }
 
-/// Moves the values from `stringData` to `data`, and sets the type.
+/// Moves the values from `stringData` to `data`, and sets the type. The server stores bytes, so `data` loses its line breaks.
 pub(crate) fn default_secret(value: &mut Value) {
     fill(value, json!({"type": "Opaque"}));
+    let data = value.get_mut("data").and_then(Value::as_object_mut);
+    for encoded in data.into_iter().flat_map(|data| data.values_mut()) {
+        if let Value::String(text) = encoded {
+            text.retain(|character| !LINE_BREAKS.contains(&character));
+        }
+    }
     let plain = ensure_object(value)
         .remove("stringData")
         .unwrap_or_default();

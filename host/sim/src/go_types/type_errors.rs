@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::{GoType, Shape, decode_base64};
+use super::{GoType, LINE_BREAKS, Shape, decode_base64};
 
 const INVALID_QUANTITY: &str =
     "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
@@ -171,7 +171,11 @@ impl TypeMismatch {
             (Shape::Quantity, _) => Some(INVALID_QUANTITY.to_owned()),
             (Shape::Bytes, Value::String(text)) => {
                 let offset = match decode_base64(text) {
-                    Err(base64::DecodeError::InvalidByte(offset, _)) => offset,
+                    // The decoder's index does not count line breaks.
+                    Err(base64::DecodeError::InvalidByte(index, _)) => text
+                        .match_indices(|character| !LINE_BREAKS.contains(&character))
+                        .nth(index)
+                        .map_or(index, |(offset, _)| offset),
                     _ => text.len(),
                 };
                 Some(format!("illegal base64 data at input byte {offset}"))

@@ -1,10 +1,9 @@
 //! Encodes objects for clients that accept protobuf.
 
-use base64::Engine as _;
 use serde_json::Value;
 
 use crate::{
-    go_types::{Field, GoType, Shape},
+    go_types::{Field, GoType, Shape, decode_base64},
     json_accessors::str_or_empty,
 };
 
@@ -121,7 +120,7 @@ fn write_field(out: &mut Vec<u8>, number: u64, go_type: GoType, value: &Value) {
         (_, Value::Null) => {}
         (Shape::String, _) => write_bytes_field(out, number, text),
         (Shape::Bytes, _) => {
-            let decoded = base64::engine::general_purpose::STANDARD.decode(text);
+            let decoded = decode_base64(str_or_empty(value));
             write_bytes_field(out, number, &decoded.unwrap_or_default());
         }
         (Shape::Int32 | Shape::Int64, _) => {
