@@ -3,7 +3,7 @@
 use std::{
     env,
     ffi::OsString,
-    io::{IsTerminal as _, stderr, stdin},
+    io::{IsTerminal as _, stdin},
     path::PathBuf,
 };
 
@@ -40,9 +40,7 @@ impl Environment {
             http_proxy: non_empty_var("HTTP_PROXY").or_else(|| non_empty_var("http_proxy")),
             all_proxy: None,
             no_proxy: non_empty_var("NO_PROXY").or_else(|| non_empty_var("no_proxy")),
-            // kubectl considers only stdin. A terminal on stderr counts here too, because kube shows the stderr of a
-            // credential plugin, such as a login code, only if the plugin runs interactively.
-            has_terminal: stdin().is_terminal() || stderr().is_terminal(),
+            has_terminal: stdin().is_terminal(),
         }
     }
 

@@ -4,7 +4,10 @@
 //! standard output, which may contain secrets.
 
 use std::{
-    process::{Command, Output, Stdio},
+    io::{self, Read as _, Write as _},
+    process::{ChildStderr, Command, Output, Stdio},
+    sync::mpsc::{self, Receiver},
+    thread,
     time::{Duration, SystemTime},
 };
 
@@ -21,6 +24,10 @@ use crate::target::{client_certificate, error::TargetError};
 
 /// A token is replaced this long before it expires.
 const TOKEN_EXPIRY_MARGIN: Duration = Duration::from_secs(60);
+/// This much of the end of the standard error is kept for the error message.
+const STDERR_TAIL_BYTES: usize = 4096;
+/// A process that the plugin started, such as a browser, may keep the standard error open after the plugin has exited.
+const STDERR_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Deserialize)]
 struct ExecCredential {
@@ -88,8 +95,9 @@ impl ExecPlugin {
         command.envs(variables.filter_map(|entry| entry.get("name").zip(entry.get("value"))));
 
         let is_interactive = config.interactive_mode != Some(ExecInteractiveMode::Never);
-        if is_interactive {
-            command.stdin(Stdio::inherit()).stderr(Stdio::inherit());
+        // A plugin that prompts for input needs the terminal itself.
+        if !is_interactive {
+            command.stdin(Stdio::null()).stderr(Stdio::piped());
         }
         let mut info = json!({
             "apiVersion": config.api_version,
@@ -105,16 +113,40 @@ impl ExecPlugin {
         }
         command.env("KUBERNETES_EXEC_INFO", info.to_string());
 
-        let output = command.output().map_err(|error| {
+        let mut child = command.stdout(Stdio::piped()).spawn().map_err(|error| {
             let hint = config.install_hint.as_deref();
             let hint = hint.map_or_else(String::new, |hint| format!(". {}", hint.trim()));
             format!("cannot be started: {error}; is it installed and on the PATH?{hint}")
         })?;
-        match output.status.success() {
-            true => Ok(output.stdout),
-            false => Err(describe_failure(&output)),
+        let stderr_tail = child.stderr.take().map(forward_stderr);
+        let mut output = child
+            .wait_with_output()
+            .map_err(|error| format!("has no readable output: {error}"))?;
+        if output.status.success() {
+            return Ok(output.stdout);
         }
+        output.stderr = stderr_tail
+            .and_then(|tail| tail.recv_timeout(STDERR_CLOSE_TIMEOUT).ok())
+            .unwrap_or_default();
+        Err(describe_failure(&output))
     }
+}
+
+/// Passes on a plugin's standard error as it arrives, because the plugin may wait for the user to enter a login code.
+/// The receiver gets the end of the text once the pipe has closed.
+fn forward_stderr(mut pipe: ChildStderr) -> Receiver<Vec<u8>> {
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || {
+        let (mut buffer, mut tail) = ([0; STDERR_TAIL_BYTES], Vec::new());
+        while let Ok(length @ 1..) = pipe.read(&mut buffer) {
+            let (chunk, _) = buffer.split_at(length);
+            io::stderr().write_all(chunk).ok();
+            tail.extend_from_slice(chunk);
+            tail.drain(..tail.len().saturating_sub(STDERR_TAIL_BYTES));
+        }
+        sender.send(tail).ok();
+    });
+    receiver
 }
 
 impl CredentialSource for ExecPlugin {
