@@ -125,21 +125,32 @@ fn read_periods(cgroup: &Path) -> Option<CfsPeriods> {
 /// Returns the directory of a process's cgroup, and its ancestors.
 fn cpu_cgroups(pid: u32) -> Vec<PathBuf> {
     let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
-    let group = groups.lines().find_map(|line| {
-        let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-        let root = match controllers {
-            "" => "/sys/fs/cgroup",
-            _ if controllers.split(',').any(|controller| controller == "cpu") => {
-                "/sys/fs/cgroup/cpu"
-            }
-            _ => return None,
-        };
-        let group = Path::new(root).join(path.trim_start_matches('/'));
-        group.join("cpu.stat").exists().then_some(group)
-    });
+    let process_root = format!("/proc/{pid}/root");
+    let group = find_cpu_cgroup(&groups, Path::new(&process_root));
     // A cgroup without its own limit is still subject to the limits of its ancestors.
     let ancestors = group.iter().flat_map(|group| group.ancestors());
     ancestors.map(Path::to_owned).collect()
+}
+
+/// `groups` is the text of `/proc/PID/cgroup`, and `process_root` the root directory of that process.
+fn find_cpu_cgroup(groups: &str, process_root: &Path) -> Option<PathBuf> {
+    groups.lines().find_map(|line| {
+        let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
+        let mount_point = match controllers {
+            "" => "sys/fs/cgroup",
+            _ if controllers.split(',').any(|controller| controller == "cpu") => {
+                "sys/fs/cgroup/cpu"
+            }
+            _ => return None,
+        };
+        let by_path = Path::new("/")
+            .join(mount_point)
+            .join(path.trim_start_matches('/'));
+        // A container without a cgroup namespace sees the host's path, but has its own group at the mount point.
+        [by_path, process_root.join(mount_point)]
+            .into_iter()
+            .find(|group| group.join("cpu.stat").exists())
+    })
 }
 
 fn parse_cpu_stat(text: &str) -> Option<CfsPeriods> {

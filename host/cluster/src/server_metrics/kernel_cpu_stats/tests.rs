@@ -112,3 +112,14 @@ fn distinguishes_local_from_remote_addresses() {
     // Reserved for documentation.
     assert!(!is_local_address([192, 0, 2, 1].into()));
 }
+
+#[test]
+fn finds_the_cgroup_of_a_container_at_the_mount_point() {
+    let root = tempfile::tempdir().unwrap();
+    let groups = "4:cpu,cpuacct:/docker/not-on-this-machine\n";
+    assert_eq!(find_cpu_cgroup(groups, root.path()), None);
+    let mount_point = root.path().join("sys/fs/cgroup/cpu");
+    fs::create_dir_all(&mount_point).unwrap();
+    fs::write(mount_point.join("cpu.stat"), "").unwrap();
+    assert_eq!(find_cpu_cgroup(groups, root.path()), Some(mount_point));
+}
