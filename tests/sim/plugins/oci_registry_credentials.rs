@@ -3,6 +3,7 @@
 use std::{
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpListener},
+    os::unix::fs::PermissionsExt as _,
     sync::{Arc, Mutex},
     thread,
 };
@@ -131,5 +132,39 @@ fn uses_most_specific_registry_credentials() {
         let last = requests.last().unwrap();
         let expected_header = format!("Basic {}", STANDARD.encode(credentials));
         assert!(last.contains(&expected_header), "{repository}: {last}");
+    }
+}
+
+#[test]
+fn prefers_the_credential_store_to_a_stale_entry() {
+    let registry = MockServer::start(|_| {
+        "401 Unauthorized\r\nwww-authenticate: Basic realm=\"mine\"\r\ncontent-length: 0\r\nconnection: close\r\n\r\n".to_owned()
+    });
+    let host = registry.address.to_string();
+    let kperf = kperf!();
+    let config = serde_json::json!({"credsStore": "test", "auths": {&host: {"auth": STANDARD.encode("me:stale")}}});
+    kperf.write(".docker/config.json", &config.to_string());
+    for (script, credentials) in [
+        (
+            r#"echo '{"Username": "me", "Secret": "stored"}'"#,
+            "me:stored",
+        ),
+        ("echo 'credentials not found'; exit 1", "me:stale"),
+    ] {
+        // The script reads the name of the registry, so that kperf-host can write it.
+        let helper = kperf.write(
+            "docker-credential-test",
+            &format!("#!/bin/sh\nread -r host\n{script}\n"),
+        );
+        std::fs::set_permissions(helper, std::fs::Permissions::from_mode(0o700)).unwrap();
+        let mut command = kperf.command(&["plugin", "pull", &format!("oci://{host}/a:1")]);
+        command.env("KPERF_CACHE_DIR", kperf.path("cache"));
+        command.env("PATH", kperf.dir());
+        let _ = kperf_tests::ChildProcess::start(command)
+            .wait()
+            .assert_exit_code(5);
+        let requests = registry.requests.lock().unwrap();
+        let last = requests.last().unwrap();
+        assert!(last.contains(&STANDARD.encode(credentials)), "{last}");
     }
 }

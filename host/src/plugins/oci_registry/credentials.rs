@@ -73,7 +73,8 @@ pub(super) fn lookup(host: &str, repository: &str) -> Lookup {
             if !is_registry && !has_key(text, key) {
                 continue;
             }
-            match read_credentials(text, key) {
+            let stored = is_registry.then(|| read_from_store(text, key)).flatten();
+            match stored.map_or_else(|| read_credentials(text, key), |stored| Ok(Some(stored))) {
                 Ok(Some(credentials)) => {
                     return Lookup {
                         credentials: Some(credentials),
@@ -112,6 +113,14 @@ fn read_credentials(text: &[u8], key: &str) -> Result<Option<Credentials>, Strin
         }
         Err(error) => Err(error.to_string()),
     }
+}
+
+/// Docker prefers its `credsStore` to an entry of `auths`, which may be stale. The library has the opposite order.
+fn read_from_store(text: &[u8], key: &str) -> Option<Credentials> {
+    let mut config: Value = serde_json::from_slice(text).ok()?;
+    config.get("credsStore")?;
+    config.as_object_mut()?.remove("auths")?;
+    read_credentials(config.to_string().as_bytes(), key).ok()?
 }
 
 /// Returns whether the file has credentials with exactly this key.

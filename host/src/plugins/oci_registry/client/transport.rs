@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use kperf_cluster::api::{Idempotent, retry_transient, transient_status};
 use kperf_engine::non_api_response::is_non_tls_response;
@@ -197,12 +197,16 @@ impl Client {
 
     /// Returns whether the URL points to the registry itself.
     pub(super) fn is_registry_url(&self, url: &str) -> bool {
-        let has_path_below = |base: &String| {
-            url.strip_prefix(base.as_str())
-                .map(|rest| rest.starts_with('/'))
-        };
-        self.base_urls
-            .iter()
-            .any(|base| has_path_below(base) == Some(true))
+        let mut registry_origins = self.base_urls.iter().filter_map(|base| origin(base));
+        origin(url).is_some_and(|origin| registry_origins.any(|other| other == origin))
     }
+}
+
+/// Returns the scheme, the host and the effective port. A registry may omit a default port from the URLs that it returns.
+fn origin(url: &str) -> Option<(String, String, u16)> {
+    let uri: Uri = url.parse().ok()?;
+    let scheme = uri.scheme_str()?;
+    let default_port = if scheme == "https" { 443 } else { 80 };
+    let port = uri.port_u16().unwrap_or(default_port);
+    Some((scheme.to_owned(), uri.host()?.to_ascii_lowercase(), port))
 }
