@@ -128,19 +128,23 @@ impl PrometheusSource {
                 () = stop.stopped() => {}
             }
             let client = Client::new(&self.client_config)?;
-            Ok(evaluate::run_queries(&client, &self.queries, &window).await)
+            Ok(evaluate::run_queries(&client, &self.queries, &window, &window).await)
         });
         results.unwrap_or_else(|error: ClientError| QueryResults::from_error(&self.queries, &error))
     }
 
-    /// Sends the queries for exactly this window. If Prometheus becomes unreachable meanwhile, the results contain the
+    /// Sends the queries for this window. `$window` starts one scrape interval earlier, because `increase` and `rate`
+    /// cannot see what precedes their first sample. If Prometheus becomes unreachable meanwhile, the results contain the
     /// failures.
     pub fn query_window(&self, window: &Window) -> Result<QueryResults, ClientError> {
+        let previous_scrape = window.start.checked_sub(self.queries.scrape_interval);
+        let selected = Window::new(previous_scrape.unwrap_or(window.start), window.end);
         block_on(async {
             let client = Client::new(&self.client_config)?;
             // Fail early if Prometheus is unreachable, regardless of the queries.
             client.query("vector(1)", "vector(1)", window.end).await?;
-            let mut results = evaluate::run_queries(&client, &self.queries, window).await;
+            let mut results =
+                evaluate::run_queries(&client, &self.queries, window, &selected).await;
             match results.failures.iter().position(ClientError::is_usage) {
                 Some(index) => Err(results.failures.swap_remove(index)),
                 None => Ok(results),

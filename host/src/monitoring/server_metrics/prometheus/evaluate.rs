@@ -196,10 +196,12 @@ impl QueryResults {
     }
 }
 
+/// Evaluates the queries in `window`. `$window` expands to the length of `selected`.
 pub(super) async fn run_queries(
     client: &Client,
     queries: &Queries,
     window: &Window,
+    selected: &Window,
 ) -> QueryResults {
     let mut results = QueryResults::default();
     for warning in &queries.warnings {
@@ -209,21 +211,21 @@ pub(super) async fn run_queries(
             warning.clone(),
         );
     }
-    if window.length() < queries.scrape_interval.saturating_mul(2) {
+    if selected.length() < queries.scrape_interval.saturating_mul(2) {
         results.add_finding(
             Severity::Warning,
             code::PROMETHEUS_SHORT_WINDOW,
             format!(
                 "the scrape interval of Prometheus is assumed to be {} s, but the queried time window is only {:.1} s, so rate queries may return no values",
                 queries.scrape_interval.as_secs_f64(),
-                window.length().as_secs_f64()
+                selected.length().as_secs_f64()
             ),
         );
     }
     let mut pending = queries.queries.as_slice();
     let send_all = async {
         while let [query, rest @ ..] = pending {
-            let response = send(client, queries, query, window).await;
+            let response = send(client, queries, query, window, selected).await;
             let is_unreachable = response.as_ref().is_err_and(ClientError::is_unreachable);
             if let Ok(response) = &response {
                 let series = time_series(queries, query, window, &response.series);
@@ -250,8 +252,9 @@ async fn send(
     queries: &Queries,
     query: &Query,
     window: &Window,
+    selected: &Window,
 ) -> Result<QueryResponse, ClientError> {
-    let expression = queries.expression(query, window);
+    let expression = queries.expression(query, selected);
     let mut response = if query.aggregate.is_none() {
         client.query(&query.name, &expression, window.end).await?
     } else {
