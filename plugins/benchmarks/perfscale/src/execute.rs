@@ -7,7 +7,7 @@
 //! | distribution | `sent_to_<milestone>`: from the create request to the watch event for the milestone | `workload`, `kind`, `iteration` |
 //! | distribution | `created_to_<milestone>`: based on the objects' own timestamps, except for KubeVirt's `ready` | the same, and `clock` |
 //! | distribution | `deletion`: from the request that deletes all objects to each object's watch event | the same |
-//! | metric | `creation-rate`, objects actually created per second | the same |
+//! | metric | `creation_rate`, objects actually created per second | the same, and `cycle` during churn |
 //! | metric | `watch_events` received, `watch_reconnects` | the same |
 //!
 //! The milestones of a VirtualMachineInstance are its phases: `pending`, `scheduling`, `scheduled`, `running`, `ready`.
@@ -48,8 +48,8 @@ fn report_notices(plan: &Plan) {
         .iter()
         .any(|workload_plan| workload_plan.workload.cleanup)
     {
-        let message = "cleanup deletes all objects in one request and respects their termination grace period; perfscale-load-generator \
-                       deletes them one by one, without a grace period";
+        let message = "cleanup has no rate limit and respects the objects' termination grace period; perfscale-load-generator \
+                       deletes them at its rate limit, without a grace period";
         findings::info(code::WORKLOAD, message);
     }
 }
@@ -232,7 +232,7 @@ fn create_and_churn(
     let settings = &workload.workload;
     for entry in &mut *entries {
         let (first, count) = (entry.plan.first_replica, entry.plan.object.replicas);
-        entry.create(iteration, first, count, pace, problems)?;
+        entry.create(iteration, None, first, count, pace, problems)?;
     }
     let mut total = entries.iter().map(|entry| entry.group.created).sum();
     if settings.creation_wait || settings.churn.is_some() {

@@ -301,6 +301,13 @@ impl Group {
                 "objects not running (last milestone reached in parentheses): {}",
                 descriptions.join(", ")
             );
+            let awaited = milestones.get(running).into_iter();
+            let checks = awaited.flat_map(|milestone| &milestone.checks);
+            let checks = Vec::from_iter(checks.map(|check| format!("`{check}`")));
+            if !checks.is_empty() {
+                message.push_str("; the run waited for ");
+                message.push_str(&checks.join(" and "));
+            }
             if let Some(reason) = self.first_false_condition() {
                 message.push_str("; ");
                 message.push_str(&reason);
@@ -310,7 +317,7 @@ impl Group {
     }
 
     /// Returns the message of the first false condition. Pods are checked first, because their conditions are more
-    /// informative than their owners'.
+    /// informative than their owners'. `Ready` comes last, because it only summarises the other conditions.
     fn first_false_condition(&self) -> Option<String> {
         let scope = Scope::namespace(&self.namespace).labels(&self.selector);
         [Kind::new("v1", "Pod"), Kind::from(&self.kind)]
@@ -319,11 +326,14 @@ impl Group {
             .find_map(|object| {
                 let object: Value = serde_json::from_str(&object).ok()?;
                 let conditions = object.pointer("/status/conditions")?.as_array()?;
-                let message = conditions
+                let (_, message) = conditions
                     .iter()
                     .filter(|condition| condition["status"] == "False")
-                    .find_map(|condition| condition["message"].as_str())
-                    .filter(|message| !message.is_empty())?;
+                    .filter_map(|condition| {
+                        Some((condition["type"] == "Ready", condition["message"].as_str()?))
+                    })
+                    .filter(|(_, message)| !message.is_empty())
+                    .min_by_key(|(is_summary, _)| *is_summary)?;
                 let name = object.pointer("/metadata/name")?.as_str()?;
                 Some(format!("{name}: {message}"))
             })

@@ -3,6 +3,8 @@
 //! An object may pass through a phase between two watch events. A running object must have been pending earlier, so the
 //! milestone of a phase also matches all later phases.
 
+use std::fmt;
+
 use kperf_formats::missing_samples::is_built_in_group;
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::tracking::{self, TrackerOptions};
@@ -162,6 +164,15 @@ impl Check {
     }
 }
 
+impl fmt::Display for Check {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.path, self.op.name())?;
+        self.value
+            .iter()
+            .try_for_each(|value| write!(f, " {value}"))
+    }
+}
+
 /// Validates a path such as `/a/b`, in which `[key=value]` selects a list element.
 fn check_path(path: &str) -> Result<(), String> {
     if !path.starts_with('/') {
@@ -196,6 +207,16 @@ impl Milestone {
             is_timed_by_watch: false,
             on_deletion: false,
         }
+    }
+
+    /// An object that is being deleted ends as succeeded or failed too, but that is not a result of its work.
+    fn unless_terminating(mut self) -> Self {
+        self.checks.push(Check {
+            path: "/metadata/deletionTimestamp".to_owned(),
+            op: Op::Absent,
+            value: None,
+        });
+        self
     }
 
     fn with_api_time(mut self, api_time: &str) -> Self {
@@ -239,7 +260,8 @@ impl Readiness {
                 let ready = Check::new("/status/ready", Op::Equals, json!(true));
                 Self::from_milestones(vec![kubevirt_ready(ready)], "ready", &[])
             }
-            ("kubevirt.io", "VirtualMachineInstanceReplicaSet") => {
+            ("kubevirt.io", "VirtualMachineInstanceReplicaSet")
+            | ("pool.kubevirt.io", "VirtualMachinePool") => {
                 replicas(object, "/status/readyReplicas", false)
             }
             ("kubevirt.io", "VirtualMachineInstanceMigration")
@@ -324,7 +346,14 @@ impl Readiness {
         let mut milestones = vec![
             Milestone::new("created", Vec::new()).with_api_time("/metadata/creationTimestamp"),
         ];
-        milestones.extend(intermediate);
+        milestones.extend(
+            intermediate
+                .into_iter()
+                .map(|milestone| match &*milestone.name {
+                    "succeeded" | "failed" => milestone.unless_terminating(),
+                    _ => milestone,
+                }),
+        );
         milestones.push(Milestone {
             on_deletion: true,
             ..Milestone::new("deleted", Vec::new())

@@ -254,3 +254,22 @@ fn pod_running_timestamp_is_container_start_time() {
     let timestamp = pod.pointer(running.api_time.as_deref().unwrap());
     assert_eq!(timestamp, Some(&json!("2024-07-29T19:29:52Z")));
 }
+
+#[test]
+fn terminating_object_neither_fails_nor_succeeds() {
+    for (api_version, kind) in [("kubevirt.io/v1", "VirtualMachineInstance"), ("v1", "Pod")] {
+        for phase in ["Failed", "Succeeded"] {
+            let mut object = with_field(
+                new_object(api_version, kind),
+                "status",
+                json!({"phase": phase}),
+            );
+            object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+            let milestones = reached(&object, &object);
+            assert!(
+                !milestones.contains(&phase.to_lowercase()),
+                "{kind}: {milestones:?}"
+            );
+        }
+    }
+}

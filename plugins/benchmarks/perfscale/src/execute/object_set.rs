@@ -56,10 +56,11 @@ impl<'p> ObjectSet<'p> {
         Ok(Self { plan, name, group })
     }
 
-    /// Creates `count` replicas, numbered from `first`.
+    /// Creates `count` replicas, numbered from `first`. `cycle` is the number of the churn cycle that they belong to.
     pub(super) fn create(
         &mut self,
         iteration: u64,
+        cycle: Option<u32>,
         first: u64,
         count: u64,
         pace: Option<RateLimit>,
@@ -78,11 +79,13 @@ impl<'p> ObjectSet<'p> {
         self.group.created += outcome.succeeded;
         let existing = bulk_operations::error_count(&outcome, "already-exists");
         self.group.failed += outcome.failed.saturating_sub(existing);
+        let mut labels = self.group.labels().to_vec();
+        labels.extend(cycle.map(|cycle| label("cycle", cycle.to_string())));
         run::report_metric(
             metric::CREATION_RATE,
             outcome.succeeded_per_sec(),
             "objects-per-second",
-            self.group.labels(),
+            &labels,
         );
         if let Some(message) = bulk_operations::failure_message(&phase_name, &outcome) {
             problems.add(code::CREATION_FAILED, message);
@@ -131,7 +134,14 @@ impl<'p> ObjectSet<'p> {
                 churn.replaced,
                 deletions,
             )?;
-            self.create(iteration, next, churn.replaced, pace, problems)?;
+            self.create(
+                iteration,
+                Some(cycles + 1),
+                next,
+                churn.replaced,
+                pace,
+                problems,
+            )?;
             let deadline = run::now_ns().saturating_add(max_wait_ns);
             self.group.wait_running(deadline, max_wait_ns, problems)?;
             if !problems.0.is_empty() {
