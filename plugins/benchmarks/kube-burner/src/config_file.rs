@@ -39,6 +39,8 @@ pub struct Global {
     pub cluster_health: bool,
     /// With `gvr`, a job deletes its objects kind by kind before its namespaces.
     pub deletion_strategy: String,
+    /// Commands that run before the first job or after the last job.
+    pub hooks: Vec<Hook>,
     #[serde(flatten)]
     pub(crate) other_keys: Map<String, Value>,
 }
@@ -232,11 +234,16 @@ impl Job {
 pub struct Hook {
     /// Program and arguments.
     pub cmd: Vec<String>,
-    /// When the command runs: one of [`HOOK_STAGES`].
+    /// When the command runs: one of [`HOOK_STAGES`] or [`GLOBAL_HOOK_STAGES`].
     pub when: String,
     /// Run the command in the background, concurrently with the job.
     pub background: bool,
+    /// Has no effect, because plugins cannot write files.
+    pub output_file: String,
 }
+
+/// The stages of a run at which the hooks of `global` can run.
+pub(crate) const GLOBAL_HOOK_STAGES: [&str; 2] = ["beforeAllJobs", "afterAllJobs"];
 
 /// The stages of a job at which hooks can run.
 pub(crate) const HOOK_STAGES: [&str; 9] = [
@@ -434,6 +441,8 @@ pub struct Measurement {
     /// Name, such as `podLatency`.
     pub name: String,
     pub thresholds: Vec<Threshold>,
+    /// With `vmiPending`, `vmiLatency` starts at the VMI instead of its VM.
+    pub(crate) baseline_phase: String,
     /// How long to probe a Service before giving up.
     pub(crate) svc_timeout: Duration,
     pub(crate) pprof_targets: Vec<PprofTarget>,
@@ -457,6 +466,8 @@ pub(crate) struct PprofTarget {
     pub(crate) unix_socket_path: String,
     pub(crate) cert_file: String,
     pub(crate) cert: String,
+    /// Number of pods or nodes to profile; 0 = all.
+    pub(crate) replicas: usize,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

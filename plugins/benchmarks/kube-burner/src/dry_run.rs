@@ -7,7 +7,7 @@ use workload::{
 };
 
 use crate::{
-    config_file::{Job, Object},
+    config_file::{Hook, Job, Object},
     config_loader::LoadedConfig,
     execute::JobPlan,
     existing_object_jobs, kubevirt, measure,
@@ -28,6 +28,9 @@ pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Fai
         Need::Optional
     };
     need.declare_watch(&Kind::new("v1", "Node"), "");
+    for hook in &global.hooks {
+        print_message(&describe_hook(hook));
+    }
     if source.file.jobs.is_empty() {
         measure::declare_requests(&global.measurements, &Job::default());
         print_message(&standalone_measurement::describe(&source.file));
@@ -132,6 +135,11 @@ fn print_message(line: &str) {
     findings::info(code::DRY_RUN, line);
 }
 
+fn describe_hook(hook: &Hook) -> String {
+    let (command, when) = (hook.cmd.join(" "), &hook.when);
+    format!("run the {when} hook `{command}` if --allow permits it")
+}
+
 fn describe(context: &RunContext, plan: JobPlan<'_>) -> Result<Vec<String>, Failure> {
     let run_id = &*context.run_id;
     let JobPlan { job, templates } = plan;
@@ -152,13 +160,7 @@ fn describe(context: &RunContext, plan: JobPlan<'_>) -> Result<Vec<String>, Fail
         lines.extend((!images.is_empty()).then_some(line));
     }
     let hooks = job.hooks.iter();
-    lines.extend(hooks.map(|hook| {
-        let (command, when) = (hook.cmd.join(" "), &hook.when);
-        format!(
-            "job {}: run the {when} hook `{command}` if --allow permits it",
-            job.name
-        )
-    }));
+    lines.extend(hooks.map(|hook| format!("job {}: {}", job.name, describe_hook(hook))));
     for (object, template) in job.objects.iter().zip(templates) {
         if job.job_type == "create" && object.replicas == 0 {
             continue;

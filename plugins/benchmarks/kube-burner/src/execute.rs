@@ -136,7 +136,9 @@ pub(crate) fn run(
         .map(|(job, templates)| JobPlan { job, templates })
         .collect();
     // Excluding a set-up costs another scrape of the API servers.
-    if source.file.global.cluster_health || plans.iter().any(|plan| !plan.job.hooks.is_empty()) {
+    let global_hooks = &source.file.global.hooks;
+    let has_hooks = !global_hooks.is_empty() || plans.iter().any(|plan| !plan.job.hooks.is_empty());
+    if source.file.global.cluster_health || has_hooks {
         run::start_setup();
     }
     if source.file.global.cluster_health {
@@ -145,7 +147,27 @@ pub(crate) fn run(
             return Ok(Verdict::failed(problem.clone()));
         }
     }
-    preload_images::pull(&plans, context)?;
+    // As in kube-burner, nothing waits for the global background commands. They end with the run.
+    let mut hooks = Hooks::default();
+    hooks.run(global_hooks, "beforeAllJobs", &mut execution.problems)?;
+    let result = run_jobs(context, &mut execution, &plans, profiles);
+    if global_hooks.iter().any(|hook| hook.when == "afterAllJobs") {
+        run::start_cleanup();
+    }
+    // These hooks may undo a set-up, so they also run after an error.
+    let hooks_result = hooks.run(global_hooks, "afterAllJobs", &mut execution.problems);
+    result.and(hooks_result)?;
+    Ok(execution.verdict())
+}
+
+/// Runs all jobs, or the measurements of a file without jobs, and evaluates the thresholds and alerts.
+fn run_jobs<'a>(
+    context: &RunContext,
+    execution: &mut Execution<'a>,
+    plans: &[JobPlan<'a>],
+    profiles: &Profiles,
+) -> Result<(), Failure> {
+    preload_images::pull(plans, context)?;
     // Between these two hooks, kube-burner deletes the objects of earlier runs. This plugin keeps them, because they
     // may belong to another user.
     let has_cleanup = |plan: &&JobPlan<'_>| plan.job.job_type == "create" && plan.job.cleanup;
@@ -166,35 +188,16 @@ pub(crate) fn run(
         windows.push(window?);
     }
     if windows.is_empty() {
-        standalone_measurement::run(&mut execution)?;
+        standalone_measurement::run(execution)?;
     }
     if let Some(measurements) = execution.measurements.take() {
-        measurements.report(&mut execution, None, true)?;
+        measurements.report(execution, None, true)?;
     }
     for (job, target) in std::mem::take(&mut execution.final_waits) {
-        target.wait(job, &mut execution)?;
+        target.wait(job, execution)?;
     }
-    measure::report_unevaluated_thresholds(&mut execution);
-    profiles.evaluate(&windows, &mut execution.problems)?;
-    Ok(match execution.problems.0.first() {
-        Some(problem) => Verdict::failed(problem.clone()),
-        None if windows.is_empty() => Verdict::passed(format!(
-            "done: {}",
-            standalone_measurement::describe(&source.file)
-        )),
-        None => {
-            let (jobs, objects) = (windows.len(), execution.created);
-            let summary = format!(
-                "{} completed, {} created",
-                kperf_text::count(jobs, "job"),
-                kperf_text::count(objects, "object")
-            );
-            match source.missing_patches.first() {
-                Some(missing) => Verdict::failed(format!("{summary}, but {missing}")),
-                None => Verdict::passed(summary),
-            }
-        }
-    })
+    measure::report_unevaluated_thresholds(execution);
+    profiles.evaluate(&windows, &mut execution.problems)
 }
 
 /// Reports the node count for kube-burner's documents, unless the user lacks the permission to list nodes.
@@ -217,6 +220,25 @@ pub(crate) fn pause(activity: &str, ns: i64) -> Result<(), Failure> {
 }
 
 impl<'a> Execution<'a> {
+    fn verdict(&self) -> Verdict {
+        let file = &self.source.file;
+        if let Some(problem) = self.problems.0.first() {
+            return Verdict::failed(problem.clone());
+        }
+        if file.jobs.is_empty() {
+            return Verdict::passed(format!("done: {}", standalone_measurement::describe(file)));
+        }
+        let summary = format!(
+            "{} completed, {} created",
+            kperf_text::count(file.jobs.len(), "job"),
+            kperf_text::count(self.created, "object")
+        );
+        match self.source.missing_patches.first() {
+            Some(missing) => Verdict::failed(format!("{summary}, but {missing}")),
+            None => Verdict::passed(summary),
+        }
+    }
+
     fn run_job(&mut self, plan: JobPlan<'a>, is_last: bool) -> Result<JobWindow, Failure> {
         let job = plan.job;
         run::progress(&format!("job {}", job.name), 0, 0);
@@ -323,7 +345,7 @@ impl<'a> Execution<'a> {
 
     /// Runs the job's hooks for a stage.
     pub(crate) fn run_hooks(&mut self, plan: JobPlan<'_>, stage: &str) -> Result<(), Failure> {
-        self.hooks.run(plan, stage, &mut self.problems)
+        self.hooks.run(&plan.job.hooks, stage, &mut self.problems)
     }
 
     pub(crate) fn run_hook(&mut self, hook: &Hook) -> Result<(), Failure> {

@@ -1,4 +1,4 @@
-//! Hooks (commands that run at fixed points of a job) and watchers (clients that watch objects while a job runs).
+//! Hooks (commands that run at fixed points of a job or a run) and watchers (clients that watch objects while a job runs).
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,6 @@ use workload::{Problems, manifest, ms};
 
 use crate::{
     config_file::{DEFAULT_TIMEOUT_NS, Hook, Job, Watcher},
-    execute::JobPlan,
     names::code,
     object_selector, watch_scope,
 };
@@ -36,11 +35,11 @@ impl Hooks {
     /// of the stage.
     pub(crate) fn run(
         &mut self,
-        plan: JobPlan<'_>,
+        hooks: &[Hook],
         stage: &str,
         problems: &mut Problems,
     ) -> Result<(), Failure> {
-        let hooks = || plan.job.hooks.iter().filter(|hook| hook.when == stage);
+        let hooks = || hooks.iter().filter(|hook| hook.when == stage);
         let background = hooks().filter(|hook| hook.background);
         for hook in background.chain(hooks().filter(|hook| !hook.background)) {
             if self.run_one(hook, problems)? {

@@ -19,6 +19,8 @@ pub struct IncrementalLoad {
     pattern: Pattern,
     /// A script with its arguments, run after each step.
     pub(crate) health_check_script: String,
+    /// Has no effect, because Prometheus is queried after the last job.
+    pub(crate) scrape_metrics_per_step: bool,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

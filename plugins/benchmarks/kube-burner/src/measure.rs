@@ -79,6 +79,11 @@ fn merge_measurements(global: &[Measurement], overrides: &[Measurement]) -> Vec<
                 if measurement.pprof_interval.ns != 0 {
                     existing.pprof_interval = measurement.pprof_interval;
                 }
+                if !measurement.baseline_phase.is_empty() {
+                    existing
+                        .baseline_phase
+                        .clone_from(&measurement.baseline_phase);
+                }
                 if measurement.svc_timeout.ns != 0 {
                     existing.svc_timeout = measurement.svc_timeout;
                 }
@@ -219,22 +224,20 @@ impl JobMeasurements {
             .map(|measurement| Pprof::start(measurement, &job.name, execution.start_unix_us))
             .transpose()?;
         let services = start_service_probes(execution, job, &measurements)?;
-        for Measurement {
-            name, thresholds, ..
-        } in measurements
-        {
+        for measurement in &measurements {
+            let (name, thresholds) = (&*measurement.name, &measurement.thresholds);
             if name == network_policy_latency::NAME {
-                match NetworkPolicyLatency::start(execution, plan, step, &thresholds) {
+                match NetworkPolicyLatency::start(execution, plan, step, thresholds) {
                     Ok(started) => policies = started,
                     Err(failure) => skipped_thresholds.extend(skip_measurement(
-                        &name,
+                        name,
                         !thresholds.is_empty(),
                         failure,
                     )?),
                 }
             }
             if name == pvc_resize::NAME {
-                pvc_resize = Some(PvcResize::start(execution, job, &thresholds)?);
+                pvc_resize = Some(PvcResize::start(execution, job, thresholds)?);
             }
             for definition in MEASUREMENTS
                 .iter()
@@ -243,10 +246,10 @@ impl JobMeasurements {
                 if !definition.applies_to(job) {
                     continue;
                 }
-                match MeasurementTracker::start(execution, job, definition, &thresholds) {
+                match MeasurementTracker::start(execution, job, definition, measurement) {
                     Err(failure) if failure.code == "no-such-kind" => {
                         skipped_thresholds.extend(skip_measurement(
-                            &name,
+                            name,
                             !thresholds.is_empty(),
                             failure,
                         )?);
@@ -334,7 +337,7 @@ impl JobMeasurements {
         }
         self.trackers.iter_mut().for_each(MeasurementTracker::stop);
         for tracked in &self.trackers {
-            let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers);
+            let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers, tracked.start_ns);
             if execution.source.report_objects {
                 tracked.tracker.report_objects();
                 latency_documents::report(execution, &self, tracked, &vms);

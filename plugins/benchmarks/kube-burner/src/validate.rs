@@ -4,7 +4,7 @@ use kperf_sdk::Failure;
 use workload::invalid;
 
 use crate::{
-    config_file::{ConfigFile, HOOK_STAGES, Job, Object, Threshold},
+    config_file::{ConfigFile, GLOBAL_HOOK_STAGES, HOOK_STAGES, Hook, Job, Object, Threshold},
     kubevirt, measure, readiness_wait, standalone_measurement,
 };
 
@@ -21,6 +21,7 @@ const PATCH_TYPES: [&str; 4] = [
 pub(crate) fn check_file(file: &ConfigFile) -> Result<(), Failure> {
     file.check_keys()?;
     standalone_measurement::check(file)?;
+    check_hooks("global", &file.global.hooks, &GLOBAL_HOOK_STAGES)?;
     for (index, job) in file.jobs.iter().enumerate() {
         let path = format!("jobs[{index}]");
         let mut earlier_jobs = file.jobs.iter().take(index);
@@ -39,6 +40,10 @@ pub(crate) fn check_file(file: &ConfigFile) -> Result<(), Failure> {
     }
     let job_measurements = file.jobs.iter().flat_map(|job| &job.measurements);
     for measurement in file.global.measurements.iter().chain(job_measurements) {
+        if !measurement.baseline_phase.is_empty() {
+            let path = format!("measurements.{}.baselinePhase", measurement.name);
+            check_one_of(path, &measurement.baseline_phase, &["vmiPending"])?;
+        }
         for threshold in &measurement.thresholds {
             check_threshold(&measurement.name, threshold)?;
         }
@@ -91,12 +96,12 @@ fn check_job(path: &str, job: &Job) -> Result<(), Failure> {
         let modes = ["namespaces", "objects"];
         check_one_of(format!("{path}.churnConfig.mode"), &churn.mode, &modes)?;
     }
-    for (index, hook) in job.hooks.iter().enumerate() {
-        check_one_of(
-            format!("{path}.hooks[{index}].when"),
-            &hook.when,
-            &HOOK_STAGES,
-        )?;
+    check_hooks(path, &job.hooks, &HOOK_STAGES)
+}
+
+fn check_hooks(path: &str, hooks: &[Hook], stages: &[&str]) -> Result<(), Failure> {
+    for (index, hook) in hooks.iter().enumerate() {
+        check_one_of(format!("{path}.hooks[{index}].when"), &hook.when, stages)?;
         if hook.cmd.is_empty() {
             return Err(invalid(
                 format!("{path}.hooks[{index}].cmd"),

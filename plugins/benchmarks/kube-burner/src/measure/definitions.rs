@@ -11,7 +11,10 @@ use super::{
     latency_documents::{self, CAPTURES, DocumentSchema},
     network_policy_latency, pvc_resize,
 };
-use crate::{config_file::Job, watch_scope};
+use crate::{
+    config_file::{Job, Measurement},
+    watch_scope,
+};
 
 const CREATION_TIMESTAMP_PATH: &str = "/metadata/creationTimestamp";
 
@@ -29,6 +32,7 @@ pub(super) struct MeasurementDefinition {
     /// Pairs of kube-burner's condition name and the check that detects the condition:
     ///
     /// - `Ready`: this status condition is true.
+    /// - `Ready@Running`: the same, but the object's own timestamp is that of this phase.
     /// - `no/MemoryPressure`: this status condition is false.
     /// - `phase/Running`: the object has reached this phase.
     /// - `has/status/x`: this field exists.
@@ -138,6 +142,7 @@ impl MeasurementDefinition {
         &self,
         selector: &str,
         job: &Job,
+        measurement: &Measurement,
     ) -> Result<Vec<Tracker>, Failure> {
         let start_tracker = |kind: &&str| {
             let name = format!("{kind}s of {}", job.name);
@@ -148,7 +153,12 @@ impl MeasurementDefinition {
                 &options.milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH)),
             )
         };
-        self.vm_kinds().iter().map(start_tracker).collect()
+        let starts_at_vm = measurement.baseline_phase.is_empty();
+        self.vm_kinds()
+            .iter()
+            .filter(|kind| starts_at_vm || **kind != "VirtualMachine")
+            .map(start_tracker)
+            .collect()
     }
 
     fn vm_kinds(&self) -> &'static [&'static str] {
@@ -204,6 +214,10 @@ const PHASES: [&str; 9] = [
     "Lost",
 ];
 
+fn phase_timestamp_path(phase: &str) -> String {
+    format!("/status/phaseTransitionTimestamps/[phase={phase}]/phaseTransitionTimestamp")
+}
+
 fn milestone(name: &str, condition: &str) -> Milestone {
     if condition == "seen" {
         return Milestone::new(name).api_time(CREATION_TIMESTAMP_PATH);
@@ -213,10 +227,14 @@ fn milestone(name: &str, condition: &str) -> Milestone {
         let later = PHASES
             .into_iter()
             .skip_while(|candidate| *candidate != phase);
-        let stamp = format!("/status/phaseTransitionTimestamps/[phase={phase}]");
         return Milestone::new(name)
             .when(Check::one_of("/status/phase", later))
-            .api_time(format!("{stamp}/phaseTransitionTimestamp"));
+            .api_time(phase_timestamp_path(phase));
+    }
+    if let Some((condition, phase)) = condition.split_once('@') {
+        return Milestone::new(name)
+            .when(Check::condition(condition))
+            .api_time(phase_timestamp_path(phase));
     }
     let condition_path =
         |kind: &str, field: &str| format!("/status/conditions/[type={kind}]/{field}");

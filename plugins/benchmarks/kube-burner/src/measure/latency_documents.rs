@@ -75,8 +75,9 @@ pub(super) fn report(
         let mut document = common_fields(execution, object, start);
         for (index, (name, _)) in schema.fields.iter().enumerate() {
             let value = object.captures.get(CAPTURES.len() + index);
-            let value = value.and_then(|value| serde_json::from_str(value).ok());
-            document[*name] = value.unwrap_or_default();
+            if let Some(value) = value.and_then(|value| serde_json::from_str(value).ok()) {
+                document[*name] = value;
+            }
         }
         document["metricName"] = schema.document.into();
         document["jobName"] = (&*measurements.job).into();

@@ -6,7 +6,7 @@ use workload::{planned_objects, tracked_objects};
 
 use super::definitions::{self, MeasurementDefinition};
 use crate::{
-    config_file::{Job, Threshold},
+    config_file::{Job, Measurement, Threshold},
     execute::Execution,
     namespaces,
 };
@@ -29,7 +29,7 @@ pub(super) struct MeasurementTracker {
     pub(super) thresholds: Vec<Threshold>,
     /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
     pub(super) namespace_filter: Option<Job>,
-    start_ns: u64,
+    pub(super) start_ns: u64,
     /// The length of [`Execution::creations`] when the measurement started.
     earlier_creations: usize,
     /// The creations of the measured objects and of their owners. Known once the job has ended.
@@ -47,11 +47,11 @@ impl MeasurementTracker {
         execution: &Execution<'_>,
         job: &Job,
         definition: &'static MeasurementDefinition,
-        thresholds: &[Threshold],
+        measurement: &Measurement,
     ) -> Result<Self, Failure> {
         let selector = &execution.measurement_selector;
         // Track the VMs first, because the latencies of the other objects are measured from their creation.
-        let vm_trackers = definition.start_vm_trackers(selector, job)?;
+        let vm_trackers = definition.start_vm_trackers(selector, job, measurement)?;
         let tracker = definition.start_tracker(selector, job)?;
         let has_jobs = !execution.source.file.jobs.is_empty();
         let preexisting = tracker.counts().seen;
@@ -69,7 +69,7 @@ impl MeasurementTracker {
             initial_versions,
             tracker,
             vm_trackers,
-            thresholds: thresholds.to_vec(),
+            thresholds: measurement.thresholds.clone(),
             namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
             start_ns: run::now_ns(),
             earlier_creations: execution.creations.len(),

@@ -120,7 +120,10 @@ impl PprofTarget {
                 (running, "/spec/nodeName")
             }
         };
-        let pods = cluster::list(&Kind::new("v1", "Pod"), &scope)?;
+        let mut pods = cluster::list(&Kind::new("v1", "Pod"), &scope)?;
+        if self.replicas > 0 {
+            pods.truncate(self.replicas);
+        }
         if pods.is_empty() {
             let message = format!("no pod found for pprof target {}", self.name);
             return Err(Failure::new("not-found", message));

@@ -9,13 +9,15 @@ use kperf_sdk::benchmark::prelude::*;
 pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<(Timestamp, u64)>>);
 
 impl VmCreationTimes {
-    /// Omits VMs that existed before the job, because the job only started them. If several trackers have the same
-    /// name, the first tracker takes precedence.
-    pub(super) fn from_trackers(trackers: &[Tracker]) -> Self {
+    /// Omits VMs that existed before the measurement started at `start_ns`, because the job only started them. If several
+    /// trackers have the same name, the first tracker takes precedence.
+    pub(super) fn from_trackers(trackers: &[Tracker], start_ns: u64) -> Self {
         let mut times = Self::default();
         for tracker in trackers {
             let mut tracked = Self::default();
-            tracker.all_records().for_each(|vm| tracked.add(vm));
+            tracker
+                .all_records()
+                .for_each(|vm| tracked.add(vm, start_ns));
             for (key, created) in tracked.0 {
                 times.0.entry(key).or_insert(created);
             }
@@ -23,11 +25,11 @@ impl VmCreationTimes {
         times
     }
 
-    fn add(&mut self, vm: ObjectRecord) {
+    fn add(&mut self, vm: ObjectRecord, start_ns: u64) {
         let created = vm
             .timestamps
             .first()
-            .filter(|created| created.exact || vm.sent_ns > 0);
+            .filter(|created| created.exact || vm.sent_ns > start_ns);
         if let Some(created) = created.copied() {
             let key = (vm.namespace, vm.name);
             self.0.entry(key).or_default().push((created, vm.sent_ns));

@@ -50,14 +50,21 @@ pub(in crate::measure) const MEASUREMENTS: &[MeasurementDefinition] = &[
             ("VMIScheduling", "phase/Scheduling"),
             ("VMIScheduled", "phase/Scheduled"),
             ("VMIRunning", "phase/Running"),
-            ("VMReady", "Ready"),
+            // KubeVirt copies the condition's time from the launcher pod, which is ready before the guest runs.
+            ("VMReady", "Ready@Running"),
         ],
         ready_condition: "VMReady",
         document: Some(DocumentSchema {
             document: "vmiLatencyMeasurement",
             object: "vmiName",
             required: "VMIRunning",
-            fields: &[("nodeName", "/status/nodeName")],
+            fields: &[
+                ("nodeName", "/status/nodeName"),
+                (
+                    "vmName",
+                    "/metadata/ownerReferences/[kind=VirtualMachine]/name",
+                ),
+            ],
             latencies: &[
                 ("VMICreated", "vmiCreatedLatency"),
                 ("VMIPending", "vmiPendingLatency"),

@@ -19,9 +19,12 @@ fn vmi_latency_starts_at_vm_creation() {
     for vm in [
         created("a", 5, true),
         created("a", 50, true),
-        created("old", 1, false),
+        ObjectRecord {
+            sent_ns: 1,
+            ..created("old", 2, false)
+        },
     ] {
-        times.add(vm);
+        times.add(vm, 3);
     }
     let start = |name: &str, received_ns: u64| {
         let instance = created(name, received_ns, true);
