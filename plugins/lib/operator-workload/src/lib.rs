@@ -32,6 +32,7 @@ mod timeline;
 mod watch;
 mod writer;
 
+use kperf_formats::report_names::KEEP_LABEL;
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
@@ -76,6 +77,8 @@ pub struct OperatorWorkload {
     /// The name of the latency from a create to readiness.
     ready_name: &'static str,
     last_write: Write,
+    /// Whether `--keep` is set.
+    keeps_objects: bool,
 }
 
 /// A step of a search, which replaces the rate and the length of the file.
@@ -118,6 +121,7 @@ impl OperatorWorkload {
             thresholds,
             ready_name: metric::CREATE_TO_READY,
             last_write: Write::Delete,
+            keeps_objects: context.label(KEEP_LABEL).is_some(),
         };
         if workload.idle.is_some() && workload.is_flow() {
             let message = "cannot be combined with `lifetime`, because the objects must stay; measure the idle period in another run";

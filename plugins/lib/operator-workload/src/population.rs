@@ -422,7 +422,10 @@ impl<'a> Population<'a> {
             return;
         };
         let class = &self.workload.classes[object.class];
-        let next = object.next_write(class, outcome);
+        // The user wants to inspect the objects that failed or did not finish, but a search needs an idle controller for its next step.
+        let is_kept =
+            self.workload.keeps_objects && self.part.is_none() && outcome.counted_by().is_some();
+        let next = object.next_write(class, outcome).filter(|_| !is_kept);
         self.results[object.class].on_outcome(id, object, outcome, next);
         let Some(next) = next else {
             self.ids_by_uid.remove(&object.uid);
