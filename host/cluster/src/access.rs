@@ -2,6 +2,7 @@
 
 pub mod authorization_gate;
 pub mod cleanup_scope;
+pub mod field_managers;
 pub mod grant;
 pub mod ledger;
 pub mod load_objects;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kperf_cluster::{
     RunId,
-    access::load_objects::LoadObjects,
+    access::{field_managers, load_objects::LoadObjects},
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
 use kperf_formats::report_names::FindingCode;
@@ -106,7 +106,13 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         }
     }
     let mut outcome = measurement.delete_runners(run, live);
-    let loads = measurement.load_objects(run);
+    let loads = LoadObjects {
+        // Runners use it too, unless it is the default.
+        field_manager: Some(field_managers::from_user_agent(
+            run.job.load.user_agent.as_bytes(),
+        )),
+        ..measurement.load_objects(run)
+    };
     if run.ledger.snapshot().has_missing_reports()
         && let (Ok(session), Ok(runtime)) = (run.session(), run.runtime())
     {

@@ -99,7 +99,7 @@ impl Run {
             let kinds = &labelled_kinds(&ledger);
             add_untracked(objects, kinds, Subject::Runner, report);
             add_collections(&ledger, report);
-            if objects.may_outlive_setup && !kinds.is_empty() && !objects.is_deletion_requested {
+            if !kinds.is_empty() && !objects.is_deletion_requested {
                 add_created(
                     &self.runner_cleanup_command(run),
                     objects,

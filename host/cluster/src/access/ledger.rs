@@ -207,6 +207,11 @@ impl Ledger {
             })
     }
 
+    /// Returns whether a runner has a grant that can create objects.
+    pub(crate) fn has_runner_collections(&self) -> bool {
+        self.entries_of(Writer::Runner).next().is_some() || !self.wildcards.is_empty()
+    }
+
     /// Returns whether loads or runners may have objects of kinds that have no entry.
     pub fn has_unnamed_kinds(&self) -> bool {
         self.has_too_many_kinds || (self.has_missing_reports() && !self.wildcards.is_empty())

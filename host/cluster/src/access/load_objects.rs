@@ -141,17 +141,13 @@ impl Containers {
         self.namespaces.is_empty() && self.definitions.is_empty()
     }
 
-    pub(crate) fn defines(&self, resource: &Resource) -> bool {
+    pub fn defines(&self, resource: &Resource) -> bool {
         !self.definitions.is_empty() && self.definitions.contains(&resource.to_string())
     }
 
     /// Returns whether the objects of a kind in a namespace are deleted with one of the containers.
     pub(crate) fn contains(&self, resource: &Resource, namespace: &str) -> bool {
         self.namespaces.contains(namespace) || self.defines(resource)
-    }
-
-    pub fn contains_collection(&self, collection: &Collection) -> bool {
-        self.contains(&collection.resource, &collection.namespace)
     }
 }
 
@@ -168,13 +164,13 @@ pub struct LoadObjects {
     pub replaced: BTreeSet<String>,
     /// Whether the run itself may delete labelled objects, so that missing objects are no sign of a lost label.
     pub expects_deletions: bool,
-    /// Whether labelled objects may remain after the cleanup of the set-up's namespace.
-    pub may_outlive_setup: bool,
+    /// The field manager that results from the user agent of the loads.
+    pub field_manager: Option<String>,
     /// Whether a load can send a patch, which may remove the run label.
     pub may_patch: bool,
     /// Whether a load can create objects, including those in `containers`.
     pub may_create: bool,
-    /// The objects in these are neither labelled nor recorded.
+    /// The objects in these namespaces are neither labelled nor recorded.
     pub containers: Containers,
     /// Whether other processes send the loads. Their reports may lack collections, so a cleanup searches for every kind.
     pub has_runners: bool,

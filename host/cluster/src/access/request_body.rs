@@ -1,12 +1,18 @@
 //! Edits the metadata in the JSON bodies of load requests.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+};
 
 use memchr::memmem::Finder;
 use serde::Deserialize;
 use serde_json::{Map, Value, value::RawValue};
 
-use super::run_id::{CREATED_BY_LABEL, RUN_LABEL, RunId};
+use super::{
+    field_managers::MANAGER_ANNOTATION,
+    run_id::{CREATED_BY_LABEL, RUN_LABEL, RunId},
+};
 use crate::api::Resource;
 
 /// The value of [`CREATED_BY_LABEL`].
@@ -56,35 +62,57 @@ impl Labeller {
     /// Returns the body with the labels, or `None` if it is not a JSON object with metadata. All bytes outside
     /// `metadata.labels` stay as they are.
     pub fn label(&self, body: &[u8], resource: &Resource) -> Option<Vec<u8>> {
-        let metadata = serde_json::from_slice::<Object<'_>>(body).ok()?.metadata;
-        let fields: BTreeMap<String, &RawValue> = serde_json::from_str(metadata.get()).ok()?;
-        let offset = |part: &RawValue| part.get().as_ptr().addr() - body.as_ptr().addr();
-        let old = fields.get("labels");
-        let labels: Option<Map<String, Value>> =
-            serde_json::from_str(old.map_or("null", |old| old.get())).ok()?;
-        let labels = labels.filter(|labels| !labels.is_empty());
-        let labels = match labels.or_else(|| default_labels(body, resource)) {
-            None => format!("{{{}}}", self.labels),
-            Some(mut labels) => {
-                labels.insert(RUN_LABEL.to_owned(), self.run.as_str().into());
-                labels.insert(CREATED_BY_LABEL.to_owned(), CREATED_BY_LOAD.into());
-                Value::Object(labels).to_string()
+        replace_map(body, "labels", |labels| {
+            let labels = labels.filter(|labels| !labels.is_empty());
+            match labels.or_else(|| default_labels(body, resource)) {
+                None => format!("{{{}}}", self.labels),
+                Some(mut labels) => {
+                    labels.insert(RUN_LABEL.to_owned(), self.run.as_str().into());
+                    labels.insert(CREATED_BY_LABEL.to_owned(), CREATED_BY_LOAD.into());
+                    Value::Object(labels).to_string()
+                }
             }
-        };
-        let (start, length, text) = match old {
-            Some(old) => (offset(old), old.get().len(), labels),
-            None => {
-                let separator = if fields.is_empty() { "" } else { "," };
-                (
-                    offset(metadata) + 1,
-                    0,
-                    format!(r#""labels":{labels}{separator}"#),
-                )
-            }
-        };
-        let (before, after) = (body.get(..start)?, body.get(start + length..)?);
-        Some([before, text.as_bytes(), after].concat())
+        })
     }
+}
+
+/// Returns the body with an annotation that names its field manager, or `None` if it is not a JSON object with metadata.
+/// Each manager has its own key, so that the annotation causes no conflict in a server-side apply.
+pub fn with_field_manager(body: &[u8], manager: &str) -> Option<Vec<u8>> {
+    let mut hasher = DefaultHasher::new();
+    manager.hash(&mut hasher);
+    let key = format!("{MANAGER_ANNOTATION}{:08x}", hasher.finish() >> 32);
+    replace_map(body, "annotations", |annotations| {
+        let mut annotations = annotations.unwrap_or_default();
+        annotations.insert(key, manager.into());
+        Value::Object(annotations).to_string()
+    })
+}
+
+/// Replaces a map in `metadata` with the JSON text that `edit` returns. All other bytes stay as they are.
+fn replace_map(
+    body: &[u8],
+    key: &str,
+    edit: impl FnOnce(Option<Map<String, Value>>) -> String,
+) -> Option<Vec<u8>> {
+    let metadata = serde_json::from_slice::<Object<'_>>(body).ok()?.metadata;
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(metadata.get()).ok()?;
+    let offset = |part: &RawValue| part.get().as_ptr().addr() - body.as_ptr().addr();
+    let old = fields.get(key);
+    let map = edit(serde_json::from_str(old.map_or("null", |old| old.get())).ok()?);
+    let (start, length, text) = match old {
+        Some(old) => (offset(old), old.get().len(), map),
+        None => {
+            let separator = if fields.is_empty() { "" } else { "," };
+            (
+                offset(metadata) + 1,
+                0,
+                format!(r#""{key}":{map}{separator}"#),
+            )
+        }
+    };
+    let (before, after) = (body.get(..start)?, body.get(start + length..)?);
+    Some([before, text.as_bytes(), after].concat())
 }
 
 /// Returns the labels that the API server gives to an object that has none, because the run's labels suppress this
@@ -118,23 +146,30 @@ pub fn with_own_uid(body: &[u8], is_own: impl Fn(&str) -> bool) -> Option<Vec<u8
     is_own(uid).then(|| object.to_string().into_bytes())
 }
 
-/// Re-serialises a JSON object, without the labels that [`Labeller`] adds for this run. An untrusted generator may send
-/// back an object that it has read, but the labels must not go to another object.
+/// Re-serialises a JSON object, without the labels and annotations that the host adds for this run. An untrusted generator
+/// may send back an object that it has read, but the labels must not go to another object.
 pub fn without_run_labels(body: &[u8], run: &RunId) -> Option<Vec<u8>> {
     let mut object: Value = serde_json::from_slice(body).ok()?;
     let metadata = object.get_mut("metadata")?;
     if run.is_label_of(metadata) {
-        remove_labels(metadata.get_mut("labels"), "");
+        remove_run_metadata(metadata, "");
         let managers = metadata.get_mut("managedFields");
         for manager in managers.and_then(Value::as_array_mut).into_iter().flatten() {
-            remove_labels(manager.pointer_mut("/fieldsV1/f:metadata/f:labels"), "f:");
+            if let Some(fields) = manager.pointer_mut("/fieldsV1/f:metadata") {
+                remove_run_metadata(fields, "f:");
+            }
         }
     }
     serde_json::to_vec(&object).ok()
 }
 
-fn remove_labels(labels: Option<&mut Value>, prefix: &str) {
-    if let Some(Value::Object(labels)) = labels {
+/// In `managedFields`, each key has a `prefix`.
+fn remove_run_metadata(metadata: &mut Value, prefix: &str) {
+    if let Some(Value::Object(annotations)) = metadata.get_mut(format!("{prefix}annotations")) {
+        let manager_key = format!("{prefix}{MANAGER_ANNOTATION}");
+        annotations.retain(|key, _| !key.starts_with(&manager_key));
+    }
+    if let Some(Value::Object(labels)) = metadata.get_mut(format!("{prefix}labels")) {
         labels.remove(&format!("{prefix}{RUN_LABEL}"));
         labels.remove(&format!("{prefix}{CREATED_BY_LABEL}"));
     }

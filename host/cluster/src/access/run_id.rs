@@ -16,8 +16,7 @@ pub const OUTER_RUN_LABEL: &str = "kperf-host.io/outer-run";
 /// The label on the objects of a runner group. Its value is the name of the group.
 pub const GROUP_LABEL: &str = "kperf-host.io/runner-group";
 
-/// The label on objects of a load that the host has labelled. They are deleted only on request: by `cleanup`, or by a run
-/// with `--cleanup`.
+/// The label on objects of a load that the host has labelled. A run that keeps the objects of its loads skips them.
 pub(crate) const CREATED_BY_LABEL: &str = "kperf-host.io/created-by";
 
 /// The label on the objects of a set-up. Its value is the position of their step, from which a cleanup derives their order.

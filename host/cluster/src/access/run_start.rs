@@ -9,7 +9,10 @@
 
 use serde_json::Value;
 
-use super::run_id::{RUN_LABEL, RunId};
+use super::{
+    field_managers::{Creator, entries, owned_labels, owns_content, owns_run_label},
+    run_id::RunId,
+};
 use crate::api::{Resource, json_accessors::array_items};
 
 /// If a run's first known object is newer than its ID by more than this, the client's clock may have been behind.
@@ -87,23 +90,21 @@ impl RunId {
     pub(crate) fn may_have_created(&self, metadata: &Value) -> bool {
         let is_older = RunStart(self.start_second()).is_after(creation_second(metadata));
         self.is_label_of(metadata)
-            && !was_labelled_later(metadata)
+            && !self.is_copied_to(metadata)
             && (!is_older || is_named_after(self, metadata) || was_created_with_label(metadata))
+    }
+
+    /// Returns whether `managedFields` shows that an object with the run label is neither of the run nor a dependent.
+    pub(crate) fn is_copied_to(&self, metadata: &Value) -> bool {
+        let has_owner = array_items(&metadata["ownerReferences"]).next().is_some();
+        was_labelled_later(metadata)
+            || (!has_owner && Creator::from_metadata(self, metadata, None) == Creator::Other)
     }
 }
 
 fn is_named_after(run: &RunId, metadata: &Value) -> bool {
     let name = metadata["name"].as_str();
     name.is_some_and(|name| name.contains(run.as_str()))
-}
-
-/// Returns the labels that an entry of `managedFields` owns. The key `.` stands for the map itself.
-fn owned_labels(entry: &Value) -> &Value {
-    &entry["fieldsV1"]["f:metadata"]["f:labels"]
-}
-
-fn owns_run_label(entry: &Value) -> bool {
-    !owned_labels(entry)[format!("f:{RUN_LABEL}")].is_null()
 }
 
 /// Returns whether the field manager of the run label has not changed the object since its creation.
@@ -117,14 +118,9 @@ fn was_created_with_label(metadata: &Value) -> bool {
 /// Returns whether `managedFields` shows that another client created the object without the run label. This needs no
 /// clock, and also holds for an object that is newer than the run.
 pub(crate) fn was_labelled_later(metadata: &Value) -> bool {
-    let (labellers, others): (Vec<&Value>, Vec<&Value>) = array_items(&metadata["managedFields"])
-        .filter(|entry| entry["subresource"].is_null())
-        .partition(|entry| owns_run_label(entry));
+    let (labellers, others): (Vec<&Value>, Vec<&Value>) =
+        entries(metadata).partition(|entry| owns_run_label(entry));
     let added_first_label = |entry: &Value| !owned_labels(entry)["."].is_null();
-    let owns_content = |entry: &Value| {
-        let fields = entry["fieldsV1"].as_object();
-        fields.is_some_and(|fields| fields.keys().any(|key| key != "f:metadata"))
-    };
     let is_preceded = |labeller: &Value, other: &Value| {
         let is_older = parse_second(&other["time"]) < parse_second(&labeller["time"]);
         // A server-side apply never owns the map.

@@ -6,9 +6,10 @@
 //!                      └───────────────────────────────────────────────┘
 //! ```
 //!
-//! The run label only finds the candidates. An object that is older than the run is never deleted. If the run's record
-//! is available, an object outside the run's namespaces must also have a recorded UID, or be in a collection of the
-//! run's loads or in the existing namespace that the run uses.
+//! The run label only finds the candidates. Outside the run's namespaces, an object is never deleted if it is older than
+//! the run, or if its `managedFields` show another creator and it is no dependent of the run's objects. If the run's record
+//! is available, the object must also have a recorded UID, or be in a collection of the run's loads or in the existing
+//! namespace that the run uses. An object of the run is kept if its deletion would delete [foreign objects](foreign_objects).
 //!
 //! An update by a load may remove the label. If the run has a set-up or uses an existing namespace, a recorded UID is
 //! therefore enough.
@@ -16,6 +17,7 @@
 //! The [order] depends on what the lists return, so it is the same after a SIGKILL. An unreachable server is retried until
 //! the deadline.
 
+mod adoption;
 mod batch;
 mod content_search;
 mod count_objects;
@@ -23,14 +25,17 @@ mod delete_loop;
 mod deletion;
 mod find_runner_groups;
 mod find_runs;
+mod foreign_objects;
 mod gap;
 mod inventory;
 mod label_search;
 mod listed_object;
 mod listing;
 mod order;
+mod ownership;
 mod report;
 mod targets;
+mod terminating_namespaces;
 mod wave;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
@@ -43,6 +48,7 @@ use crate::{
 };
 
 pub use crate::session::run_objects::RunObjects;
+pub use adoption::{Orphans, may_adopt};
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
 pub(crate) use find_runner_groups::age;
@@ -50,8 +56,8 @@ pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};
 pub use gap::is_inaccessible;
 pub(super) use label_search::{discover, map_concurrently, review_permission};
-pub use listed_object::waits_only_for_discovery;
 pub(crate) use listed_object::{ListedObject, namespace_deletion_status};
+pub use terminating_namespaces::is_empty_behind_discovery;
 
 /// Time for the server to finish the creations for which no response arrived.
 const SETTLE_DELAY: Duration = Duration::from_secs(2);

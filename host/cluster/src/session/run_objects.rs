@@ -36,7 +36,7 @@ pub struct RunObjects {
     pub(super) may_lose_label: bool,
     pub(super) loads: LoadObjects,
     /// Whether only the objects of a runner group count. The set-up and the load of the group have the same run label.
-    is_runner_group: bool,
+    pub(super) is_runner_group: bool,
     /// The aggregated APIs that were down when the run started, if that is known. The run has no objects in them.
     pub(super) unavailable_at_start: Option<BTreeSet<String>>,
 }
@@ -209,7 +209,8 @@ impl RunObjects {
 
     /// Returns whether the cleanup searches the whole cluster for every kind.
     pub(super) fn searches_all_kinds(&self) -> bool {
-        let is_incomplete = self.loads.has_runners || self.ledger.has_unnamed_kinds();
+        let is_incomplete = (self.loads.has_runners && self.ledger.has_runner_collections())
+            || self.ledger.has_unnamed_kinds();
         self.origin == Origin::RunId || (self.loads.is_deletion_requested && is_incomplete)
     }
 
@@ -252,7 +253,7 @@ impl RunObjects {
         !self.loads.is_deletion_requested
             && (!metadata["labels"][CREATED_BY_LABEL].is_null()
                 || (self.ledger.is_used_by_loads(resource, namespace)
-                    && !self.owns(resource, metadata)))
+                    && !self.owns_by_record(resource, metadata)))
     }
 
     /// Returns whether the run owns every new object with its label in this namespace.
@@ -285,6 +286,14 @@ impl RunObjects {
     /// Returns whether the run created an object that has the run label, provided that the object is not older than
     /// the run.
     pub(crate) fn owns(&self, resource: &Resource, metadata: &Value) -> bool {
+        let namespace = metadata["namespace"].as_str().unwrap_or_default();
+        self.owns_by_record(resource, metadata)
+            || self.existing_namespaces.contains(namespace)
+            || (self.loads.is_deletion_requested && self.may_be_from_load(resource, metadata))
+    }
+
+    /// Returns whether the session has requested the object or its namespace.
+    fn owns_by_record(&self, resource: &Resource, metadata: &Value) -> bool {
         let text = |key: &str| metadata[key].as_str().unwrap_or_default();
         let (namespace, name) = (text("namespace"), text("name"));
         let is_pending = |name: &str| {
@@ -294,9 +303,7 @@ impl RunObjects {
                     .contains_key(&creation_key(resource, namespace, name))
         };
         self.owns_all_in(namespace)
-            || self.existing_namespaces.contains(namespace)
             || self.creation_ns(resource, metadata).is_some()
-            || (self.loads.is_deletion_requested && self.may_be_from_load(resource, metadata))
             || is_pending(name)
             || (!text("generateName").is_empty() && is_pending(""))
     }

@@ -454,7 +454,9 @@ pub async fn delete_namespace(
             Ok(current) if current["metadata"]["uid"] != namespace["metadata"]["uid"] => {
                 return Ok(true);
             }
-            Ok(current) if cleanup::waits_only_for_discovery(&current) => {
+            Ok(current)
+                if cleanup::is_empty_behind_discovery(cluster, &current, deadline.into()).await =>
+            {
                 tracing::warn!(
                     "namespace {name} is empty, but remains while an aggregated API is down; Kubernetes will remove it later"
                 );

@@ -10,7 +10,7 @@ use kperf_cluster::{
     api::{ApiFailure, Code, Resource},
     session::{
         bulk::{BulkOptions, BulkOutcome, perform_all},
-        cleanup::is_inaccessible,
+        cleanup::{Orphans, is_inaccessible, may_adopt},
     },
 };
 use serde_json::Value;
@@ -166,9 +166,46 @@ impl Setup {
         Ok(())
     }
 
-    /// Checks the kinds and the namespace of `--namespace`. Changes nothing.
+    /// Rejects a workload that would adopt an existing object, and then scale or delete it.
+    async fn check_selectors(&self, session: &Session) -> Result<(), ExitError> {
+        let new_namespace = self.namespace().filter(|_| !self.namespace_exists);
+        let namespaced = Resource {
+            namespaced: true,
+            ..Resource::default()
+        };
+        let mut orphans = Orphans::default();
+        for template in self.templates() {
+            let first = template.first();
+            let (group, _) = first.api_version.split_once('/').unwrap_or_default();
+            if !may_adopt(group, &first.kind) {
+                continue;
+            }
+            for manifest in (0..template.count).map(|index| template.render_for(&namespaced, index))
+            {
+                if manifest["metadata"]["namespace"].as_str() == new_namespace {
+                    continue;
+                }
+                let adopted = orphans.find_adopted_by(session.cluster(), &manifest).await;
+                if let Some(object) = adopted.map_err(at(template.location()))? {
+                    let message = kperf_text::line(&format!(
+                        "{} {} would adopt an existing object: {object}; put `$run` into its selector and its pod labels",
+                        first.kind,
+                        name(&manifest)
+                    ));
+                    return Err(at(template.location())(ApiFailure::new(
+                        Code::Invalid,
+                        message,
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the kinds, the selectors and the namespace of `--namespace`. Changes nothing.
     pub async fn preflight(&self, session: &Session) -> Result<(), ExitError> {
         self.check_kinds(session).await?;
+        self.check_selectors(session).await?;
         let Some(name) = self.existing_namespace() else {
             return Ok(());
         };

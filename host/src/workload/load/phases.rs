@@ -10,7 +10,9 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
-    access::authorization_gate::Gate, api::server_warnings, server_metrics::ThrottlingMonitor,
+    access::{authorization_gate::Gate, field_managers},
+    api::server_warnings,
+    server_metrics::ThrottlingMonitor,
 };
 use kperf_engine::{
     ConnectError, Engine, StopSignal,
@@ -326,6 +328,8 @@ impl PhaseRunner {
         let watches = HeldWatches::new(phase);
         let shards = self.config.shards.unwrap_or(1);
         let phase_config = &self.with_seed(&watches.with_clients(self.config.conns, shards));
+        let field_manager = field_managers::from_user_agent(self.config.user_agent.as_bytes());
+        self.gate.load_objects().field_manager = Some(field_manager);
         let mut factory = generator_request_source::factory(
             phase.generators.clone(),
             PhaseContext {

@@ -7,14 +7,18 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use http::{Method, header::CONTENT_TYPE};
+use http::{
+    Method,
+    header::{CONTENT_TYPE, USER_AGENT},
+};
 use kperf_cluster::{
     RunId,
     access::{
         authorization_gate::Gate,
+        field_managers,
         ledger::{Creations, Writer},
         load_objects::{Collection, Effect, add_resource},
-        request_body::Labeller,
+        request_body::{Labeller, with_field_manager},
     },
 };
 use kperf_engine::request::{
@@ -51,7 +55,7 @@ pub(super) fn track(
             let tracker = Tracker {
                 labeller: Labeller::new(&run),
                 run_namespace: scope.default_namespace(),
-                setup_namespace: scope.namespace.clone(),
+                field_manager: gate.load_objects().field_manager.clone(),
                 gate: Arc::clone(gate),
             };
             Box::new(TrackedSource::new(source, tracker))
@@ -72,8 +76,8 @@ struct TrackedSource {
 struct Tracker {
     labeller: Labeller,
     run_namespace: String,
-    /// The namespace in which the run always deletes the objects that a generator labelled itself.
-    setup_namespace: Option<String>,
+    /// The field manager that results from the load's user agent.
+    field_manager: Option<String>,
     gate: Arc<Gate>,
 }
 
@@ -84,24 +88,33 @@ struct TemplateState {
     default_path: String,
     /// The default body as the generator wrote it.
     default_body: Bytes,
-    /// Whether the engine's default body has labels that `default_body` lacks.
-    is_default_body_edited: bool,
-    /// The latest path and its effect, because most requests repeat the path.
-    latest: Option<(Vec<u8>, Effect)>,
+    /// The engine's default body, if it has labels that `default_body` lacks.
+    edited_body: Option<Bytes>,
+    /// The field manager that results from the template's own user agent.
+    field_manager: Option<String>,
+    /// Most requests repeat the path.
+    latest: Option<InspectedPath>,
     /// The collection of the latest untracked request, so that most requests take no lock.
     recorded: Option<Collection>,
     /// The path of the latest request that created a labelled object, so that most responses are not parsed.
     created_path: Option<String>,
     /// The latest collection that was added to the cleanup scope, so that most requests take no lock.
     scope_collection: Option<Collection>,
-    /// Whether any request had the run label, and whether the host added the label to any request.
+    /// Whether any request had the run label.
     has_label: bool,
-    has_added_label: bool,
     /// Numbers of requests that may create an object with and without the label, minus the objects counted so far.
     labelled: u64,
     untracked: u64,
     /// The resources of the untracked requests since the last created object.
     untracked_resources: BTreeSet<String>,
+}
+
+struct InspectedPath {
+    /// Empty for the default path.
+    path: Vec<u8>,
+    effect: Effect,
+    /// The request's field manager, if a cleanup would not recognise it.
+    custom_manager: Option<String>,
 }
 
 impl TrackedSource {
@@ -122,7 +135,7 @@ impl TrackedSource {
                 && let Some(body) = tracker.labeller.label(&template.body, &collection.resource)
             {
                 template.body = body.into();
-                state.is_default_body_edited = true;
+                state.edited_body = Some(template.body.clone());
             }
         }
         Self {
@@ -153,13 +166,14 @@ impl TemplateState {
             is_apply: content_type.is_some_and(|value| value.contains("apply-patch")),
             default_path: template.path.as_str().to_owned(),
             default_body: template.body.clone(),
-            is_default_body_edited: false,
+            edited_body: None,
+            field_manager: (template.headers.get(USER_AGENT))
+                .map(|agent| field_managers::from_user_agent(agent.as_bytes())),
             latest: None,
             recorded: None,
             created_path: None,
             scope_collection: None,
             has_label: false,
-            has_added_label: false,
             labelled: 0,
             untracked: 0,
             untracked_resources: BTreeSet::new(),
@@ -187,7 +201,7 @@ impl TemplateState {
 }
 
 impl Tracker {
-    /// Ignores requests in the run's own namespaces and CRDs, which are deleted with all their objects.
+    /// Ignores requests in the run's own namespaces, which are deleted with all their objects.
     fn effect(&self, method: &Method, path: &str) -> Effect {
         match Effect::from_request(method.as_str(), path) {
             Effect::Create(collection) | Effect::Upsert(collection)
@@ -197,11 +211,37 @@ impl Tracker {
                         .gate
                         .load_objects()
                         .containers
-                        .contains_collection(&collection) =>
+                        .namespaces
+                        .contains(&collection.namespace) =>
             {
                 Effect::None
             }
             effect => effect,
+        }
+    }
+
+    fn inspect_path(&self, state: &TemplateState, path: &[u8]) -> InspectedPath {
+        let text = match path {
+            [] => state.default_path.as_str().into(),
+            _ => String::from_utf8_lossy(path),
+        };
+        let effect = self.effect(&state.method, &text);
+        let custom_manager = match effect {
+            Effect::Create(_) | Effect::Upsert(_) => {
+                let parameter = field_managers::from_path(&text);
+                let manager = (parameter.as_ref())
+                    .or(state.field_manager.as_ref())
+                    .or(self.field_manager.as_ref());
+                manager
+                    .filter(|manager| !field_managers::is_default(manager))
+                    .cloned()
+            }
+            Effect::None | Effect::Unknown => None,
+        };
+        InspectedPath {
+            path: path.to_vec(),
+            effect,
+            custom_manager,
         }
     }
 
@@ -210,31 +250,33 @@ impl Tracker {
         if !state.is_inspected() {
             return None;
         }
-        let (path, effect) = match state.latest.take() {
-            Some(latest) if latest.0 == path => latest,
-            _ if path.is_empty() => (Vec::new(), self.effect(&state.method, &state.default_path)),
-            _ => {
-                let text = String::from_utf8_lossy(path);
-                (path.to_vec(), self.effect(&state.method, &text))
-            }
+        let inspected = match state.latest.take() {
+            Some(latest) if latest.path == path => latest,
+            _ => self.inspect_path(state, path),
         };
         let default_body = state.default_body.clone();
-        let uses_edited_body = body.is_empty() && state.is_default_body_edited;
+        let uses_edited_body = body.is_empty() && state.edited_body.is_some();
         let body = if body.is_empty() { &default_body } else { body };
         let mut new_body = None;
-        if let Effect::Create(collection) = &effect {
+        if let Effect::Create(collection) = &inspected.effect {
             let is_labelled = uses_edited_body || self.labeller.is_labelled(body) || {
                 new_body = self.labeller.label(body, &collection.resource);
                 new_body.is_some()
             };
-            state.has_added_label |= uses_edited_body || new_body.is_some();
             state.add_request(collection, is_labelled);
         } else {
-            self.record_write(state, &effect, body);
+            self.record_write(state, &inspected.effect, body);
             // The label must not reach an existing object, for example through a Binding.
             new_body = uses_edited_body.then(|| body.to_vec());
         }
-        state.latest = Some((path, effect));
+        if let Some(manager) = &inspected.custom_manager {
+            let edited_body = state.edited_body.as_deref().filter(|_| uses_edited_body);
+            let sent = new_body.as_deref().or(edited_body).unwrap_or(body);
+            if self.labeller.is_labelled(sent) {
+                new_body = with_field_manager(sent, manager).or(new_body);
+            }
+        }
+        state.latest = Some(inspected);
         new_body
     }
 
@@ -245,6 +287,16 @@ impl Tracker {
             Effect::Unknown => state.untracked += 1,
             Effect::Upsert(collection) => {
                 let is_labelled = self.labeller.is_labelled(body);
+                // The deletion of the run's CRD needs no label.
+                if !is_labelled
+                    && self
+                        .gate
+                        .load_objects()
+                        .containers
+                        .defines(&collection.resource)
+                {
+                    return;
+                }
                 let is_first = state.untracked == 0 || state.recorded.as_ref() != Some(collection);
                 if state.method == Method::PUT && !is_labelled && is_first {
                     add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
@@ -312,11 +364,6 @@ impl Tracker {
                 Creations::Possible
             },
         );
-        let mut objects = self.gate.load_objects();
-        let ends_with_setup =
-            !state.has_added_label && self.setup_namespace == Some(collection.namespace);
-        objects.expects_deletions |= ends_with_setup;
-        objects.may_outlive_setup |= !ends_with_setup;
         if is_certain {
             state.created_path = Some(path.to_owned());
         }

@@ -174,8 +174,8 @@ fn warn_about_side_effects(nodes: u32) {
          start, and can block a rollout"
     );
     kperf_sdk::warn!(
-        "simulated nodes become NotReady after the load, and Cluster Autoscaler stops scaling while more than 45% of all nodes are \
-         unready; use --cleanup to delete them"
+        "simulated nodes that you keep become NotReady after the load, and Cluster Autoscaler stops scaling while more than 45% of \
+         all nodes are unready"
     );
     kperf_sdk::warn!(
         "a DNS autoscaler (cluster-proportional-autoscaler) with `includeUnschedulableNodes` adds replicas for the simulated nodes"

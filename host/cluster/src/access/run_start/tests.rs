@@ -1,6 +1,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::access::run_id::RUN_LABEL;
 
 const START: i64 = 0x6b31_a72c;
 const ID: &str = "r6b31a72c-0abee3";
@@ -16,7 +17,7 @@ fn metadata(name: &str, created: i64, labelled: i64) -> Value {
     let fields = json!({"f:metadata": {"f:labels": {format!("f:{RUN_LABEL}"): {}}}});
     json!({
         "name": name, "labels": {RUN_LABEL: ID}, "creationTimestamp": timestamp(created),
-        "managedFields": [{"time": timestamp(created)}, {"time": timestamp(labelled), "fieldsV1": fields}],
+        "managedFields": [{"time": timestamp(created)}, {"manager": "kperf-host", "time": timestamp(labelled), "fieldsV1": fields}],
     })
 }
 

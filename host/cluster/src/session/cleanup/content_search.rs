@@ -46,9 +46,16 @@ pub(super) struct ContentFilter {
 }
 
 impl ContentFilter {
+    /// Returns whether an object is in one of the run's namespaces, or is the run's object in one of its CRDs.
+    pub(super) fn contains(&self, resource: &Resource, object: &ListedObject) -> bool {
+        self.containers.namespaces.contains(&object.namespace)
+            || (self.containers.defines(resource)
+                && (object.is_of_run() || object.is_owned_only_by(&self.run_uids)))
+    }
+
     /// Selects the objects that start finalizers, and the objects of loads, for which a finalizer may wait.
     pub(super) fn selects(&self, resource: &Resource, object: &ListedObject) -> bool {
-        let is_contained = self.containers.contains(resource, &object.namespace);
+        let is_contained = self.contains(resource, object);
         let starts_finalizers =
             object.has_finalizer || self.finalizer_owner_uids.contains(&object.uid);
         let may_be_from_load = object.owner_uids.is_empty()
@@ -73,7 +80,7 @@ impl ContentFilter {
         let mut objects = Vec::new();
         for (resource, contents) in kinds {
             for object in contents.values().flatten() {
-                if self.containers.contains(resource, &object.namespace) {
+                if self.contains(resource, object) {
                     self.run_uids.insert(object.uid.clone());
                 }
                 objects.push(object);
@@ -98,11 +105,9 @@ impl Cleaner {
         filter.containers = inventory.existing_containers();
         for (kind, object) in inventory.objects() {
             filter.has_finalizers |= object.has_finalizer;
-            if has_support {
-                filter.run_uids.insert(object.uid.clone());
-                if is_extension_group(&kind.target.resource.group) {
-                    filter.dependent_namespaces.insert(object.namespace.clone());
-                }
+            filter.run_uids.insert(object.uid.clone());
+            if has_support && is_extension_group(&kind.target.resource.group) {
+                filter.dependent_namespaces.insert(object.namespace.clone());
             }
         }
         let may_have_contents = !filter.containers.definitions.is_empty()
@@ -148,7 +153,7 @@ impl Cleaner {
         let discovered = discovery.await.ok()?;
         let (defined, others): (Vec<_>, Vec<_>) = (discovered.resources.into_iter())
             .partition(|resource| self.contents.containers.defines(resource));
-        // The objects in the run's CRDs have no label, so only this search shows where their dependents can be.
+        // The objects in the run's CRDs may have no label, so only this search shows where their dependents can be.
         let mut kinds = self.until(deadline).search_kinds(defined).await;
         if has_support {
             let objects = kinds
@@ -197,7 +202,7 @@ impl Cleaner {
         namespace: &str,
     ) -> Result<Vec<ListedObject>, ApiFailure> {
         let add = |objects: &mut Vec<_>, metadata: &Value| {
-            let object = ListedObject::new(&self.run, metadata);
+            let object = self.to_listed(resource, metadata);
             let may_be_dependent = !self.contents.dependent_namespaces.is_empty()
                 && !object.owner_uids.is_empty()
                 && !self.start.is_after(object.creation_second);

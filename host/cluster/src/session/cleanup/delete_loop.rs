@@ -14,6 +14,7 @@ use super::{
     order::{Order, STALL_TIMEOUT, Step},
     report,
     targets::{self, Target},
+    terminating_namespaces::{Abandonment, TerminatingNamespaces},
     wave::{Wave, is_api_service},
 };
 use crate::{
@@ -34,6 +35,7 @@ const INSPECTION_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) struct Sweep<P> {
     cleaner: Cleaner,
     inventory: Inventory,
+    namespaces: TerminatingNamespaces,
     report: CleanupReport,
     on_progress: P,
 }
@@ -57,6 +59,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         Self {
             cleaner,
             inventory: Inventory::default(),
+            namespaces: TerminatingNamespaces::default(),
             report: CleanupReport::default(),
             on_progress,
         }
@@ -155,6 +158,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         for kind in self.inventory.kinds.values_mut() {
             kind.listing.disown_older_than(self.cleaner.start);
         }
+        self.inventory.establish_ownership(&self.cleaner.objects);
         let ledger = &self.cleaner.objects.ledger;
         let of_loads = self.inventory.objects().filter(|(kind, object)| {
             object.creation_ns.is_none()
@@ -191,6 +195,15 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     is_search_current = true;
                 }
                 Step::Delete(batch, uids) => {
+                    let cleaner = self.cleaner.until(self.half_of_remaining_time());
+                    if cleaner
+                        .protect_foreign_objects(&mut self.inventory, &batch.resource, &uids)
+                        .await
+                    {
+                        self.list(|kind| kind.target.resource == batch.resource)
+                            .await;
+                        continue;
+                    }
                     match batch.wave {
                         Wave::Remainder => tokio::time::sleep(backoff.next_delay()).await,
                         _ => backoff.reset(),
@@ -206,6 +219,10 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     }
                     tokio::time::sleep(delay).await;
                     self.retry_deletions().await;
+                    let cleaner = self.cleaner.until(self.half_of_remaining_time());
+                    self.namespaces
+                        .replace_missing_controller(&cleaner, &mut self.inventory)
+                        .await;
                     self.poll().await;
                     is_search_current = false;
                 }
@@ -213,7 +230,10 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                 Step::End => {
                     let containers = self.inventory.containers.clone();
                     self.list(|kind| {
-                        kind.is_unfinished() || kind.may_get_objects_outside(&containers)
+                        // A controller may have deleted its copies, as with the Endpoints of a Service.
+                        kind.is_unfinished()
+                            || kind.may_get_objects_outside(&containers)
+                            || !kind.listing.foreign.is_empty()
                     })
                     .await;
                     is_verified = true;
@@ -270,6 +290,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     async fn list(&mut self, is_selected: impl Fn(&Kind) -> bool) {
         self.update_kinds(self.inventory.targets(is_selected)).await;
+        self.inventory.establish_ownership(&self.cleaner.objects);
         let existing = self.inventory.existing_containers();
         if existing != self.cleaner.contents.containers {
             // The objects in a new CRD or namespace with the same name are not of the run.
@@ -279,7 +300,12 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     .targets(|kind| !kind.target.content_scopes.is_empty() && kind.is_unfinished()),
             )
             .await;
+            self.inventory.establish_ownership(&self.cleaner.objects);
         }
+        let cleaner = self.cleaner.until(self.half_of_remaining_time());
+        self.namespaces
+            .verify_conditions(&cleaner, &mut self.inventory)
+            .await;
         self.check_aggregated_apis().await;
         self.inventory.update_containers(&self.cleaner.objects);
         (self.on_progress)(&report::progress(&self.inventory));
@@ -323,7 +349,10 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             !api_services.contains(&api) && self.cleaner.objects.has_no_objects_in(api)
         };
         if !discovered.unavailable.is_empty() && discovered.unavailable.iter().all(is_unrelated) {
-            self.inventory.abandoned_namespaces.extend(waiting);
+            let abandoned = waiting
+                .into_iter()
+                .map(|name| (name, Abandonment::UnavailableApi));
+            self.inventory.abandoned_namespaces.extend(abandoned);
         }
         self.inventory.unavailable_apis = discovered.unavailable;
     }

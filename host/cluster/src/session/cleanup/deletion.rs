@@ -9,6 +9,7 @@ use std::{
 use tokio::time::Instant;
 
 use super::{
+    adoption::pods,
     label_search::{MATCH_ALL, is_transient, map_concurrently, review_permission, with_deadline},
     listed_object::{ListedObject, Status},
     listing::{Cleaner, Listing},
@@ -234,13 +235,7 @@ fn delete_options(resource: &Resource) -> DeleteOptions {
 /// Shortens the grace period of all pods in a terminating namespace, which cannot be removed until they are gone. If
 /// the user lacks the permission, the pods keep their grace period.
 async fn shorten_pod_grace_periods(cluster: &Cluster, namespace: &str) {
-    let pods = Resource {
-        version: "v1".to_owned(),
-        plural: "pods".to_owned(),
-        kind: "Pod".to_owned(),
-        namespaced: true,
-        ..Resource::default()
-    };
+    let pods = pods();
     let all_pods = Scope::namespace(namespace).labels(MATCH_ALL);
     let options = delete_options(&pods);
     let call = cluster.delete_collection(&pods, &all_pods, &options);

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     access::{
         run_id::{RUN_LABEL, RunId},
-        run_start::{StartEvidence, creation_second, was_labelled_later},
+        run_start::{StartEvidence, creation_second},
     },
     api::{
         ApiFailure, Cluster, Code, Resource, Scope, json_accessors::string_or_empty,
@@ -130,7 +130,7 @@ async fn count_objects(
     };
     let add = |tallies: &mut Tallies, metadata: &Value| {
         if let Ok(run) = string_or_empty(&metadata["labels"][RUN_LABEL]).parse::<RunId>()
-            && !was_labelled_later(metadata)
+            && !run.is_copied_to(metadata)
         {
             let namespace = string_or_empty(&metadata[namespace_key]);
             let tally = tallies

@@ -8,7 +8,9 @@ use super::{
     label_search::is_transient,
     listed_object::{ListedObject, Status},
     listing::Listing,
+    ownership::Ownership,
     targets::Target,
+    terminating_namespaces::Abandonment,
     wave::is_container,
 };
 use crate::{
@@ -16,7 +18,7 @@ use crate::{
     api::{ApiFailure, Code},
 };
 
-const NAMESPACES: &str = "namespaces";
+pub(super) const NAMESPACES: &str = "namespaces";
 const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
 /// How often the cleanup deletes new objects of a kind before it concludes that a controller recreates them.
 const MAX_RECREATIONS: u32 = 3;
@@ -171,8 +173,9 @@ pub(super) struct Inventory {
     pub(super) unsearched: Containers,
     /// The aggregated APIs that are down, as `VERSION.GROUP`, which is the name of their APIService.
     pub(super) unavailable_apis: BTreeSet<String>,
-    /// The empty namespaces that Kubernetes will remove once those APIs are available.
-    pub(super) abandoned_namespaces: BTreeSet<String>,
+    /// The empty namespaces for whose removal the cleanup does not wait.
+    pub(super) abandoned_namespaces: BTreeMap<String, Abandonment>,
+    pub(super) ownership: Ownership,
     /// By resource, a failed list in a namespace that is now gone.
     pub(super) unverified: BTreeMap<String, ApiFailure>,
 }
@@ -282,10 +285,10 @@ impl Inventory {
         self.containers.extend(self.existing_containers());
         if let Some(namespaces) = self.kinds.get_mut(NAMESPACES) {
             let objects = &mut namespaces.listing.owned;
-            objects.retain(|name, _| !self.abandoned_namespaces.contains(name));
+            objects.retain(|name, _| !self.abandoned_namespaces.contains_key(name));
             namespaces
                 .deleted
-                .retain(|name| !self.abandoned_namespaces.contains(name));
+                .retain(|name| !self.abandoned_namespaces.contains_key(name));
         }
         self.close_gaps_in_deleted_containers(run);
     }

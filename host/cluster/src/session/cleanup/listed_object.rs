@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::{
     access::{
+        field_managers::{Creator, was_adopted},
         run_id::{RunId, SETUP_LABEL},
         run_start::creation_second,
     },
@@ -38,6 +39,9 @@ pub(crate) struct ListedObject {
     pub(super) creation_second: Option<i64>,
     /// When the session requested the object; `None` if the session did not create it.
     pub(super) creation_ns: Option<u64>,
+    pub(super) creator: Creator,
+    /// Whether a controller has added the owners to an object of another client.
+    pub(super) is_adopted: bool,
     /// The value of [`SETUP_LABEL`].
     pub(super) setup_position: Option<u64>,
     resource_version: u64,
@@ -75,6 +79,8 @@ impl Status {
 }
 
 /// What the namespace controller has reported about a terminating namespace. All fields are false for other objects.
+///
+/// While pods remain, the controller reports that no content and no finalizers are left, so the cleanup verifies this.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct NamespaceState {
     /// The controller sets its conditions only after it has requested the deletion of all objects.
@@ -101,6 +107,8 @@ impl ListedObject {
                 .collect(),
             creation_second: creation_second(metadata),
             creation_ns: None,
+            creator: Creator::Unknown,
+            is_adopted: was_adopted(metadata),
             setup_position: position.and_then(|text| text.parse().ok()),
             resource_version: text("resourceVersion").parse().unwrap_or_default(),
             is_selectable: run.is_label_of(metadata),
@@ -135,6 +143,11 @@ impl ListedObject {
         if self.status == Status::Due {
             self.status = earlier.status;
         }
+    }
+
+    /// Without a record in `managedFields`, the run label decides.
+    pub(super) fn is_of_run(&self) -> bool {
+        self.creator == Creator::Run || (self.creator == Creator::Unknown && self.is_selectable)
     }
 
     pub(super) fn full_name(&self) -> String {
@@ -216,9 +229,8 @@ pub(crate) fn namespace_deletion_status(namespace: &Value) -> String {
     reasons.join("; ")
 }
 
-/// Returns whether a terminating namespace is empty, and remains only because an aggregated API is down. Kubernetes
-/// removes it once that API is available or unregistered.
-pub fn waits_only_for_discovery(namespace: &Value) -> bool {
+/// Returns whether the conditions of a terminating namespace show that it remains only because an aggregated API is down.
+pub(super) fn waits_only_for_discovery(namespace: &Value) -> bool {
     let mut problems = array_items(&namespace["status"]["conditions"])
         .filter(|condition| condition["status"] == "True")
         .map(|condition| &condition["type"]);
@@ -234,7 +246,7 @@ pub fn waits_only_for_discovery(namespace: &Value) -> bool {
 }
 
 /// Omits the finalizer `kubernetes`, which only stands for the deletion of the contents.
-fn namespace_finalizers(namespace: &Value) -> Vec<&str> {
+pub(super) fn namespace_finalizers(namespace: &Value) -> Vec<&str> {
     finalizers(&namespace["metadata"])
         .chain(finalizers(&namespace["spec"]))
         .filter(|finalizer| *finalizer != "kubernetes")

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     access::{
+        field_managers::Creator,
         ledger::WHOLE_CLUSTER,
         run_id::RunId,
         run_start::{RunStart, StartEvidence, was_labelled_later},
@@ -80,6 +81,16 @@ impl Cleaner {
             deadline,
             ..self.clone()
         }
+    }
+
+    pub(super) fn to_listed(&self, resource: &Resource, metadata: &Value) -> ListedObject {
+        let mut object = ListedObject::new(&self.run, metadata);
+        let load_manager = self.objects.loads.field_manager.as_deref();
+        object.creator = match self.objects.creation_ns(resource, metadata) {
+            Some(_) => Creator::Run,
+            None => Creator::from_metadata(&self.run, metadata, load_manager),
+        };
+        object
     }
 
     pub(super) async fn list(&self, target: &Target) -> Listing {
@@ -187,10 +198,12 @@ impl Cleaner {
         if creation_ns.is_none() && (!has_label || self.objects.excludes(resource, metadata)) {
             return;
         }
-        listing
-            .evidence
-            .add(&self.run, resource, metadata, creation_ns.is_some());
-        let mut object = ListedObject::new(&self.run, metadata);
+        let mut object = self.to_listed(resource, metadata);
+        if object.creator != Creator::Other {
+            listing
+                .evidence
+                .add(&self.run, resource, metadata, creation_ns.is_some());
+        }
         object.creation_ns = creation_ns;
         if is_namespace(resource) {
             object.read_namespace_status(listed);
@@ -212,14 +225,20 @@ impl Cleaner {
     ) {
         for mut object in contents {
             let name = object.full_name();
-            if listing.owned.contains_key(&name) || !self.contents.selects(resource, &object) {
+            let is_foreign = listing.foreign.contains(&name)
+                && !self
+                    .contents
+                    .containers
+                    .namespaces
+                    .contains(&object.namespace);
+            if is_foreign
+                || listing.owned.contains_key(&name)
+                || !self.contents.selects(resource, &object)
+            {
                 continue;
             }
-            if self
-                .contents
-                .containers
-                .contains(resource, &object.namespace)
-            {
+            if self.contents.contains(resource, &object) {
+                object.creator = Creator::Run;
                 listing.owned.insert(name, object);
             } else {
                 if object.status == Status::Due {

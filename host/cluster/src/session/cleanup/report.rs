@@ -8,6 +8,7 @@ use super::{
     inventory::{Inventory, Kind},
     label_search::is_transient,
     listed_object::{ListedObject, Status},
+    terminating_namespaces::Abandonment,
 };
 use crate::{
     access::{ledger::WHOLE_CLUSTER, run_id::RUN_LABEL},
@@ -19,7 +20,7 @@ use crate::{
 /// Maximum number of objects per resource that are reported by name.
 const MAX_NAMED_OBJECTS: usize = 100;
 const MAX_ERRORS: usize = 20;
-const MAX_NAMES_IN_MESSAGE: usize = 5;
+pub(super) const MAX_NAMES_IN_MESSAGE: usize = 5;
 
 pub(super) fn progress(inventory: &Inventory) -> CleanupProgress {
     let error = inventory.kinds.iter().find_map(|(resource, kind)| {
@@ -70,10 +71,15 @@ pub(super) fn conclude(
         );
         if !kind.listing.foreign.is_empty() {
             report.notes.push(format!(
-                "{resource}: skipped objects that the run did not create: {}; a controller may have copied the label {RUN_LABEL} to them",
+                "{resource}: skipped objects that the run did not create: {}; another client may have copied the label {RUN_LABEL} to them",
                 join_names(&Vec::from_iter(&kind.listing.foreign))
             ));
         }
+    }
+    for (leftover, message) in &inventory.ownership.kept {
+        report.leftover_count += 1;
+        report.leftovers.push(leftover.clone());
+        report.errors.push(message.clone());
     }
     add_gaps(inventory, run, report);
     report.errors.truncate(MAX_ERRORS);
@@ -83,6 +89,11 @@ pub(super) fn conclude(
         ));
     }
     add_unavailable_apis(inventory, run, report);
+    if let Some(names) = abandoned_namespaces(inventory, Abandonment::NoController) {
+        report.notes.push(format!(
+            "namespace {names} is empty, but remains terminating, because no namespace controller has processed it"
+        ));
+    }
     let dependent = inventory
         .dependents()
         .filter(|(_, object)| {
@@ -160,10 +171,9 @@ fn add_gaps(inventory: &Inventory, run: &RunObjects, report: &mut CleanupReport)
 
 fn add_unavailable_apis(inventory: &Inventory, run: &RunObjects, report: &mut CleanupReport) {
     let apis = join_names(&Vec::from_iter(&inventory.unavailable_apis));
-    if !inventory.abandoned_namespaces.is_empty() {
+    if let Some(names) = abandoned_namespaces(inventory, Abandonment::UnavailableApi) {
         report.notes.push(format!(
-            "namespace {} is empty, but remains while the aggregated API {apis} is down; Kubernetes will remove it later",
-            join_names(&Vec::from_iter(&inventory.abandoned_namespaces))
+            "namespace {names} is empty, but remains while the aggregated API {apis} is down; Kubernetes will remove it later"
         ));
     }
     if run.origin != Origin::Run && !apis.is_empty() {
@@ -171,6 +181,15 @@ fn add_unavailable_apis(inventory: &Inventory, run: &RunObjects, report: &mut Cl
             "did not search the aggregated API {apis}, which is down"
         ));
     }
+}
+
+fn abandoned_namespaces(inventory: &Inventory, wanted: Abandonment) -> Option<String> {
+    let abandoned = inventory.abandoned_namespaces.iter();
+    let names: Vec<_> = abandoned
+        .filter(|(_, reason)| **reason == wanted)
+        .map(|(name, _)| name)
+        .collect();
+    (!names.is_empty()).then(|| join_names(&names))
 }
 
 impl CleanupReport {
@@ -192,7 +211,7 @@ fn describe_place(namespace: &str, origin: Origin) -> String {
     }
 }
 
-fn join_names(names: &[impl ToString]) -> String {
+pub(super) fn join_names(names: &[impl ToString]) -> String {
     let named: Vec<String> = names
         .iter()
         .take(MAX_NAMES_IN_MESSAGE)
