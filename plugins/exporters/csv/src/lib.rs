@@ -14,8 +14,8 @@ use run_result::{expected_statuses, latency_by_arrival::LatencyByArrival};
 #[serde(deny_unknown_fields, default)]
 #[schemars(extend("x-experiments" = true))]
 struct Config {
-    /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
-    /// second, `times` a row per other latency distribution (such as pod startup), `arrivals` a row per such
+    /// The table to write. `requests` has a row per request type and phase, and per latency of a benchmark, `seconds` a row
+    /// per request type and second, `times` a row per other latency distribution (such as pod startup), `arrivals` a row per such
     /// distribution and period in which its objects arrived, and `metrics` a row per other
     /// metric. For a report without requests, such as a comparison or a network benchmark, `requests` has a row per metric, in
     /// four further columns. An experiment has only one table, with a row per variant and column.
@@ -74,7 +74,10 @@ impl Exporter for Csv {
             (None, Table::Requests) if has_only_metrics(&report) => {
                 ("requests.csv", appended_metric_rows(&report))
             }
-            (None, Table::Requests) => ("requests.csv", phase_rows(&report)),
+            (None, Table::Requests) => {
+                let rows = phase_rows(&report).chain(benchmark_latency_rows(&report));
+                ("requests.csv", Box::new(rows) as Rows<'_>)
+            }
             (None, Table::Seconds) => ("seconds.csv", interval_rows(&report)),
             (None, Table::Times) => ("times.csv", distribution_rows(&report)),
             (None, Table::Metrics) => ("metrics.csv", metric_rows(&report)),
@@ -115,6 +118,25 @@ fn phase_rows(report: &Report) -> Rows<'_> {
             &*phase.series,
         )
     }))
+}
+
+/// Builds a row in the request columns for each latency that a benchmark measured. The columns that only requests have stay empty.
+fn benchmark_latency_rows(report: &Report) -> impl Iterator<Item = String> {
+    let distributions = match run_result::is_benchmark(report) {
+        true => report.distributions.as_slice(),
+        false => &[],
+    };
+    distributions.iter().map(|distribution| {
+        let series = format!("{} {}", distribution.name, label_text(&distribution.labels));
+        format!(
+            ",{},,,,{},{},,{}{}",
+            text_cell(series.trim_end()),
+            distribution.times.count,
+            distribution.missing,
+            quantile_cells(&distribution.times),
+            ",".repeat(QUANTILES.len()),
+        )
+    })
 }
 
 fn has_only_metrics(report: &Report) -> bool {
@@ -282,8 +304,12 @@ fn quantile_cells(histogram: &Histogram) -> String {
 }
 
 fn labels(labels: &Labels) -> String {
+    text_cell(&label_text(labels))
+}
+
+fn label_text(labels: &Labels) -> String {
     let pairs = labels.iter().map(|(key, value)| format!("{key}={value}"));
-    text_cell(&pairs.collect::<Vec<_>>().join(" "))
+    pairs.collect::<Vec<_>>().join(" ")
 }
 
 /// Quotes text from a plugin or a server and guards against CSV injection. Spreadsheets evaluate a cell that starts
