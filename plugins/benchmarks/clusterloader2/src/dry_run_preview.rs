@@ -80,7 +80,11 @@ fn declare_actions(
     dry_run_preview::declare(changes.flat_map(|action| {
         let namespace = namespace_name(action.namespace);
         objects.clone().map(move |(template, kind)| {
-            let name = template.name(action.index);
+            // Without a name, the host does not search for the object.
+            let name = match new_namespaces.contains(namespace) {
+                true => String::new(),
+                false => template.name(action.index),
+            };
             match action.verb {
                 Verb::Delete => Operation::delete(kind.clone(), namespace, name),
                 _ => Operation::merge_patch(kind.clone(), namespace, name, &json!({})),

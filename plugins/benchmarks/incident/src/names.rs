@@ -6,7 +6,7 @@ kperf_formats::metric_names! { pub(crate) [
 ]}
 
 kperf_formats::finding_codes! { pub(crate) [
-    "": COMMAND_ENDED, DATABASE_FULL, DRY_RUN, INCONCLUSIVE, LATE_END, PREVIEW_INCOMPLETE;
+    "": COMMAND_ENDED, DATABASE_FULL, DRY_RUN, INCONCLUSIVE, LATE_END;
     "benchmark/": BENCHMARK_THRESHOLD_INCONCLUSIVE;
     "diagnosis/": DIAGNOSIS_REJECTIONS;
 ]}

@@ -127,6 +127,7 @@ impl NodeTemplates {
         let version = "/metadata/resourceVersion";
         let write = |series: &str, method: &str, content_type: &str| {
             Template::new(series, method, "")
+                .hint("own-objects", "true")
                 .header("content-type", content_type)
                 .capture(version)
         };

@@ -111,7 +111,8 @@ impl Generator for PostDel {
         let collection = resource.path(&config.namespace);
         let names = NameGenerator::new(context);
         // The template's path is never sent: each delete request sets its own path.
-        let delete = template("DELETE", "DELETE", &format!("{collection}/:name"), &query);
+        let delete = template("DELETE", "DELETE", &format!("{collection}/:name"), &query)
+            .hint("own-objects", "true");
         Ok(Self {
             create: templates.add(template("POST", "POST", &collection, &query)),
             delete: templates.add(delete),

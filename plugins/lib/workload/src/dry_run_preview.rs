@@ -102,6 +102,10 @@ pub fn namespace_creation() -> Operation {
 
 /// Warns that the preview is missing objects. The dry run continues, because a missing permission must not fail it.
 pub fn warn_incomplete(location: &str, failure: &Failure) {
+    // A kind that the run has yet to define has no objects.
+    if failure.code == "no-such-kind" {
+        return;
+    }
     let reason = &failure.message;
     let message =
         format!("{location}: cannot list the objects that the run would change: {reason}");
