@@ -26,9 +26,9 @@ pub enum BuiltIn {
         /// The number of possible values.
         count: u64,
     },
-    /// `$payload`: as many `x` as the key `payload` specifies.
+    /// `$payload`: as many bytes of [padding](crate::padding) as the key `payload` specifies.
     Payload,
-    /// `$padding(BYTES)`: that many `x`.
+    /// `$padding(BYTES)`: that many bytes of [padding](crate::padding).
     Padding(usize),
 }
 

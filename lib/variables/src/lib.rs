@@ -18,6 +18,7 @@ mod embedded_text;
 mod field_types;
 mod generator_config;
 pub mod manifest_fields;
+pub mod padding;
 mod size;
 mod substitution;
 mod tokenizer;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use crate::{
-    BuiltIn, Reference, Token, derive_seed, first_position, into_parsed, random, to_text,
+    BuiltIn, Reference, Token, derive_seed, first_position, into_parsed, padding, random, to_text,
     tokenizer::parse_reference, tokens, unique,
 };
 
@@ -27,17 +27,18 @@ pub struct ObjectValues {
     pub index: u64,
     /// The length of `$payload`.
     pub payload_bytes: usize,
-    /// Determines `$random` and `$unique`. Use a different seed for each list of objects; see [`derive_seed`].
+    /// Determines `$random`, `$unique` and the padding. Use a different seed for each list of objects; see [`derive_seed`].
     pub seed: u64,
 }
 
 /// One traversal of a value.
-#[derive(Clone)]
 struct Renderer<'a> {
     variables: &'a Variables,
     object: Option<ObjectValues>,
     /// The position of the last `$random`; see [`first_position`].
     position: u64,
+    /// The number of paddings so far.
+    paddings: u64,
 }
 
 impl Variables {
@@ -66,6 +67,7 @@ impl Variables {
             variables: self,
             object,
             position: 0,
+            paddings: 0,
         };
         renderer.render(value)
     }
@@ -142,7 +144,10 @@ impl Renderer<'_> {
         }
         let name = reference.name;
         let value = values.get(name).ok_or_else(|| undefined(name))?;
-        Ok(self.clone().expand(name, value))
+        let position = self.position;
+        let expanded = self.expand(name, value);
+        self.position = position;
+        Ok(expanded)
     }
 
     fn evaluate(&mut self, built_in: BuiltIn) -> Option<String> {
@@ -157,14 +162,22 @@ impl Renderer<'_> {
                 self.position = self.position.wrapping_add(1);
                 (min + random(object.seed, object.index, self.position, count)).to_string()
             }
-            BuiltIn::Payload => "x".repeat(object.payload_bytes),
-            BuiltIn::Padding(bytes) => "x".repeat(bytes),
+            BuiltIn::Payload => self.next_padding(object, object.payload_bytes),
+            BuiltIn::Padding(bytes) => self.next_padding(object, bytes),
         })
+    }
+
+    fn next_padding(&mut self, object: ObjectValues, bytes: usize) -> String {
+        self.paddings += 1;
+        let seed = random(object.seed, object.index, self.paddings, u64::MAX);
+        let mut text = String::with_capacity(bytes);
+        text.extend(padding::parts(bytes, seed));
+        text
     }
 
     /// The value of a variable may contain built-in variables, for example a name that is given with `--set`. Any other
     /// `$` in the value is literal.
-    fn expand(mut self, name: &str, value: &Value) -> Value {
+    fn expand(&mut self, name: &str, value: &Value) -> Value {
         map_strings(value, &mut |text| {
             self.position = first_position(Some(name), text);
             let variables = self.variables;

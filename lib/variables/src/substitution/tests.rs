@@ -22,13 +22,13 @@ fn substitutes_each_documented_variable_syntax() {
         ("$namespace/$run", json!("ns-1/r1")),
         ("$index", json!("7")),
         ("c-$index-$index", json!("c-7-7")),
-        ("<$payload>", json!("<xxx>")),
+        ("<$payload>", json!("<tem>")),
         ("$indexed", json!("yes")),
         ("$name", json!("c-7")),
         ("${n}th", json!("5th")),
         ("${n}", json!(5)),
         ("${{index}}", json!(7)),
-        ("$padding(2)-$padding($n)", json!("xx-xxxxx")),
+        ("$padding(2)-$padding($n)", json!("te-templ")),
         ("$random(4, 4)", json!("4")),
         ("${{random(1)}}", json!(0)),
         ("", json!("")),
@@ -132,6 +132,15 @@ fn equal_strings_have_equal_random_values_within_an_object() {
     assert_eq!(first[4], format!("x{}", first[3].as_str().unwrap()));
     assert_ne!(first[3], first[5]);
     assert_ne!(first[0], object(1)[0]);
+}
+
+#[test]
+fn long_padding_differs_between_fields_and_objects() {
+    let value = json!(["$padding(300)", "$a", "$a"]);
+    let object = |index| render(json!({"a": "$padding(300)"}), value.clone(), index);
+    let texts: Vec<Vec<String>> = serde_json::from_value(json!([object(0), object(1)])).unwrap();
+    assert_eq!(BTreeSet::from_iter(texts.concat()).len(), 6);
+    assert_eq!(object(0), object(0));
 }
 
 #[test]

@@ -160,6 +160,15 @@ impl Body {
         Ok(Self::Edited(slot, edit))
     }
 
+    /// The body as it is written, unless it is a captured object.
+    pub(crate) fn pattern_mut(&mut self) -> Option<&mut Pattern> {
+        match self {
+            Self::Pattern(pattern) => Some(pattern),
+            Self::Edited(..) => None,
+            Self::Labelled { body, .. } => body.pattern_mut(),
+        }
+    }
+
     pub(crate) fn as_constant(&self) -> Option<&[u8]> {
         match self {
             Self::Pattern(pattern) => pattern.as_constant(),

@@ -267,7 +267,7 @@ fn constant_field(object: &Value, key: &str, scope: &Scope) -> Result<String, Fa
         .into_iter()
         .map(|piece| match piece {
             Piece::Literal(text) | Piece::Constant(text) => Ok(text),
-            Piece::Generated(_) | Piece::Captured(_) => {
+            Piece::Generated(_) | Piece::Padding(_) | Piece::Captured(_) => {
                 Err(invalid(key, "must be the same in every request"))
             }
         })

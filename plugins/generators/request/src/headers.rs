@@ -79,6 +79,7 @@ impl Headers {
             pattern
                 .push_pieces(&pieces, Encoding::HeaderValue, Encoding::HeaderValue)
                 .map_err(|message| error(&message))?;
+            pattern.fix_padding();
             if let Some(value) = pattern.as_constant() {
                 headers
                     .constant

@@ -105,6 +105,7 @@ impl Generator for RequestGenerator {
             seeds: Seeds {
                 random,
                 unique: derive_seed(random, label("run-id")),
+                object: 0,
             },
             buffers: Buffers::default(),
             produced: 0,

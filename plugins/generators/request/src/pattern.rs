@@ -1,6 +1,7 @@
 //! Precompiled text with variables: a path, a header value or a body.
 
 use kperf_sdk::generator::Part as _;
+use kperf_variables::{derive_seed, padding};
 
 use crate::{encoding::Encoding, json_slices, scope::Piece};
 
@@ -11,6 +12,8 @@ enum Segment {
     /// Encoded text.
     Bytes(Vec<u8>),
     Generated(Generated),
+    /// Padding of this length, whose text depends on [`Seeds::object`].
+    Padding(usize),
     Captured(usize, Format),
 }
 
@@ -38,6 +41,8 @@ pub(crate) struct Seeds {
     pub(crate) random: u64,
     /// Also depends on the run, so that runs with the same seed create different names.
     pub(crate) unique: u64,
+    /// Identifies the object that a request writes.
+    pub(crate) object: u64,
 }
 
 /// The values of the variables in one iteration.
@@ -94,6 +99,7 @@ impl Pattern {
                 Piece::Literal(text) => self.push_encoded(text, literal)?,
                 Piece::Constant(text) => self.push_encoded(text, value)?,
                 Piece::Generated(generated) => self.0.push(Segment::Generated(*generated)),
+                Piece::Padding(bytes) => self.0.push(Segment::Padding(*bytes)),
                 Piece::Captured(slot) => self.push_captured(*slot, Format::Text(value)),
             }
         }
@@ -108,6 +114,37 @@ impl Pattern {
         encoding.write(text.as_bytes(), &mut bytes);
         self.push_bytes(&bytes);
         Ok(())
+    }
+
+    /// Makes the padding the same in every iteration.
+    pub(crate) fn fix_padding(&mut self) {
+        for (position, segment) in std::mem::take(&mut self.0).into_iter().enumerate() {
+            match segment {
+                Segment::Bytes(bytes) => self.push_bytes(&bytes),
+                Segment::Padding(bytes) => {
+                    padding::parts(bytes, position as u64).for_each(|part| self.push_str(part));
+                }
+                variable => self.0.push(variable),
+            }
+        }
+    }
+
+    pub(crate) fn has_variable_padding(&self) -> bool {
+        let mut segments = self.0.iter();
+        segments.any(|segment| matches!(segment, Segment::Padding(_)))
+    }
+
+    /// Returns a number that is equal for the iterations in which the variables have equal values.
+    pub(crate) fn digest(&self, iteration: &Iteration<'_>) -> u64 {
+        let add = |digest: u64, segment: &Segment| match segment {
+            Segment::Bytes(_) | Segment::Padding(_) => digest,
+            Segment::Generated(generated) => derive_seed(digest, "") ^ generated.number(iteration),
+            Segment::Captured(slot, _) => {
+                let json = iteration.get(*slot).unwrap_or_default();
+                derive_seed(digest, str::from_utf8(json).unwrap_or_default())
+            }
+        };
+        self.0.iter().fold(0, add)
     }
 
     /// Returns the text if it is the same in every iteration.
@@ -131,6 +168,7 @@ impl Pattern {
     pub(crate) fn constant_len(&self) -> usize {
         let lengths = self.0.iter().map(|segment| match segment {
             Segment::Bytes(bytes) => bytes.len(),
+            Segment::Padding(bytes) => *bytes,
             Segment::Generated(_) | Segment::Captured(..) => 0,
         });
         lengths.sum()
@@ -143,6 +181,7 @@ impl Pattern {
             Segment::Generated(Generated::Index) => "$index".into(),
             Segment::Generated(Generated::Unique) => "$unique".into(),
             Segment::Generated(Generated::Random { .. }) => "$random".into(),
+            Segment::Padding(_) => "$padding".into(),
             Segment::Captured(..) => "$captured".into(),
         });
         texts.collect()
@@ -153,6 +192,7 @@ impl Pattern {
         let texts = self.0.iter().map(|segment| match segment {
             Segment::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
             Segment::Generated(generated) => format!("\0{generated:?}\0"),
+            Segment::Padding(bytes) => format!("\0Padding({bytes})\0"),
             Segment::Captured(slot, _) => Self::captured_key(*slot),
         });
         texts.collect()
@@ -189,10 +229,16 @@ impl Pattern {
         iteration: &Iteration<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), CaptureError> {
-        for segment in &self.0 {
+        for (position, segment) in self.0.iter().enumerate() {
             match segment {
                 Segment::Bytes(bytes) => out.extend_from_slice(bytes),
                 Segment::Generated(generated) => generated.write(iteration, out),
+                Segment::Padding(bytes) => {
+                    let seed = iteration.seeds.object ^ ((position as u64) << 40);
+                    for part in padding::parts(*bytes, seed) {
+                        out.extend_from_slice(part.as_bytes());
+                    }
+                }
                 Segment::Captured(slot, format) => {
                     let written = format.write(iteration.get(*slot)?, out);
                     written.ok_or(CaptureError::Invalid(*slot))?;
@@ -204,16 +250,26 @@ impl Pattern {
 }
 
 impl Generated {
-    fn write(self, iteration: &Iteration<'_>, out: &mut Vec<u8>) {
+    /// The value, or the number that determines the text of `$unique`.
+    fn number(self, iteration: &Iteration<'_>) -> u64 {
         let Iteration { index, seeds, .. } = *iteration;
         match self {
-            Self::Index => index.write(out),
-            Self::Unique => out.extend_from_slice(&kperf_variables::unique(seeds.unique, index)),
+            Self::Index | Self::Unique => index,
             Self::Random {
                 min,
                 count,
                 position,
-            } => (min + kperf_variables::random(seeds.random, index, position, count)).write(out),
+            } => min + kperf_variables::random(seeds.random, index, position, count),
+        }
+    }
+
+    fn write(self, iteration: &Iteration<'_>, out: &mut Vec<u8>) {
+        let number = self.number(iteration);
+        match self {
+            Self::Unique => {
+                out.extend_from_slice(&kperf_variables::unique(iteration.seeds.unique, number));
+            }
+            Self::Index | Self::Random { .. } => number.write(out),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::{
     config::{PatchType, RequestConfig, Verb, invalid, validate_name},
     endpoint::Endpoint,
     headers::{Headers, IMPERSONATE_USER, scalar_text},
-    pattern::{CaptureError, Iteration, Pattern},
+    pattern::{CaptureError, Iteration, Pattern, Seeds},
     run_label::{self, Creation},
     scope::Scope,
     statuses,
@@ -23,11 +23,39 @@ pub(crate) struct Request {
     pub(crate) template: TemplateId,
     path: Option<Pattern>,
     body: Option<Body>,
+    padding: PaddingSeed,
     headers: Vec<(String, Pattern)>,
     /// See [`Endpoint::object`].
     pub(crate) object: Option<Value>,
     /// Set if the request stores a new object with the run label.
     pub(crate) creation: Option<Creation>,
+}
+
+/// What determines the padding of a body. Equal padding in many objects would compress far better than real data, but
+/// repeating a write must not change its object.
+#[derive(Clone, Copy)]
+enum PaddingSeed {
+    Fixed,
+    /// Each request creates another object.
+    Iteration,
+    /// The path selects the object.
+    Path,
+}
+
+impl PaddingSeed {
+    fn select(method: &str, path: &Pattern, body: Option<&mut Body>) -> Self {
+        let seed = match method {
+            "POST" => Self::Iteration,
+            _ if path.as_constant().is_none() => Self::Path,
+            _ => Self::Fixed,
+        };
+        match (body.and_then(Body::pattern_mut), seed) {
+            (Some(pattern), Self::Fixed) => pattern.fix_padding(),
+            (Some(pattern), _) if !pattern.has_variable_padding() => return Self::Fixed,
+            _ => {}
+        }
+        seed
+    }
 }
 
 /// Reused for every request. A request is rendered here first, so that it is never added to a batch in part.
@@ -72,7 +100,8 @@ impl Request {
             require_dry_run(body, config)?;
         }
         let compiled = compile_body(body, set, (&method, &path), is_json, scope)?;
-        let (body, creation) = compiled.unzip();
+        let (mut body, creation) = compiled.unzip();
+        let padding = PaddingSeed::select(&method, &path, body.as_mut());
         let creation = creation.flatten().filter(|_| !is_dry_run);
         let name = match &config.name {
             Some(name) => validate_name(name).map(|()| name.clone())?,
@@ -115,6 +144,7 @@ impl Request {
             template: declare(template),
             path: Some(path).filter(|path| path.as_constant().is_none()),
             body: body.filter(|body| body.as_constant().is_none()),
+            padding,
             headers: headers.variable,
             object,
         })
@@ -140,7 +170,22 @@ impl Request {
         }
         let path_end = text.len();
         if let Some(body) = &self.body {
-            body.render(iteration, text)?;
+            let object = match (self.padding, &self.path) {
+                (PaddingSeed::Iteration, _) => iteration.index,
+                (PaddingSeed::Path, Some(path)) => path.digest(iteration),
+                _ => 0,
+            };
+            let seeds = Seeds {
+                object,
+                ..iteration.seeds
+            };
+            body.render(
+                &Iteration {
+                    seeds,
+                    ..*iteration
+                },
+                text,
+            )?;
         }
         let mut start = text.len();
         for (name, value) in &self.headers {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use kperf_formats::json_pointer::Segment;
 use kperf_sdk::generator::prelude::*;
 use kperf_variables::{
-    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, manifest_fields, to_text, tokens,
-    validate_name,
+    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, manifest_fields, padding,
+    to_text, tokens, validate_name,
 };
 use serde_json::Map;
 
@@ -43,8 +43,19 @@ pub(crate) enum Piece {
     /// The value of a variable that never changes.
     Constant(String),
     Generated(Generated),
+    /// The length of a padding that differs between objects.
+    Padding(usize),
     /// The slot of a captured variable.
     Captured(usize),
+}
+
+impl Piece {
+    fn from_padding(bytes: usize) -> Self {
+        match padding::varies(bytes) {
+            true => Self::Padding(bytes),
+            false => Self::Constant(padding::parts(bytes, 0).collect()),
+        }
+    }
 }
 
 /// Where a string is written: `None` in a request, or in the value of the variable with this name.
@@ -225,8 +236,8 @@ impl Scope {
                 count,
                 position,
             }),
-            Some(BuiltIn::Payload) => Piece::Constant("x".repeat(self.payload_bytes)),
-            Some(BuiltIn::Padding(bytes)) => Piece::Constant("x".repeat(bytes)),
+            Some(BuiltIn::Payload) => Piece::from_padding(self.payload_bytes),
+            Some(BuiltIn::Padding(bytes)) => Piece::from_padding(bytes),
             None if name == "run" => Piece::Constant(self.run.clone()),
             None if name == "namespace" => Piece::Constant(self.namespace.clone().ok_or(
                 "`$namespace` has no value, because this run has no namespace; pass `--namespace NAME`",

@@ -60,7 +60,7 @@ fn constant_request_is_its_template() {
         template.series,
         "POST /a b/:namespace/%2F?x=1&labelSelector=a=b,c in (d)&limit=5"
     );
-    assert_eq!(template.body, br#"{"pad":"xxxxx","price":"$5"}"#);
+    assert_eq!(template.body, br#"{"pad":"temte","price":"$5"}"#);
     assert_eq!(header(template, "x-run").unwrap(), "test-run");
     assert_eq!(
         header(template, "content-type").unwrap(),
@@ -68,6 +68,21 @@ fn constant_request_is_its_template() {
     );
     assert!(template.hints[0].value.starts_with("201,400,401,"));
     assert_eq!(opened.next(7).unwrap().0.len(), 7);
+}
+
+#[test]
+fn long_padding_differs_between_objects_but_not_between_writes_of_one_object() {
+    for (method, path, texts) in [
+        ("POST", "/maps", 20),
+        ("PATCH", "/maps/$random(2)", 2),
+        ("PATCH", "/maps/a", 1),
+    ] {
+        let opened = open(json!({"method": method, "path": path, "body": {"a": "$padding(300)"}}));
+        let requests = opened.next(20).unwrap().0;
+        let bodies: BTreeSet<_> = requests.iter().map(|request| &request.body).collect();
+        assert_eq!(bodies.len(), texts, "{method} {path}");
+        assert_eq!(opened.templates[0].body.is_empty(), texts > 1);
+    }
 }
 
 #[test]

@@ -103,13 +103,14 @@ impl<'a> Url<'a> {
     }
 
     /// Returns the URL, and its text with placeholders.
-    pub(crate) fn finish(self) -> Result<(Pattern, String), Failure> {
+    pub(crate) fn finish(mut self) -> Result<(Pattern, String), Failure> {
         if self.pattern.constant_len() > MAX_URL_BYTES {
             return Err(invalid(
                 "path",
                 "the path and query exceed the limit of 32 KiB",
             ));
         }
+        self.pattern.fix_padding();
         Ok((self.pattern, self.display))
     }
 }
