@@ -217,7 +217,7 @@ fn remover_kubeconfig(groups: &Groups<'_>, load_namespace: &str) -> String {
     };
     let roles = rule(RBAC, &["roles", "rolebindings"]);
     let group_rules = [
-        rule("", &["configmaps", "pods", "serviceaccounts"]),
+        rule("", &["configmaps", "pods", "secrets", "serviceaccounts"]),
         rule("batch", &["jobs"]),
         roles.clone(),
     ];
@@ -276,6 +276,7 @@ fn assert_service_account_permissions(groups: &Groups<'_>, load: &str) {
         ("get", own, "configmaps", "nodes.report-0", false),
         ("list", own, "configmaps", "", false),
         ("create", own, "configmaps", "", false),
+        ("get", own, "secrets", "mixed.profile", false),
         ("list", own, "secrets", "", false),
         ("list", own, "pods", "", false),
         ("create", own, "pods", "", false),

@@ -56,6 +56,7 @@ fn runners_omit_only_rejected_default_requests() {
     // This user cannot create pods, not even as a dry run.
     let resources = [
         "configmaps",
+        "secrets",
         "serviceaccounts",
         "jobs",
         "roles",

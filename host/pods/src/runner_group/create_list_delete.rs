@@ -42,6 +42,8 @@ const MIN_CONFIG_MAP_CLEANUP_TIME: Duration = Duration::from_secs(10);
 enum KindScope {
     /// In the namespace of the group.
     GroupNamespace,
+    /// In the namespace of the group, if its plan says that it has Secrets.
+    Secrets,
     /// In the namespace of the group, and in the namespaces that the load uses.
     LoadNamespaces,
     /// Cluster-scoped, and only created if the load uses all namespaces.
@@ -54,6 +56,7 @@ const KINDS: &[(&str, &str, KindScope)] = &[
     ("batch/v1", "Job", KindScope::GroupNamespace),
     ("v1", "Pod", KindScope::GroupNamespace),
     ("v1", "ServiceAccount", KindScope::GroupNamespace),
+    ("v1", "Secret", KindScope::Secrets),
     (RBAC_V1, "Role", KindScope::LoadNamespaces),
     (RBAC_V1, "RoleBinding", KindScope::LoadNamespaces),
     (RBAC_V1, "ClusterRole", KindScope::ClusterWideLoad),
@@ -122,6 +125,7 @@ fn grants() -> Vec<Grant> {
     [
         "create:jobs.batch",
         "create:configmaps",
+        "create:secrets",
         "create:serviceaccounts",
         "create:roles.rbac.authorization.k8s.io",
         "create:rolebindings.rbac.authorization.k8s.io",
@@ -308,21 +312,24 @@ pub async fn delete(
         errors: vec![format!("{context}: {error}")],
         ..CleanupReport::default()
     };
-    let scope = match read_permission_scope(cluster, group).await {
-        Ok(reach) => reach,
+    let (scope, has_secrets) = match read_extent(cluster, group).await {
+        Ok(extent) => extent,
         Err(error) => return error_report("nothing was deleted", error.to_string()),
     };
     let mut kinds = Vec::new();
     for (api_version, kind, kind_scope) in KINDS {
         let namespaces = match kind_scope {
-            KindScope::GroupNamespace => BTreeSet::from([group.namespace.clone()]),
+            // Skip the kinds that the group does not have, because the user may have no permissions for them.
+            KindScope::Secrets if !has_secrets => continue,
+            KindScope::ClusterWideLoad if !scope.cluster_wide => continue,
+            KindScope::GroupNamespace | KindScope::Secrets => {
+                BTreeSet::from([group.namespace.clone()])
+            }
             KindScope::LoadNamespaces => {
                 let mut namespaces = scope.namespaces.clone();
                 namespaces.insert(group.namespace.clone());
                 namespaces
             }
-            // Skip these kinds if the group has none, because the user may have no permissions for them.
-            KindScope::ClusterWideLoad if !scope.cluster_wide => continue,
             KindScope::ClusterWideLoad | KindScope::Cluster => BTreeSet::new(),
         };
         match cluster.resolve_kind(api_version, kind).await {
@@ -348,21 +355,25 @@ pub async fn delete(
     }
 }
 
-/// Returns the scope of the load's permissions. If the plan is missing or invalid, assumes that they are cluster-wide.
-async fn read_permission_scope(
+/// Returns the scope of the load's permissions, and whether the group has Secrets. If the plan is missing or invalid,
+/// assumes cluster-wide permissions and Secrets.
+async fn read_extent(
     cluster: &Cluster,
     group: &GroupRef,
-) -> Result<PermissionScope, LaunchError> {
+) -> Result<(PermissionScope, bool), LaunchError> {
     match group.plan(cluster).await {
-        Ok(plan) => Ok(plan.permission_scope),
+        Ok(plan) => Ok((plan.permission_scope, plan.has_secrets)),
         Err(LaunchError::Stopped) => Err(LaunchError::Stopped),
         Err(LaunchError::Api { context, failure }) if failure.code != Code::NotFound => {
             Err(LaunchError::Api { context, failure })
         }
-        Err(_) => Ok(PermissionScope {
-            cluster_wide: true,
-            ..PermissionScope::default()
-        }),
+        Err(_) => {
+            let scope = PermissionScope {
+                cluster_wide: true,
+                ..PermissionScope::default()
+            };
+            Ok((scope, true))
+        }
     }
 }
 
@@ -480,6 +491,6 @@ mod tests {
 
     #[test]
     fn all_grants_for_creating_runner_group_are_valid() {
-        assert_eq!(grants().len(), 8);
+        assert_eq!(grants().len(), 9);
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! | object | purpose |
 //! | --- | --- |
-//! | ConfigMap of the group | plan and profile; created first, so that it reserves the name |
-//! | ConfigMaps of components | plugin components that are not built in, compressed and split into parts |
+//! | ConfigMap of the group | the plan, for commands that read the group; created first, so that it reserves the name |
+//! | Secret of the group | the runners' plan and profile, which may contain credentials |
+//! | Secrets of components | data files, and plugin components that are not built in; compressed and split into parts |
 //! | ConfigMap for the start time, and one or more per runner | created up front, so that runners need no `create` permission |
 //! | ServiceAccount | for this group only, unless the user names an existing service account |
 //! | Role and RoleBinding | allow runners to get and patch these ConfigMaps by name, and to get the Job |
@@ -26,8 +27,9 @@ use kperf_cluster::{
         api::{
             batch::v1::{Job, JobSpec},
             core::v1::{
-                ConfigMap, ConfigMapProjection, PodSpec, PodTemplateSpec, ProjectedVolumeSource,
-                ServiceAccount, TopologySpreadConstraint, Volume, VolumeProjection,
+                ConfigMap, PodSpec, PodTemplateSpec, ProjectedVolumeSource, Secret,
+                SecretProjection, ServiceAccount, TopologySpreadConstraint, Volume,
+                VolumeProjection,
             },
             flowcontrol::v1::{
                 FlowDistinguisherMethod, FlowSchema, FlowSchemaSpec,
@@ -41,7 +43,7 @@ use kperf_cluster::{
 use serde_json::Value;
 
 use super::{
-    plan_file::PermissionScope,
+    plan_file::{PermissionScope, Plan},
     runner_files::{PLAN_FILE, PROFILE_FILE},
     spec::GroupSpec,
 };
@@ -58,7 +60,7 @@ use crate::{
 pub const NAMESPACE: &str = "runnergroups-kperf-io";
 /// Label on a namespace that was created for runner groups, and is deleted with its last group.
 pub(crate) const NAMESPACE_LABEL: &str = "kperf-host.io/runner-groups";
-/// Label that distinguishes the ConfigMaps of a group.
+/// Label that distinguishes the ConfigMaps and Secrets of a group.
 pub(crate) const PART_LABEL: &str = "kperf-host.io/part";
 /// Value of [`PART_LABEL`] for the ConfigMap with the plan.
 pub(crate) const PLAN_PART: &str = "plan";
@@ -75,7 +77,7 @@ fn qualified_name(spec: &GroupSpec) -> String {
 
 /// All objects of a group, except for its namespace. The plan comes first, because it reserves the group's name.
 pub fn objects(spec: &GroupSpec, user: PodUser) -> Vec<Value> {
-    let mut objects = vec![plan(spec)];
+    let mut objects = vec![plan(spec), profile(spec)];
     objects.extend(components(spec));
     let start_name = start_config_map_name(&spec.name);
     objects.push(config_map(spec, &start_name, &[(PART_LABEL, "start")]).into_json());
@@ -134,18 +136,49 @@ fn config_map(spec: &GroupSpec, name: &str, extra_labels: &[(&str, &str)]) -> Co
     }
 }
 
+fn secret(spec: &GroupSpec, name: &str, part: &str, files: &[(&str, &[u8])]) -> Value {
+    let mut labels = labels(spec);
+    labels.extend(string_map(&[(PART_LABEL, part)]));
+    let data = files
+        .iter()
+        .map(|(file, bytes)| ((*file).to_owned(), ByteString(bytes.to_vec())));
+    Secret {
+        metadata: metadata(spec, name, labels),
+        immutable: Some(true),
+        data: Some(data.collect()),
+        ..Secret::default()
+    }
+    .into_json()
+}
+
 fn plan(spec: &GroupSpec) -> Value {
-    let mut plan = spec.bundle.plan.clone();
-    plan.permission_scope = PermissionScope::from_grants(&spec.grants);
+    let plan = Plan {
+        permission_scope: PermissionScope::from_grants(&spec.grants),
+        has_secrets: true,
+        // With the digest of a file, a reader could guess a credential in it.
+        profile_sha256: String::new(),
+        components: Vec::new(),
+        ..spec.bundle.plan.clone()
+    };
     ConfigMap {
         immutable: Some(true),
-        data: Some(string_map(&[
-            (PLAN_FILE, &plan.to_json()),
-            (PROFILE_FILE, &spec.bundle.profile),
-        ])),
+        data: Some(string_map(&[(PLAN_FILE, &plan.to_json())])),
         ..config_map(spec, &spec.name, &[(PART_LABEL, PLAN_PART)])
     }
     .into_json()
+}
+
+fn profile_name(spec: &GroupSpec) -> String {
+    format!("{}.profile", spec.name)
+}
+
+fn profile(spec: &GroupSpec) -> Value {
+    let plan = spec.bundle.plan.to_json();
+    let files = [
+        (PLAN_FILE, plan.as_bytes()),
+        (PROFILE_FILE, spec.bundle.profile.as_bytes()),
+    ];
+    secret(spec, &profile_name(spec), "profile", &files)
 }
 
 fn component_name(spec: &GroupSpec, number: usize) -> String {
@@ -159,12 +192,12 @@ fn components(spec: &GroupSpec) -> impl Iterator<Item = Value> {
         .enumerate()
         .map(|(number, (file, bytes))| {
             let name = component_name(spec, number);
-            ConfigMap {
-                immutable: Some(true),
-                binary_data: Some([(file.clone(), ByteString(bytes.clone()))].into()),
-                ..config_map(spec, &name, &[(PART_LABEL, "component")])
-            }
-            .into_json()
+            secret(
+                spec,
+                &name,
+                "component",
+                &[(file.as_str(), bytes.as_slice())],
+            )
         })
 }
 
@@ -300,12 +333,12 @@ fn job(spec: &GroupSpec, user: PodUser) -> Value {
 
 /// A volume with the plan, the profile and the components.
 fn group_volume(spec: &GroupSpec) -> MountedVolume {
-    let sources = std::iter::once(spec.name.clone())
+    let sources = std::iter::once(profile_name(spec))
         .chain((0..spec.bundle.parts.len()).map(|number| component_name(spec, number)))
         .map(|name| VolumeProjection {
-            config_map: Some(ConfigMapProjection {
+            secret: Some(SecretProjection {
                 name,
-                ..ConfigMapProjection::default()
+                ..SecretProjection::default()
             }),
             ..VolumeProjection::default()
         });

@@ -24,6 +24,7 @@ pub fn required_permissions(cluster_wide: bool) -> Vec<Permission> {
     let cluster_scoped = |group, resource| Permission::new(LIFECYCLE_VERBS, group, resource, false);
     let mut permissions = vec![
         CONFIG_MAPS,
+        Permission::new(LIFECYCLE_VERBS, "", "secrets", true),
         Permission::new(job_verbs, "batch", "jobs", true),
         Permission::new(&["list", "deletecollection"], "", "pods", true),
         SERVICE_ACCOUNTS,

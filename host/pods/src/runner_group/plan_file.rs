@@ -89,6 +89,9 @@ pub struct Plan {
     #[serde(default)]
     #[serde(rename = "reach")]
     pub(crate) permission_scope: PermissionScope,
+    /// False for a stored group whose files are in ConfigMaps. Deleting such a group needs no permission for Secrets.
+    #[serde(default)]
+    pub(crate) has_secrets: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -152,6 +155,7 @@ impl Plan {
             components: Vec::new(),
             data_files: BTreeMap::new(),
             permission_scope: PermissionScope::default(),
+            has_secrets: false,
         }
     }
 

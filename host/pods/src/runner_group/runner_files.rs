@@ -1,5 +1,5 @@
 //! The files that each runner receives: the plan, the profile, and components split into parts. In a cluster they are
-//! mounted from ConfigMaps; locally they are written to a directory. In both cases the runners verify their digests.
+//! mounted from Secrets; locally they are written to a directory. In both cases the runners verify their digests.
 
 use std::{
     fs, io,
@@ -13,7 +13,7 @@ use super::plan_file::{Plan, SCHEMA};
 pub(crate) const PLAN_FILE: &str = "group.json";
 /// File name of the profile, both packed and unpacked.
 pub const PROFILE_FILE: &str = "profile.yaml";
-/// Plan and profile share one ConfigMap, which can hold 1 MiB.
+/// Plan and profile share one Secret, which can hold 1 MiB.
 const MAX_PROFILE_BYTES: usize = 900 << 10;
 
 /// A plugin component that is not built in, or a file that a generator reads.
@@ -36,7 +36,7 @@ pub struct Bundle {
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
     #[error(
-        "the load profile is {0} bytes, which exceeds the limit of {max_kib} KiB for a ConfigMap; shorten the profile", max_kib = MAX_PROFILE_BYTES >> 10
+        "the load profile is {0} bytes, which exceeds the limit of {max_kib} KiB for a Secret; shorten the profile", max_kib = MAX_PROFILE_BYTES >> 10
     )]
     ProfileTooLarge(usize),
     #[error("{}: {source}", .path.display())]

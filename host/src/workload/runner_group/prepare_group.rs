@@ -169,7 +169,7 @@ pub fn prepare(
             .extend(ThresholdSpec::parse(API_SLOS_PRESET));
     }
     profile.common.grants.clear();
-    // The runners' profile is stored in a ConfigMap, and an unused variable may be a secret of the set-up.
+    // An unused variable may be a secret of the set-up, which the runners do not need.
     for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
         if request_config::is_generator(&entry.plugin.name())
             && let Some(config) = &mut entry.config
@@ -307,7 +307,7 @@ fn collect_components(
     Ok(components)
 }
 
-/// Replaces characters that are not valid in a ConfigMap key.
+/// Replaces characters that are not valid in the key of a Secret.
 fn sanitise_key(name: &str) -> String {
     name.chars()
         .map(|c| {

@@ -39,12 +39,9 @@ pub(super) fn mount_projected_volume(kperf: &Kperf, client: &Client, group: &str
     fs::create_dir_all(&directory).unwrap();
     let volumes = &job["spec"]["template"]["spec"]["volumes"];
     for source in volumes[0]["projected"]["sources"].as_array().unwrap() {
-        let name = source["configMap"]["name"].as_str().unwrap();
-        let config_map = get(client, &format!("{NAMESPACE}/configmaps/{name}"));
-        for (key, text) in config_map["data"].as_object().into_iter().flatten() {
-            fs::write(directory.join(key), text.as_str().unwrap()).unwrap();
-        }
-        for (key, text) in config_map["binaryData"].as_object().into_iter().flatten() {
+        let name = source["secret"]["name"].as_str().unwrap();
+        let secret = get(client, &format!("{NAMESPACE}/secrets/{name}"));
+        for (key, text) in secret["data"].as_object().unwrap() {
             let bytes = STANDARD.decode(text.as_str().unwrap()).unwrap();
             fs::write(directory.join(key), bytes).unwrap();
         }
@@ -537,7 +534,7 @@ fn pods_of_a_disruption_wait_on_standby() {
 }
 
 #[test]
-fn config_map_omits_unused_variables() {
+fn profile_of_runners_omits_unused_variables() {
     let kperf = kperf!();
     let server = kperf.start_sim(&[]);
     let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
@@ -564,13 +561,8 @@ loadProfile:
     let mut command = kperf.command(&["rg", "--kubeconfig", server.kubeconfig()]);
     command.args(run).arg("--wait");
     let _launcher = ChildProcess::start(command);
-    let stored = eventually("the runners' profile is stored", || {
-        let stored = get(&client, &format!("{NAMESPACE}/configmaps")).to_string();
-        if stored.contains("object: used-value") {
-            Ok(stored)
-        } else {
-            Err(stored)
-        }
-    });
+    let mounted = mount_projected_volume(&kperf, &client, "group");
+    let stored = fs::read_to_string(mounted.join("profile.yaml")).unwrap();
+    assert!(stored.contains("object: used-value"), "{stored}");
     assert!(!stored.contains("unused-value"), "{stored}");
 }

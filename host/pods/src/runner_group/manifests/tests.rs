@@ -42,8 +42,10 @@ fn filter_by_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
 #[test]
 fn objects_have_run_labels_and_job_follows_spec() {
     let objects = objects(&spec(), PodUser::Fixed);
-    // One each for the plan, a component and the start, and two for each of three runners.
-    assert_eq!(filter_by_kind(&objects, "ConfigMap").len(), 9);
+    // One each for the plan and the start, and two for each of three runners.
+    assert_eq!(filter_by_kind(&objects, "ConfigMap").len(), 8);
+    // The profile and a component.
+    assert_eq!(filter_by_kind(&objects, "Secret").len(), 2);
     for object in &objects {
         let labels = &object["metadata"]["labels"];
         assert_eq!(labels[kperf_cluster::RUN_LABEL], "r1", "{object:#}");
@@ -58,7 +60,7 @@ fn objects_have_run_labels_and_job_follows_spec() {
     assert_eq!(job["spec"]["backoffLimitPerIndex"], 0);
     let sources = &template["spec"]["volumes"][0]["projected"]["sources"];
     assert_eq!(sources.as_array().unwrap().len(), 2);
-    assert_eq!(sources[1]["configMap"]["name"], "lists.component-0");
+    assert_eq!(sources[1]["secret"]["name"], "lists.component-0");
     let affinity = &template["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
     let expression = &affinity["nodeSelectorTerms"][0]["matchExpressions"][0];
     assert_eq!(expression["values"], json!(["x", "y"]));
