@@ -121,9 +121,9 @@ impl Merger {
                 report.is_completed() || !report.plugins.is_empty() || !report.phases.is_empty();
             if has_profile && !self.options.mixed {
                 let new_profile = || Profile::from_report(runner, &report);
-                self.profile
-                    .get_or_insert_with(new_profile)
-                    .check(&report)?;
+                let profile = self.profile.get_or_insert_with(new_profile);
+                profile.check_variant(runner, &report)?;
+                profile.check(&report)?;
             }
             self.record_run_ids(runner, &report)?;
             self.accumulator

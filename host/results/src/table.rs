@@ -21,7 +21,7 @@ use run_result::{
     names::metric::REQUEST_THROUGHPUT,
 };
 
-pub use self::columns::ColumnSpec;
+pub use self::columns::{ColumnSpec, DERIVED_COLUMNS};
 use self::{
     columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor, round_trip::RoundTrips,
 };

@@ -122,7 +122,7 @@ pub struct MergeArgs {
     /// The merged report notes the skipped reports.
     #[arg(long)]
     pub skip_bad: bool,
-    /// Allow merging runs with different phases, settings or plugins.
+    /// Allow merging runs with different phases, settings or plugins, or of different variants of an experiment.
     #[arg(long)]
     pub mixed: bool,
     /// Maximum number of runners whose individual results are included in the report.

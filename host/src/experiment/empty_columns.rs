@@ -55,7 +55,7 @@ impl MetricNames {
             .chain(host_metrics::names(Source::Load))
             .collect();
         known.extend(host_metrics::names(Source::Server));
-        known.push("run_duration");
+        known.extend(kperf_results::table::DERIVED_COLUMNS);
         known.extend(self.0.iter().map(String::as_str));
         match closest_match(&name, known) {
             Some(closest) if closest.replace('-', "_") == name => {

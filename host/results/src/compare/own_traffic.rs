@@ -33,7 +33,7 @@ const OTHER_REQUESTS: [ConditionKind; 3] = [
 ];
 
 /// The requests that a run sent.
-pub(super) struct OwnTraffic<'a> {
+pub(crate) struct OwnTraffic<'a> {
     report: &'a Report,
     by_type: BTreeMap<SeriesClass, f64>,
     /// The number of requests in series without a class.
@@ -41,7 +41,7 @@ pub(super) struct OwnTraffic<'a> {
 }
 
 impl<'a> OwnTraffic<'a> {
-    pub(super) fn from_report(report: &'a Report) -> Self {
+    pub(crate) fn from_report(report: &'a Report) -> Self {
         let (mut by_type, mut unclassified) = (BTreeMap::new(), 0.0);
         let classes = StoredClasses::from_report(report);
         for series in measured::phases(&report.phases).flat_map(|phase| &phase.series) {
@@ -59,7 +59,7 @@ impl<'a> OwnTraffic<'a> {
 
     /// Divides the server's CPU time by the run's requests. The server's own count is unsuitable: it includes cheap
     /// background requests, and cannot tell streaming lists from watches.
-    pub(super) fn server_cpu_per_request(&self) -> Option<f64> {
+    pub(crate) fn server_cpu_per_request(&self) -> Option<f64> {
         self.per_request(self.metrics(metric::SERVER_CPU).map(|cpu| cpu.value).sum())
     }
 

@@ -1,5 +1,7 @@
-//! Checks that all reports come from the same profile: the same plugins, the same phases in the same order, and the
-//! same per-runner settings. Settings such as the rate are summed over concurrent runners.
+//! Checks that all reports come from the same profile: the same variant of an experiment, the same plugins, the same
+//! phases in the same order, and the same per-runner settings.
+//!
+//! Settings such as the rate are summed over concurrent runners.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +10,7 @@ use kperf_report::{Labels, Phase, Report};
 
 use super::metadata::MergedLabels;
 
+const REPETITION_LABEL: &str = "repetition";
 /// Settings that are summed over runners: ten runners at 100 req/s give 1 000 req/s.
 const SUMMED_SETTINGS: [&str; 8] = [
     "rate",
@@ -51,6 +54,8 @@ pub(super) struct Profile {
     phases: Vec<(String, Labels)>,
     /// True if the run completed, so that no phase is missing.
     is_complete: bool,
+    /// The first run of an experiment, and its variant.
+    variant: Option<(String, Labels)>,
 }
 
 impl Profile {
@@ -61,7 +66,34 @@ impl Profile {
             plugins: plugins(report),
             phases: phases.collect(),
             is_complete: report.is_completed(),
+            variant: None,
         }
+    }
+
+    /// Fails if a report is of another variant than an earlier report. An experiment labels each run with its levels and its repetition.
+    pub(super) fn check_variant(&mut self, runner: &str, report: &Report) -> anyhow::Result<()> {
+        let mut labels = report.labels.clone();
+        if labels.remove(REPETITION_LABEL).is_none() {
+            return Ok(());
+        }
+        let (first, expected) = self
+            .variant
+            .get_or_insert_with(|| (runner.to_owned(), labels.clone()));
+        let describe = |own: &Labels, other: &Labels| {
+            let differing = own
+                .iter()
+                .filter(|(name, value)| other.get(*name) != Some(value));
+            let texts = Vec::from_iter(differing.map(|(name, value)| format!("{name}={value}")));
+            list(&texts, "fewer labels")
+        };
+        ensure!(
+            labels == *expected,
+            "ran with {}, but {first} ran with {}; `kperf-host report DIRECTORY` compares the variants of an experiment, \
+             and `kperf-host merge --mixed` pools them",
+            describe(&labels, expected),
+            describe(expected, &labels),
+        );
+        Ok(())
     }
 
     /// Fails if a report has a different profile. A run that ended early may have fewer phases, but no different

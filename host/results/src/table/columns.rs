@@ -8,7 +8,7 @@
 //! - An incident has the columns that the descriptors of its metrics name for each measured load.
 //! - A benchmark without loads has p50 and p99 of its main latency, or else its first metrics, and its duration.
 //!
-//! The CPU and memory of the observed components follow, or else the API server's CPU.
+//! The CPU and memory of the observed components follow, or else the API server's CPU usage and its CPU time per request.
 
 use std::borrow::Cow;
 
@@ -23,18 +23,22 @@ use crate::{
         Measure,
         capacity::{Capacity, CapacityMetrics},
         metric_extraction::{benchmark_results::is_benchmark_metric, loads},
+        own_traffic::OwnTraffic,
         samples::{Sample, has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
     descriptor::{Descriptors, MetricDescriptor, MetricRole, has_disruption, is_search},
     estimate::{Estimate, Uncertainty, served_rate},
     lower_bound::is_lower_bound,
-    names::metric::{ITERATION_RATE, SERVER_TOTAL_CORES_USED},
+    names::metric::{ITERATION_RATE, SERVER_CPU, SERVER_TOTAL_CORES_USED},
     threshold::{Measurement, ThresholdSpec, quote},
     user_results::is_user_result,
 };
 
 pub(super) const RUN_DURATION: &str = "run_duration";
+const SERVER_CPU_PER_REQUEST: &str = "server_cpu_per_request";
+/// The names that only columns can use, because the table derives their values from a report.
+pub const DERIVED_COLUMNS: [&str; 2] = [RUN_DURATION, SERVER_CPU_PER_REQUEST];
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
 
@@ -124,7 +128,7 @@ impl ColumnSpec {
         let described = Descriptors::defaults().named();
         let capacities = described
             .filter_map(|(name, descriptor)| Some([name, descriptor.lowest_failing.as_ref()?]));
-        let mut names = capacities.flatten().chain([RUN_DURATION]);
+        let mut names = capacities.flatten().chain(DERIVED_COLUMNS);
         let spec = Some(self.spec).filter(|spec| !names.any(|name| spec.is_on(name)))?;
         let subject = spec.without_load();
         let parse = |limit| ThresholdSpec::parse(&format!("{} <= {limit}", subject.expression()));
@@ -157,6 +161,11 @@ impl ColumnSpec {
         }
         if spec.is_on(RUN_DURATION) && report.metric(RUN_DURATION).is_none() {
             return Some(Reading::exact(measured_seconds(report), "seconds"));
+        }
+        if spec.is_on(SERVER_CPU_PER_REQUEST) {
+            // The CPU time of a server cannot be attributed to one of several loads.
+            let seconds = server_cpu_per_request(report).filter(|_| spec.load().is_none())?;
+            return Some(Reading::exact(seconds, "seconds"));
         }
         let (measurement, matches) = spec.worst_measurement(report)?;
         let Measurement {
@@ -221,6 +230,11 @@ impl ColumnSpec {
     }
 }
 
+fn server_cpu_per_request(report: &Report) -> Option<f64> {
+    named(report, SERVER_CPU).next()?;
+    OwnTraffic::from_report(report).server_cpu_per_request()
+}
+
 fn without_jitter(estimate: Estimate, report: &Report) -> Estimate {
     if has_only_jitter(report) && is_caused_by_generator(&estimate) {
         Estimate::exact(estimate.value)
@@ -260,6 +274,14 @@ fn capacity(report: &Report) -> Option<Reading> {
 fn title(spec: &ThresholdSpec) -> String {
     let component = spec.label("component").filter(|_| spec.is_on_components());
     let text = spec.expression().replace('"', "");
+    // Readers would take a bare `cpu` for that of the API server.
+    let text = if spec.is_on("cpu") || spec.is_on("cpu_per_request") {
+        format!("load_generator_{text}")
+    } else if spec.is_on(SERVER_CPU_PER_REQUEST) {
+        format!("API {text}")
+    } else {
+        text
+    };
     let words = text
         .split([' ', '{', ',', '}'])
         .map(|word| match word.split_once('=') {
@@ -334,6 +356,10 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
         // `server_cores_used` shows only the busiest server.
         if named(report, metric::SERVER_CORES_USED).count() > 1 && has(SERVER_TOTAL_CORES_USED) {
             columns.push("server_total_cores_used as total API server CPU".to_owned());
+        }
+        // The controllers of a cluster send most of the requests that a benchmark causes.
+        if !run_result::is_benchmark(report) && server_cpu_per_request(report).is_some() {
+            columns.push(SERVER_CPU_PER_REQUEST.to_owned());
         }
     }
     let is_sampled = named(report, metric::SERVER_MEMORY).all(|peak| !is_lower_bound(peak));
