@@ -13,6 +13,7 @@ mod oracle;
 mod pause_detector;
 mod request_figures;
 mod scenario;
+mod secrets_and_privileges;
 
 use std::{env, sync::Mutex, thread};
 

@@ -259,7 +259,7 @@ fn validate_warns_about_the_missing_grants_of_a_generator() {
 }
 
 #[test]
-fn run_scope_warns_about_privileged_pods_unless_baseline_is_enforced() {
+fn enforced_baseline_rejects_privileged_pods_despite_their_grant() {
     const FLAG: &str = "--pod-security-baseline";
     let server = Server::start();
     let pod = json!({
@@ -274,19 +274,18 @@ fn run_scope_warns_about_privileged_pods_unless_baseline_is_enforced() {
     let group = json!({"count": 1, "loadProfile": {"version": 1, "specs": [spec]}});
     server.kperf.write("group.yaml", &group.to_string());
     server
-        .run_load(&[spec], &[])
-        .assert_exit_code(2)
-        .assert_stderr_contains(&["--grant 'create:pods@_run'", FLAG]);
+        .kperf
+        .write("load.yaml", &group["loadProfile"].to_string());
 
     let flags = [
         "--grant=*:*.*@_run",
+        "--grant=create:namespaces/privileged",
         "--kubeconfig",
         server.sim.kubeconfig(),
     ];
     for command in ["run load.yaml", "rg run --runnergroup=group.yaml --local=1"] {
         let mut args: Vec<&str> = command.split(' ').chain(flags).collect();
-        let log = server.kperf.run(&args).assert_exit_code(0).stderr;
-        assert_eq!(log.matches(FLAG).count(), 1, "{log}");
+        let _ = server.kperf.run(&args).assert_exit_code(0);
         args.push(FLAG);
         let output = server.kperf.run(&args).text();
         assert!(

@@ -275,12 +275,13 @@ fn runners_synchronise_and_report_through_the_kubernetes_api() {
         assert!(findings.contains(part), "{findings}");
     }
 
-    rg(&["delete"]).assert_exit_code(0);
+    let deletion = rg(&["delete"]).assert_exit_code(0);
     let leftovers = get(
         &client,
         "/api/v1/configmaps?labelSelector=kperf-host.io%2Frunner-group",
     );
     assert_eq!(leftovers["items"].as_array().unwrap().len(), 0);
+    assert!(deletion.stderr.contains("secret"), "{}", deletion.stderr);
     assert_eq!(client.get(NAMESPACE).unwrap().status, 404);
     rg(&["status"]).assert_exit_code(0);
 }
