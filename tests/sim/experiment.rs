@@ -2,6 +2,7 @@
 
 mod compare_command;
 mod compare_stored_runs;
+mod cpu_columns;
 mod described_metrics;
 mod experiment_input;
 mod experiment_outputs;

@@ -471,6 +471,49 @@ fn csv_writes_each_table_with_consistent_columns() {
 }
 
 #[test]
+fn default_csv_of_a_benchmark_has_its_latencies_in_the_request_columns() {
+    let kperf = kperf!();
+    let run = "run --plugin pod_startup_latency --sim=nodes=2,pods=0 -o r.json -o r.csv";
+    let _ = kperf
+        .run(&Vec::from_iter(run.split(' ')))
+        .assert_exit_code(0);
+    let (report, table) = (
+        kperf.json("r.json"),
+        std::fs::read_to_string(kperf.path("r.csv")).unwrap(),
+    );
+    let columns = Vec::from_iter(table.lines().next().unwrap().split(','));
+    assert_eq!(columns.last(), Some(&"service_max"));
+    let latencies = report["distributions"].as_array().unwrap();
+    let rows = Vec::from_iter(table.lines().filter(|row| row.starts_with(',')));
+    assert!(
+        table.contains(",\"pod_startup") && rows.len() == latencies.len(),
+        "{table}"
+    );
+    for (row, latency) in rows.iter().zip(latencies) {
+        let cells = Vec::from_iter(row.split(','));
+        assert_eq!(cells.len(), columns.len(), "{row}");
+        let cell = |name| cells[columns.iter().position(|column| *column == name).unwrap()];
+        assert!(
+            cell("series").contains(latency["name"].as_str().unwrap()),
+            "{row}"
+        );
+        assert_eq!(
+            (cell("sent"), cell("succeeded")),
+            ("", &*latency["times"]["count"].to_string())
+        );
+        let max = cell("response_max")
+            .parse::<f64>()
+            .ok()
+            .map(|seconds| (seconds * 1e9).round());
+        assert_eq!(
+            max.unwrap_or(0.0),
+            latency["times"]["max_ns"].as_f64().unwrap_or(0.0),
+            "{row}"
+        );
+    }
+}
+
+#[test]
 fn no_exporter_omits_the_results_of_a_report_without_requests_silently() {
     let kperf = kperf!();
     let run = |command_line: &str| kperf.run(&Vec::from_iter(command_line.split(' ')));

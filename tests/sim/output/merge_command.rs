@@ -301,6 +301,26 @@ fn merge_rejects_or_optionally_skips_invalid_reports() {
 }
 
 #[test]
+fn variants_of_an_experiment_are_merged_only_with_mixed() {
+    let kperf = kperf!();
+    let run = |command_line: &str| kperf.run(&Vec::from_iter(command_line.split(' ')));
+    let experiment = "run --plugin stale_get --sim=pods=0 --total 2";
+    run(&format!(
+        "{experiment} --vary name=node-0,node-1 --results-dir two"
+    ))
+    .assert_exit_code(0);
+    run("merge two")
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["name=node-0", "name=node-1", "--mixed"]);
+    run("merge two --mixed").assert_exit_code(0);
+    run(&format!(
+        "{experiment} --vary name=node-0 --repeat 2 --results-dir one"
+    ))
+    .assert_exit_code(0);
+    run("merge one").assert_exit_code(0);
+}
+
+#[test]
 fn merge_rejects_tables_and_comparisons() {
     let kperf = kperf!();
     let run = |command_line: &str| kperf.run(&Vec::from_iter(command_line.split(' ')));

@@ -48,7 +48,7 @@
     common.setup.manifest: {value: *marked, change: {common/setup/0/count: 1}, effect: *marker}
     common.setup.file: {value: object.yaml, change: {common/setup/0: {}}, effect: *marker}
     common.setup.count: {value: 3, effect: {more: request first-2}}
-    common.setup.payload: {value: 5, effect: {more: request axxxxx}}
+    common.setup.payload: {value: 5, effect: {more: request atempl}}
     common.setup.literal: {change: {common/setup/0/count: 1}, effect: {more: request a$payload}}
     common.setup.rate: {value: 0.25, effect: &setupDelay {delay: [request first-, request "second"]}}
     common.setup.wait: {at: common/setup/1, value: 4s, change: {common/setup/1: {}, common/setup/2: {manifest: *second}}, effect: *setupDelay}
@@ -262,7 +262,7 @@
     request.expect: {value: 404, effect: &unexpected {more: report/overall/errors 200}}
     request.shares: {value: 0, given: {spec/requests/1: {request: {path: /version}}, length: 20}, effect: {fewer: request load=}}
     single-request.variables: {at: request/request, value: {a: marker}, given: {request/request: {path: /version?$a, variables: {a: plain}}}, effect: *marker}
-    single-request.payload: {at: request/request, value: 5, given: {request/request: {path: /version?a$payload}}, effect: {more: request axxxxx}}
+    single-request.payload: {at: request/request, value: 5, given: {request/request: {path: /version?a$payload}}, effect: {more: request atempl}}
 - case: absent
   inputs:
     request.shares:
@@ -274,7 +274,7 @@
   given: {request: {name: a, variables: {a: plain}, steps: [{path: /version?$a&a$payload}]}}
   inputs:
     request.variables: {value: {a: marker}, effect: *marker}
-    request.payload: {value: 5, effect: {more: request axxxxx}}
+    request.payload: {value: 5, effect: {more: request atempl}}
 - at: request
   given: {request: {shares: 1, plugin: quorum_get, config: {version: v1, resource: nodes, name: node-0}}}
   inputs:
@@ -512,7 +512,7 @@
   inputs:
     disruption.manifest: {value: *marked, effect: *marker}
     disruption.count: {value: 3, effect: {more: request object-2}}
-    disruption.payload: {value: 5, effect: {more: request axxxxx}}
+    disruption.payload: {value: 5, effect: {more: request atempl}}
     disruption.command: {value: [touch, marker], change: {incident/disruptions/0/manifest: null}, effect: {more: file marker}}
     disruption.webhook: {value: {delay: 10ms, resources: [configmaps]}, change: {incident/disruptions/0/manifest: null}}
 - case: objects

@@ -37,7 +37,7 @@ fn keeps_objects_on_request_and_reuses_an_existing_crd() {
         .assert_exit_code(0)
         .run_id();
     let map = fixture.get(&format!("/api/v1/namespaces/kperf-{run}/configmaps/map-1"));
-    assert_eq!(map["data"], json!({"run": run, "text": "xxxxx"}));
+    assert_eq!(map["data"], json!({"run": run, "text": "templ"}));
 
     fixture
         .cli()

@@ -275,7 +275,7 @@ fn setup_keeps_existing_objects_and_dollar_signs() {
     let (_, report) = testbed.run("run", &["--keep"], 0);
     let run_id = report["run_id"].as_str().unwrap();
     let map = get("/api/v1/namespaces/shared/configmaps/map-1");
-    assert_eq!(map["data"]["text"], "$(POD_IP) xxx");
+    assert_eq!(map["data"]["text"], "$(POD_IP) tem");
     let own = get(&format!("/api/v1/namespaces/operator-{run_id}"));
     assert_eq!(own["metadata"]["labels"]["team"], "a");
     // The ConfigMaps exist now.

@@ -88,8 +88,8 @@ fn every_verb_has_its_effect() {
         ("verb: create", "a: x", json!({"a": "x"})),
         ("verb: get", "", json!({"a": "x"})),
         ("verb: list", "", json!({"a": "x"})),
-        ("verb: update", "b: $padding(2)", json!({"b": "xx"})),
-        ("verb: patch", "c: $index", json!({"b": "xx", "c": "0"})),
+        ("verb: update", "b: $padding(2)", json!({"b": "te"})),
+        ("verb: patch", "c: $index", json!({"b": "te", "c": "0"})),
         (&format!("verb: patch, {json_patch}"), "", json!({"c": "0"})),
         ("verb: delete, dryRun: true", "", json!({"c": "0"})),
         ("verb: delete", "", Value::Null),
@@ -299,5 +299,40 @@ fn warns_about_a_literal_variable_in_as() {
             warns,
             "{output:?}"
         );
+    }
+}
+
+/// The objects are smaller than the window of gzip, so equal padding in all of them would compress away.
+#[test]
+fn lists_of_padded_objects_compress_like_real_objects() {
+    let map = |name: &str| {
+        format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{{name}}}, data: {{a: $padding(8000)}}}}"
+        )
+    };
+    let list = "{total: 1, requests: [{name: list, request: {verb: list, manifest: {apiVersion: v1, kind: ConfigMap}}}]}";
+    let (named, generated) = (map("name: m-$index"), map("generateName: m-"));
+    let write = |verb: &str, manifest: &str| {
+        format!(
+            "specs: [{{total: 40, requests: [{{request: {{verb: {verb}, manifest: {manifest}}}}}]}}, {list}]"
+        )
+    };
+    for profile in [
+        format!("setup: [{{count: 40, manifest: {named}}}]\nspecs: [{list}]"),
+        write("create", &generated),
+        write("apply", &named),
+    ] {
+        let kperf = kperf!();
+        kperf.write("load.yaml", &format!("version: 1\n{profile}"));
+        let run = ["run", "load.yaml", "--sim=pods=0", "--output=r.json"];
+        let _ = kperf.run(&run).assert_exit_code(0);
+        let report = kperf.json("r.json");
+        let lists = &report["phases"].as_array().unwrap().last().unwrap()["overall"];
+        let [plain, received] = [
+            &lists["counters"]["uncompressed_bytes"],
+            &lists["received_bytes"],
+        ];
+        let ratio = plain.as_f64().unwrap() / received.as_f64().unwrap();
+        assert!((2.0..12.0).contains(&ratio), "{ratio}: {profile}");
     }
 }
