@@ -4,9 +4,12 @@
 
 pub(crate) mod migration;
 
-use std::{borrow::Cow, io::Read as _};
+use std::{
+    borrow::Cow,
+    io::{self, Read as _},
+};
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use flate2::bufread::MultiGzDecoder;
 use kperf_report::{REVISION, Report, SCHEMA};
 use kperf_text::file::Kind;
@@ -87,17 +90,19 @@ fn decompress(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
         return Ok(Cow::Borrowed(file));
     }
     let limit = BASE_SIZE_LIMIT.max(file.len().saturating_mul(MAX_COMPRESSION_RATIO));
-    let mut text = Vec::new();
-    let mut decoder = MultiGzDecoder::new(file).take(limit as u64 + 1);
-    decoder.read_to_end(&mut text).map_err(|error| {
-        let length = text.len();
-        anyhow!("truncated or corrupt gzip data at decompressed byte {length}: {error}")
-    })?;
+    let decoder = || MultiGzDecoder::new(file).take(limit as u64 + 1);
+    // The first pass stores nothing, so that a decompression bomb takes no memory.
+    let length = io::copy(&mut decoder(), &mut io::sink())
+        .map_err(|error| anyhow!("truncated or corrupt gzip data: {error}"))?;
     ensure!(
-        text.len() <= limit,
+        length <= limit as u64,
         "the decompressed report exceeds the limit of {}",
         kperf_text::bytes(limit as u64)
     );
+    let mut text = Vec::new();
+    text.try_reserve_exact(length as usize)
+        .with_context(|| format!("the report needs {} of memory", kperf_text::bytes(length)))?;
+    decoder().read_to_end(&mut text)?;
     Ok(Cow::Owned(text))
 }
 
