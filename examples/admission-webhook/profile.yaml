@@ -10,7 +10,6 @@ setup:
 specs:
   - rate: 100
     duration: 30s
-    client: auto
     conns: auto
     requests:
       - shares: 9

@@ -12,7 +12,6 @@ warmUp: 2s
 specs:
   - rate: 25 # five of each entry per second, apart from the watches
     duration: 60s
-    client: auto
     conns: auto
     requests:
       - name: get

@@ -4,7 +4,6 @@ description: regression gate
 specs:
   - rate: 100
     total: 50
-    client: auto
     requests:
       - shares: 1
         quorumGet: {version: v1, resource: namespaces, name: default}

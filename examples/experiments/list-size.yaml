@@ -14,7 +14,6 @@ setup:
 specs:
   - rate: 50
     duration: 2s
-    client: auto
     conns: auto
     requests:
       - request: {name: list, verb: list, manifest: {apiVersion: v1, kind: ConfigMap}}

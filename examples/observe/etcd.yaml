@@ -12,7 +12,6 @@ observe:
 specs:
   - rate: 50
     duration: 30
-    client: auto
     requests:
       - request:
           verb: create

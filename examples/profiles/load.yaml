@@ -8,7 +8,6 @@ setup:
 specs:
   - rate: 100 # requests per second
     duration: 10s
-    client: auto # as many concurrent requests as the rate needs
     conns: auto # enough connections to reach every API server
     requests:
       - shares: 7

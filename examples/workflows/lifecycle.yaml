@@ -5,7 +5,6 @@ description: lifecycle of a ConfigMap
 specs:
   - rate: 20 # iterations per second
     duration: 5s
-    client: auto
     conns: auto
     requests:
       - name: lifecycle

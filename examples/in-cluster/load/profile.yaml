@@ -4,7 +4,6 @@ specs:
   - rate: 50
     duration: 60
     conns: auto
-    client: auto
     requests:
       - {shares: 80, staleList: {version: v1, resource: pods}}
       - {shares: 10, quorumList: {version: v1, resource: pods, limit: 500}}
