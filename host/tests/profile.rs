@@ -31,7 +31,9 @@ fn directory() -> PathBuf {
 fn render_case(path: &Path) -> (&'static str, String) {
     let name = path.file_name().unwrap().to_str().unwrap();
     let lenient = name.ends_with(".lenient.yaml");
-    let result = profile::read(path, lenient, &Overrides::default()).and_then(|parsed| {
+    let result = profile::read(path, lenient, &Overrides::default()).and_then(|mut parsed| {
+        // The golden files have kperf's rules.
+        parsed.profile.has_kperf_defaults = true;
         let resolved = parsed.profile.resolve()?;
         let warnings: String = parsed
             .warnings

@@ -1,6 +1,7 @@
 //! Untrusted input that would exhaust time or memory is rejected quickly, with an error that names the input.
 
 use kperf_tests::{kperf, plugin_build::endless_schema};
+use serde_json::json;
 
 #[test]
 fn rejects_plugin_schema_that_is_too_expensive_to_validate() {
@@ -136,5 +137,74 @@ fn detects_profiles_whose_keys_follow_megabytes_of_text() {
     ] {
         kperf.write("large", &profile);
         kperf.run(&["validate", "large"]).assert_exit_code(0);
+    }
+}
+
+#[test]
+fn rejects_endless_devices() {
+    let kperf = kperf!();
+    for command in ["validate", "run", "merge", "top"] {
+        let output = kperf.run(&[command, "/dev/zero"]).assert_exit_code(2);
+        output.assert_stderr_contains(&["/dev/zero", "it is a device"]);
+    }
+}
+
+#[test]
+fn rejects_counts_and_objects_that_would_exhaust_a_plugin() {
+    let kperf = kperf!();
+    let small =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "map-$index"}});
+    let mut huge = small.clone();
+    huge["data"] = json!({"text": "$padding(3000000)".repeat(1000)});
+    kperf.write("small.yml", &small.to_string());
+    kperf.write("large.yml", &format!("{small}\n# {}", "x".repeat(5 << 20)));
+    let job = |template: &str, iterations: u64, replicas: u64| {
+        let objects = json!([{"objectTemplate": template, "replicas": replicas}]);
+        json!({"jobs": [{"name": "a", "namespace": "a", "jobIterations": iterations, "objects": objects}]})
+    };
+    let load = json!({"name": "reads", "rate": 1, "requests": [{"request": {"path": "/version"}}]});
+    for (file, expected) in [
+        (job("small.yml", 1_000_000_000_000, 1), "limit of 1000000"),
+        (job("small.yml", 1, u64::MAX), "limit of 1000000"),
+        (job("large.yml", 1, 1), "limit of 4 MiB"),
+        (
+            json!({"name": "a", "namespace": {"number": 2_000_000_000}, "steps": [{"measurements": []}]}),
+            "limit of 100000 namespaces",
+        ),
+        (
+            json!({"operator": "a", "manifest": huge, "ready": {"condition": "Ready"}}),
+            "limit of 16 MiB",
+        ),
+        (
+            json!({"incident": "a", "loads": [load], "disruptions": [{"name": "maps", "manifest": huge}]}),
+            "limit of 16 MiB",
+        ),
+        (
+            json!({"version": 1, "specs": [{"requests": [{"request": {"verb": "create", "manifest": huge}}]}]}),
+            "limit of 8 MiB",
+        ),
+    ] {
+        kperf.write("file.yaml", &file.to_string());
+        let text = kperf
+            .run(&["validate", "file.yaml"])
+            .assert_exit_code(2)
+            .text();
+        let unwrapped = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(unwrapped.contains(expected), "{expected}: {text}");
+    }
+}
+
+#[test]
+fn accepts_a_trailing_document_marker_and_names_a_no_break_space() {
+    let kperf = kperf!();
+    let profile = "version: 1\nvariables: {path: /version}\nspecs: [{requests: [{request: {path: $path}}]}]\n---\n";
+    kperf.write("p.yaml", profile);
+    kperf.run(&["validate", "p.yaml"]).assert_exit_code(0);
+    for variables in ["path:\u{a0}/livez\n", "path\u{a0}: /livez\n"] {
+        kperf.write("v.yaml", variables);
+        let output = kperf.run(&["validate", "p.yaml", "--variables=v.yaml"]);
+        output
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["v.yaml", "a no-break space"]);
     }
 }

@@ -18,6 +18,7 @@ mod operator_experiments;
 mod operator_flow_files;
 mod operator_flows;
 mod operator_idle;
+mod operator_overload;
 mod pod_startup;
 mod tenant_isolation;
 mod termination;

@@ -124,6 +124,17 @@ fn validate_rejects_mistakes_with_a_hint() {
         ),
         (&["--set=duration=24h"], "set `lifetime`"),
         (
+            &["--set=rate=1000", "--set=duration=1h", "--set=lifetime=10m"],
+            "600000 objects would exist at once",
+        ),
+        (&["--set=rate=1e9"], "limit of 1000000 objects per second"),
+        (
+            &[r#"--set=stages=[{"duration": 1, "rate": 1e18}]"#],
+            "limit of 1000000 objects per second",
+        ),
+        (&["--set=lifetime=1000000h"], "at most 100 years"),
+        (&["--set=classes.0.rate=5"], "unknown key; expected one of"),
+        (
             &[r#"--set=failed={"condition": "Ready", "equals": "Failed"}"#],
             "True, False or Unknown",
         ),

@@ -19,7 +19,7 @@ fn too_few_clients_are_named_during_the_load_and_in_the_conclusion() {
     let kperf = kperf!();
     // Only a duration drops requests.
     for (end, exit_code) in [("--duration 2s", 3), ("--total 20", 0)] {
-        let command = format!("{LOAD} --sim-faults latency=100ms --rate 50 {end}");
+        let command = format!("{LOAD} --sim-faults latency=100ms --rate 50 --client 1 {end}");
         let output = kperf.run(&words(&command)).assert_exit_code(exit_code);
         for text in [&output.stderr, &output.stdout] {
             assert_eq!(text.matches("bottleneck").count(), 1, "{text}");
@@ -33,7 +33,7 @@ fn too_few_clients_are_named_during_the_load_and_in_the_conclusion() {
 #[test]
 fn throughput_does_not_exceed_the_capacity_of_the_server() {
     let kperf = kperf!();
-    let load = format!("{LOAD} --sim-faults capacity=50 --rate 150 --total 150 --client auto");
+    let load = format!("{LOAD} --sim-faults capacity=50 --rate 150 --total 150");
     for command in [&load, "merge r.json"] {
         let command = format!(
             "{command} --threshold request_throughput>60 --output json=out.json --output markdown=r.md --output html=r.html"
@@ -120,6 +120,44 @@ fn client_auto_works_in_profiles_runner_groups_and_incidents() {
         );
         fs::remove_file(kperf.path("r.json")).unwrap();
     }
+}
+
+#[test]
+fn rate_adds_clients_except_in_the_commands_of_kperf() {
+    let kperf = kperf!();
+    let spec = format!("{{rate: 20, total: 8, {GET}}}");
+    let profile = format!("{{version: 1, specs: [{spec}]}}");
+    kperf.write("p.yaml", &profile);
+    kperf.write(
+        "two.yaml",
+        &format!("{{version: 1, specs: [{spec}, {spec}]}}"),
+    );
+    kperf.write("g.yaml", &format!("{{count: 1, loadProfile: {profile}}}"));
+    let server = "--sim=pods=0 --sim-faults=latency=200ms --server-metrics=off";
+    for (command, adds_clients) in [
+        ("run --plugin=stale_get --rate=20 --total=8", true),
+        ("run two.yaml", true),
+        ("run p.yaml --runners=1 --local", true),
+        ("run p.yaml --client=1", false),
+        ("rg run --local=1 --runnergroup=g.yaml", false),
+    ] {
+        let command = format!("{command} {server} --output=json=r.json");
+        let _ = kperf.run(&words(&command)).assert_exit_code(0);
+        let report = kperf.json("r.json");
+        for phase in report["phases"].as_array().unwrap() {
+            let settings = &phase["settings"];
+            let clients = settings.get("peak_clients").unwrap_or(&settings["clients"]);
+            assert_eq!(clients != "1", adds_clients, "{command}: {settings}");
+        }
+    }
+    let output = kperf.run(&words(&format!("runner run --config=p.yaml {server}")));
+    output
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["1 client,"]);
+    let output = kperf.run(&words(&format!("runner run --config=two.yaml {server}")));
+    output
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["client requires > 0"]);
 }
 
 #[test]
