@@ -53,12 +53,14 @@ use crate::{
         common_keys::experiment::{self, ExperimentFile, ExperimentSpec, FactorSpec},
         format_detection,
         overrides::Overrides,
-        profile::Problem,
+        warning::{InputReview, Warning},
         yaml_value::Yaml,
     },
     output::{
         live_progress::LiveView,
-        run_exporters::{ExportTarget, Exporters, check_outputs, prepare_for_table},
+        run_exporters::{
+            ExportTarget, Exporters, check_outputs, ignored_settings, prepare_for_table,
+        },
     },
     plan::{Mode, Outline, RunRequest},
     plugins::file_access::FileAccess,
@@ -102,7 +104,7 @@ pub struct Experiment<'a> {
     variables: Map<String, Value>,
     /// The names that the arguments of the commands refer to.
     command_variables: BTreeSet<String>,
-    file_warnings: Vec<String>,
+    file_warnings: Vec<Warning>,
     /// The text of `experiment.vary`, before substitution.
     written_levels: String,
     /// As written, in the order of `factors`.
@@ -153,7 +155,7 @@ impl<'a> Experiment<'a> {
         let redactor = Redactor::new(&file, &files);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
-        let mut file_warnings = Vec::from_iter(file.warnings.iter().map(ToString::to_string));
+        let mut file_warnings = Vec::from_iter(file.warnings.iter().cloned().map(Warning::AtKey));
         file_warnings.extend(likely_mistakes::dropped_tolerances(
             &spec.tolerances,
             &options.table.tolerances,
@@ -231,6 +233,13 @@ impl<'a> Experiment<'a> {
             .into_iter()
             .partition(ExportTarget::receives_each_run);
         prepare_for_table(&mut outputs)?;
+        let print = &mut |warning| live.warn(warning);
+        let mut review = InputReview::new(self.base.accepts_ignored_input(), print);
+        if !self.base.outputs.settings.is_empty() {
+            review.extend(ignored_settings(&outputs)?);
+            review.extend(ignored_settings(&run_outputs)?);
+        }
+        review.finish().or_exit(Exit::Usage)?;
         let output_warnings = [check_outputs(&outputs)?, check_outputs(&run_outputs)?].concat();
         if self.base.mode == Mode::Execute {
             earlier_reports::track(
@@ -328,7 +337,7 @@ fn read_files(
             if outline.plugin_keys.iter().any(|key| key == experiment::KEY) {
                 overrides.0.retain(|item| item.key() != experiment::KEY);
             }
-            ExperimentFile::read(path, &overrides, base.load.lenient)?
+            ExperimentFile::read(path, &overrides, base.parameters.is_lenient)?
         }
         None => ExperimentFile::default(),
     };
@@ -342,22 +351,6 @@ fn read_files(
         );
         file.spec = separate.spec;
         file.warnings = separate.warnings;
-        let own_keys = file.written[experiment::KEY]
-            .as_mapping()
-            .into_iter()
-            .flatten();
-        let dropped: Vec<&str> = own_keys
-            .filter_map(|(key, _)| key.as_str())
-            .filter(|key| separate.written[experiment::KEY].get(key).is_none())
-            .collect();
-        if !dropped.is_empty() {
-            let message = format!(
-                "replaces the whole `experiment` of the test's file, so these keys have no effect: {}; copy the keys that should apply",
-                dropped.join(", ")
-            );
-            file.warnings
-                .push(Problem::without_file("--experiment", message));
-        }
         let mut keys = file.written.as_mapping().cloned().unwrap_or_default();
         keys.merge(separate_keys);
         file.written = Yaml::Mapping(keys);

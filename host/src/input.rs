@@ -16,4 +16,5 @@ pub mod request_config;
 pub mod settings;
 pub mod units;
 pub mod variables;
+pub mod warning;
 pub mod yaml_value;

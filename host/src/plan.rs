@@ -45,16 +45,16 @@ use self::{
     input_file::{PluginInput, Source},
     unused_flags::{Feature, UsedFeatures},
 };
-pub use crate::run::job::Mode;
+pub use crate::{input::warning::Warning, run::job::Mode};
 use crate::{
     input::{
         common_keys::{CommonKeys, Components},
         format_detection::FileKind,
         profile::Problem,
-        settings::{Replacement, Settings},
+        warning::InputReview,
     },
     monitoring::server_metrics::prometheus::PrometheusSource,
-    output::live_progress::LiveView,
+    output::{live_progress::LiveView, run_exporters::ignored_settings},
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{FinishedRun, earlier_reports, job::Job, setup::Setup},
@@ -144,26 +144,6 @@ impl RunPlan {
     }
 }
 
-/// A warning about the input. The caller prints it, and the plan keeps it for the report.
-#[derive(Debug, thiserror::Error)]
-pub enum Warning {
-    #[error("{0}")]
-    AtKey(Problem),
-    #[error("{0}")]
-    General(String),
-    #[error("{0}")]
-    Replaced(Replacement),
-}
-
-/// Returns a warning for each setting of a resolved run that has no effect.
-fn settings_without_effect(settings: &Settings, reports_unread: bool) -> Vec<Warning> {
-    let unread = reports_unread.then(|| settings.unread_variables().into_values());
-    let replaced = settings.replacements().into_iter().map(Warning::Replaced);
-    replaced
-        .chain(unread.into_iter().flatten().map(Warning::General))
-        .collect()
-}
-
 /// The error of the plugin's schema would name only the key `variables`, and not the flag.
 fn check_variables(plugin: &Plugin, input: &PluginInput) -> Result<(), ExitError> {
     let manifest = plugin.manifest();
@@ -209,26 +189,22 @@ impl<'a> Resolver<'a> {
 
     /// `kind` is the format of the request's file, if it has [`Input::Files`].
     pub fn resolve(self, kind: Option<FileKind>) -> Result<RunPlan, ExitError> {
-        let mut messages = Vec::new();
-        let record = &mut |warning: Warning| {
-            messages.push(warning.to_string());
-            (self.warn)(warning);
-        };
         let request = self.request;
-        let mut plan = Resolver::new(request, self.plugins, record).workload(kind)?;
+        let mut review = InputReview::new(request.accepts_ignored_input(), self.warn);
+        let warn = &mut |warning| review.add(warning);
+        let mut plan = Resolver::new(request, self.plugins, warn).workload(kind)?;
         // An experiment checks the variables of all its variants and commands together.
-        for warning in settings_without_effect(&plan.job.settings, !request.is_in_experiment) {
-            record(warning);
-        }
+        review.extend(plan.job.settings.without_effect(!request.is_in_experiment));
+        review.extend(request.warnings.iter().cloned());
         let used = UsedFeatures::from_plan(&plan, request);
-        let mut warnings = request.warnings.clone();
-        warnings.extend(used.check_flags(&request.given_flags)?);
+        let unused_flags = used.check_flags(&request.given_flags)?;
+        review.extend(unused_flags.into_iter().map(Warning::Ignored));
         if let Workload::Benchmark(benchmark) = &mut plan.workload {
             benchmark.warnings_without_load = used
                 .without(Feature::Load)
                 .check_flags(&request.given_flags)?;
         }
-        warnings.into_iter().map(Warning::General).for_each(record);
+        let messages = review.finish().or_exit(Exit::Usage)?;
         plan.job.input_warnings.extend(messages);
         Ok(plan)
     }
@@ -262,6 +238,10 @@ impl<'a> Resolver<'a> {
         }
     }
 
+    fn report_all(&mut self, warnings: impl IntoIterator<Item = Warning>) {
+        warnings.into_iter().for_each(&mut *self.warn);
+    }
+
     fn load_plugin(
         &mut self,
         input: &PluginInput,
@@ -283,7 +263,7 @@ impl<'a> Resolver<'a> {
         let mut components = Components::default();
         if let (Some(_), Some(document)) = (&common.observe, &common.document) {
             components
-                .add_list(document, files, request.load.lenient)
+                .add_list(document, files, request.parameters.is_lenient)
                 .or_exit(Exit::Usage)?;
         }
         for text in &request.observe {
@@ -299,12 +279,12 @@ impl<'a> Resolver<'a> {
         for (token, problem) in std::mem::take(&mut components.external_tokens) {
             // `validate` has no `--allow-token`.
             if request.mode == Mode::Validate {
-                components.warnings.push(problem);
+                components.warnings.push(Warning::AtKey(problem));
             } else if !request.allowed_tokens.contains(&token) {
                 bail_usage!("{problem}");
             }
         }
-        self.warn_all(&components.warnings);
+        self.report_all(components.warnings.iter().cloned());
         Ok(components)
     }
 
@@ -318,23 +298,22 @@ impl<'a> Resolver<'a> {
         let request = self.request;
         if common.has_experiment && !request.is_in_experiment {
             let problem = common.problem("experiment", "an experiment needs `run`, `search` or `bench` with one regular file; for a distributed load, use a profile and --runners");
-            if !request.load.lenient {
+            if !request.parameters.is_lenient {
                 bail_usage!("{problem}");
             }
             (self.warn)(Warning::AtKey(problem));
         }
         let mut access = Access::for_user_profile([&common.grants[..], &request.grants].concat());
         access.policy.enforces_baseline = request.enforces_baseline;
-        for warning in setup.warnings() {
-            (self.warn)(Warning::General(warning));
-        }
+        self.report_all(setup.warnings());
         setup.set_seed(request.seed)?;
         setup.set_pod_security(&access.policy)?;
-        for warning in request.outputs.replaced_settings() {
-            (self.warn)(Warning::General(warning));
-        }
+        self.report_all(request.outputs.replaced_settings());
         let outputs = request.outputs.prepare(&mut self.plugins)?;
         request.protect_inputs(&outputs)?;
+        if !request.outputs.settings.is_empty() {
+            self.report_all(ignored_settings(&outputs)?);
+        }
         // An experiment records the failures of its runs itself.
         if request.mode == Mode::Execute && !request.is_in_experiment {
             earlier_reports::track(&outputs);
@@ -356,9 +335,10 @@ impl<'a> Resolver<'a> {
         self.warn_all(&common.unintended_text_warnings(files));
         self.warn_all(&common.expanded_credential_warnings());
         self.warn_all(&common.misspelt_variable_warnings());
-        self.warn_all(&common.unused_request_key_warnings(files));
+        self.warn_all(&common.unknown_variables);
+        self.report_all(common.unused_request_key_warnings(files));
         for file in &request.parameters.variable_files {
-            self.warn_all(second_document::warning(file).as_slice());
+            self.report_all(second_document::warning(file));
         }
         let components = self.components(common, files)?;
         self.observe_file_thresholds = components.thresholds.len();

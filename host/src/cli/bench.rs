@@ -63,8 +63,8 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
             return Ok(super::usage_errors::print(&error));
         }
     };
-    let warnings: Vec<String> = schema_flags::ignored_flags(&matches)
-        .map(|flag| format!("--{flag} has no effect on {name}"))
+    let warnings: Vec<Warning> = schema_flags::ignored_flags(&matches)
+        .map(|flag| Warning::Ignored(format!("--{flag} has no effect on {name}")))
         .collect();
     let mut flags = BenchFlags::from_arg_matches(&matches).or_exit(Exit::Usage)?;
     flags.common.target.treat_empty_kubeconfig_as_in_cluster();
@@ -96,7 +96,7 @@ fn to_request(
     name: &str,
     flags: &BenchFlags,
     overrides: &[Override],
-    warnings: &[String],
+    warnings: &[Warning],
 ) -> Result<RunRequest, ExitError> {
     let input = Input::Plugin {
         name: name.to_owned(),

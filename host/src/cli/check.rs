@@ -59,6 +59,9 @@ pub struct CheckArgs {
     /// Print the plan without changing anything.
     #[arg(long, help_heading = "Run")]
     dry_run: bool,
+    /// Warn about input that has no effect, instead of failing.
+    #[arg(long, help_heading = "Run", hide_short_help = true)]
+    lenient: bool,
     #[command(flatten)]
     cleanup: CleanupArgs,
     #[command(flatten)]
@@ -111,5 +114,6 @@ fn to_request(args: &CheckArgs) -> Result<RunRequest, ExitError> {
     let mut request = common.to_request(input, &defaults()?, &args.engine)?;
     request.namespace = args.namespace;
     request.given_flags = args.given.0;
+    request.parameters.is_lenient = args.lenient;
     Ok(request)
 }

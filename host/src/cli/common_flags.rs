@@ -10,6 +10,7 @@ use kperf_text::flag;
 use crate::{
     input::overrides::{Overrides, Parameters},
     output::selection::repeated_keys,
+    plan::Warning,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::cleanup::CleanupOptions,
 };
@@ -93,13 +94,14 @@ impl LabelArgs {
         })
     }
 
-    pub fn warnings(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<Warning> {
         let keys = repeated_keys(&self.labels).into_iter();
         keys.map(|key| {
             format!(
                 "--label {key} has several values, and only the last applies; remove the others"
             )
         })
+        .map(Warning::Ignored)
         .collect()
     }
 }

@@ -46,7 +46,7 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
     let mut request = common.to_request(Input::Profile(args.config), &args.load, &args.engine)?;
     request.failure_limit = FailureLimit::Off;
     request.is_kperf_command = true;
-    request.load.lenient = args.lenient;
+    request.parameters.is_lenient = args.lenient;
     request.engine.raw = args.raw_data;
     request.summary_on_stderr = true;
     if let Some(path) = &args.result {

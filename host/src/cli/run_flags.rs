@@ -129,13 +129,8 @@ impl CommonArgs {
 pub struct LoadRunArgs {
     #[command(flatten)]
     given: GivenFlags,
-    /// Warn about unknown keys in the profile instead of failing.
-    #[arg(
-        long,
-        conflicts_with = "plugin",
-        help_heading = "Input",
-        hide_short_help = true
-    )]
+    /// Warn about unknown keys and about input that has no effect, instead of failing.
+    #[arg(long, help_heading = "Input", hide_short_help = true)]
     pub lenient: bool,
     #[command(flatten)]
     pub load: LoadArgs,
@@ -171,7 +166,7 @@ impl LoadRunArgs {
             .map(|_| self.runners.unwrap_or(1));
         request.namespace.clone_from(&self.namespace);
         request.given_flags.clone_from(&self.given.0);
-        request.load.lenient = self.lenient;
+        request.parameters.is_lenient = self.lenient;
         request.plugin_memory_mib = Some(self.plugin_memory);
         Ok(request)
     }

@@ -64,7 +64,7 @@ fn validate_file(
         };
         let mut request = flags.common.to_request(input, &flags.load, &flags.engine)?;
         request.mode = Mode::Validate;
-        request.load.lenient = args.lenient;
+        request.parameters.is_lenient = args.lenient;
         request.summary_on_stderr = args.output == Format::Json;
         Ok(request)
     };
@@ -109,7 +109,7 @@ pub struct ValidateArgs {
     /// File with only the key `experiment`, as for `run`.
     #[arg(long, value_name = "FILE")]
     pub experiment: Option<PathBuf>,
-    /// Warn about unknown keys in profiles instead of failing.
+    /// Warn about unknown keys and about input that has no effect, instead of failing.
     #[arg(long)]
     pub lenient: bool,
     /// Print each profile in normalised form, with defaults filled in.

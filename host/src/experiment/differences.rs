@@ -1,4 +1,4 @@
-//! Warns about varied names and values that change nothing.
+//! Finds varied names and values that change nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,10 @@ use super::{
     variants::{Variant, closest_flag, is_load_flag, origin},
 };
 use crate::{
-    input::{common_keys::experiment::CommandSpec, overrides::Override, settings::Settings},
+    input::{
+        common_keys::experiment::CommandSpec, overrides::Override, settings::Settings,
+        warning::Warning,
+    },
     plan::template_variable_names,
     run::target::TargetChoice,
     terminal::did_you_mean::closest_match,
@@ -74,7 +77,7 @@ impl EnvironmentUses {
 
 impl Experiment<'_> {
     /// `plans` has the digest of each variant's plan.
-    pub(super) fn difference_warnings(&self, plans: &[String], inputs: &Inputs) -> Vec<String> {
+    pub(super) fn difference_warnings(&self, plans: &[String], inputs: &Inputs) -> Vec<Warning> {
         let environment = EnvironmentUses::new(&self.variants);
         let signatures: Vec<_> = zip(&self.variants, plans)
             .map(|(variant, plan)| Signature {
@@ -101,7 +104,7 @@ impl Experiment<'_> {
             .filter_map(|(index, _)| self.equal_levels_warning(index, &signatures))
             .collect();
         warnings.extend(unused.into_values());
-        warnings
+        warnings.into_iter().map(Warning::Ignored).collect()
     }
 
     /// Identifies the target of a variant's context, unless a command may yet change it.
@@ -116,7 +119,7 @@ impl Experiment<'_> {
     }
 
     /// Reports the variables that no variant and no command reads. Call this after the files of all variants were opened.
-    pub(super) fn unread_variable_warnings(&self, variants: &[Settings]) -> Vec<String> {
+    pub(super) fn unread_variable_warnings(&self, variants: &[Settings]) -> Vec<Warning> {
         let unread = variants.iter().map(Settings::unread_variables);
         let unread_by_all = unread.reduce(|mut all, own| {
             all.retain(|name, _| own.contains_key(name));
@@ -137,7 +140,9 @@ impl Experiment<'_> {
         unused
             .into_iter()
             .filter(|(name, _)| !environment.contains(name))
-            .map(|(name, message)| message + &self.environment_exception(&name))
+            .map(|(name, warning)| {
+                warning.with_message(format!("{warning}{}", self.environment_exception(&name)))
+            })
             .collect()
     }
 
@@ -257,7 +262,10 @@ impl Experiment<'_> {
     fn environment_exception(&self, name: &str) -> String {
         match self.programs.is_empty() {
             true => String::new(),
-            false => format!(", unless a command reads {}", environment_name(name)),
+            false => format!(
+                "; if a program reads {}, name it in the command or its script",
+                environment_name(name)
+            ),
         }
     }
 }

@@ -24,7 +24,7 @@ use crate::{
 const MAX_HASHED_BYTES: u64 = 64 << 20;
 /// The flags that do not affect what a run measures.
 const IGNORED_FLAGS: &str = "resume repeat results-dir output output-set column baseline tolerance fail-on-inconclusive verbose plain live \
-    yes token prometheus-token allow allow-protected-context command-timeout cleanup-timeout";
+    lenient yes token prometheus-token allow allow-protected-context command-timeout cleanup-timeout";
 const PLUGIN_PREFIX: &str = "the plugin ";
 
 pub(super) struct Inputs {

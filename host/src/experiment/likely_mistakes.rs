@@ -9,18 +9,21 @@ use super::{
     journal::Factor,
     variants::{ENVIRONMENT_PREFIX, Variant, is_load_flag, origin},
 };
-use crate::input::common_keys::experiment::{CommandSpec, FactorSpec};
+use crate::input::{
+    common_keys::experiment::{CommandSpec, FactorSpec},
+    warning::Warning,
+};
 
 impl Experiment<'_> {
-    pub(super) fn likely_mistakes(&self) -> Vec<String> {
-        let mut warnings = self.split_numbers();
+    pub(super) fn likely_mistakes(&self) -> Vec<Warning> {
+        let (mut warnings, mut ignored) = (self.split_numbers(), Vec::new());
         // An unset shell variable leaves such a comma.
         let flags = self.invocation.given_flags().remove("vary");
         for text in flags.iter().flatten().filter(|text| text.ends_with(',')) {
             let (name, _) = text.split_once('=').unwrap_or_default();
-            warnings.push(format!(
-                r#"--vary {name}: the empty value after the last comma is ignored; to run it, use a JSON list such as ["a", ""]"#
-            ));
+            ignored.push(Warning::Ignored(format!(
+                r#"--vary {name}: no value follows the last comma; remove it, or write an empty value in a JSON list such as ["a", ""]"#
+            )));
         }
         for (name, values) in flags
             .iter()
@@ -34,7 +37,6 @@ impl Experiment<'_> {
             }
         }
         warnings.extend(self.further_assignments());
-        warnings.extend(self.replaced_settings());
         warnings.extend(self.inexact_baseline());
         let commands = self.variants.iter().flat_map(Variant::commands);
         warnings.extend(BTreeSet::from_iter(commands.filter_map(missing_shell)));
@@ -46,7 +48,8 @@ impl Experiment<'_> {
             let message = "a tolerance cannot be tested with one variant; add --vary";
             warnings.push(message.to_owned());
         }
-        warnings
+        let warnings = warnings.into_iter().map(Warning::General);
+        warnings.chain(ignored).collect()
     }
 
     pub(super) fn split_numbers(&self) -> Vec<String> {
@@ -91,7 +94,7 @@ impl Experiment<'_> {
 }
 
 /// `--tolerance` replaces all tolerances of the file, also those for other measures.
-pub(super) fn dropped_tolerances(in_file: &[String], of_flags: &[String]) -> Vec<String> {
+pub(super) fn dropped_tolerances(in_file: &[String], of_flags: &[String]) -> Vec<Warning> {
     let measure = |text: &String| text.parse::<Tolerance>().ok().map(|parsed| parsed.measure);
     let is_dropped = |text: &&String| {
         !of_flags.is_empty() && of_flags.iter().all(|flag| measure(flag) != measure(text))
@@ -101,7 +104,12 @@ pub(super) fn dropped_tolerances(in_file: &[String], of_flags: &[String]) -> Vec
             "the file's tolerance `{text}` has no effect, because --tolerance replaces the whole list; to keep it, add --tolerance '{text}'"
         )
     };
-    in_file.iter().filter(is_dropped).map(warning).collect()
+    in_file
+        .iter()
+        .filter(is_dropped)
+        .map(warning)
+        .map(Warning::Ignored)
+        .collect()
 }
 
 /// Only a shell expands an environment variable in an argument, or interprets an operator.

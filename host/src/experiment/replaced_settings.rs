@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::Experiment;
 use crate::input::{
     overrides::unqualified,
-    settings::{Origin, Settings},
+    settings::{Origin, Replacement, Settings},
+    warning::Warning,
 };
 
 /// The keys of `experiment` whose flag has another name.
@@ -17,7 +18,7 @@ const FLAG_NAMES: [(&str, &str); 2] =
 
 impl Experiment<'_> {
     /// A flag or `--set` pins a factor of the file to its own value, so it is not replaced.
-    pub(super) fn replaced_settings(&self) -> Vec<String> {
+    pub(super) fn replaced_settings(&self) -> Vec<Warning> {
         let mut settings = Settings::default();
         let mut record = |origin, name: String, text: String| {
             settings.record(origin, vec![name], text.into(), Value::Null);
@@ -63,7 +64,7 @@ impl Experiment<'_> {
             record(origin, name, Vec::from_iter(texts).join(","));
         }
         let replacements = settings.replacements();
-        replacements.iter().map(ToString::to_string).collect()
+        replacements.iter().map(Replacement::to_warning).collect()
     }
 
     /// Returns the values of each name, flag and label that the experiment sets.

@@ -11,15 +11,12 @@ use super::{
     inputs::Inputs,
     readiness, tabulation,
     time_estimate::TimeEstimate,
-    variants::{Variant, closest_flag, is_load_flag},
+    variants::{Variant, closest_flag},
 };
 use crate::{
-    input::{
-        overrides::{Override, unqualified},
-        settings::{Origin, Replacement},
-    },
+    input::{overrides::Override, warning::InputReview},
     output::live_progress::LiveView,
-    plan::{self, Mode, RunPlan, RunRequest, Warning},
+    plan::{self, Mode, Warning},
     plugins::opened_files,
     process::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -59,7 +56,7 @@ impl Experiment<'_> {
                 }
                 // Random values in templates must not make the plans differ.
                 request.seed.get_or_insert(0);
-                let plan = self.resolve(&request, warn)?;
+                let plan = plan::resolve(&request, warn)?;
                 variable_facts.push(plan.job.variable_facts.clone());
                 settings.push(plan.job.settings.clone());
                 let checked = plan.check(&self.columns, warn)?;
@@ -74,55 +71,25 @@ impl Experiment<'_> {
             plans.push(checked.digest);
             finished.store(plans.len(), Ordering::Relaxed);
         }
-        let mut warnings = self.file_warnings.clone();
-        warnings.extend(self.unread_variable_warnings(&settings));
+        let mut review = InputReview::new(self.base.accepts_ignored_input(), warn);
+        review.extend(self.file_warnings.iter().cloned());
+        review.extend(self.unread_variable_warnings(&settings));
         let inputs = Inputs::new(self);
-        warnings.extend(self.base.outputs.replaced_settings());
-        warnings.extend(self.likely_mistakes());
-        warnings.extend(self.difference_warnings(&plans, &inputs));
+        review.extend(self.base.outputs.replaced_settings());
+        review.extend(self.replaced_settings());
+        review.extend(self.likely_mistakes());
+        review.extend(self.difference_warnings(&plans, &inputs));
+        let unused_tolerances = tabulation::tolerance_warnings(&self.table);
+        review.extend(unused_tolerances.iter().cloned().map(Warning::Ignored));
+        let mut warnings = review.finish().or_exit(Exit::Usage)?;
         // The table has its own findings about tolerances.
-        let tolerance_warnings = tabulation::tolerance_warnings(&self.table);
-        for warning in warnings.iter().cloned().chain(tolerance_warnings) {
-            warn(Warning::General(warning));
-        }
+        warnings.retain(|warning| !unused_tolerances.contains(warning));
         Ok(Validated {
             estimate: TimeEstimate::new(durations),
             inputs,
             warnings,
             variable_facts,
         })
-    }
-
-    /// Fails if a load flag hides all values of a factor in the first spec. Any other hidden value is a warning.
-    fn resolve(
-        &self,
-        request: &RunRequest,
-        warn: &mut dyn FnMut(Warning),
-    ) -> Result<RunPlan, ExitError> {
-        let is_factor = |name: &str| {
-            let mut factors = self.factors.iter();
-            factors.any(|factor| unqualified(&factor.name) == name && factor.levels.len() > 1)
-        };
-        let is_conflict = |Replacement {
-                               name, key, winner, ..
-                           }: &Replacement| {
-            let parent = key.rsplit_once('.').map(|(parent, _)| parent);
-            is_factor(name)
-                && matches!(parent, Some("spec" | "specs.0" | "loads.0"))
-                && (name == key || self.variables.contains_key(name))
-                && matches!(winner, Origin::Flag(flag) if is_load_flag(flag.trim_start_matches('-')))
-        };
-        let mut conflict = None;
-        let plan = plan::resolve(request, &mut |warning: Warning| match &warning {
-            Warning::Replaced(replacement) if self.outline.is_load && is_conflict(replacement) => {
-                conflict = Some(warning)
-            }
-            _ => warn(warning),
-        });
-        match conflict {
-            Some(warning) => bail_usage!("{warning}"),
-            None => plan,
-        }
     }
 
     /// The readers of files and configurations reject an unknown name without knowing that flags can vary too.

@@ -187,7 +187,7 @@ fn split_all_keys(
         templates: &opt_in.templates,
     };
     let written = document.to_json().map_err(ProfileError::from)?;
-    let variables = format.resolve(&mut document, overrides)?;
+    let mut variables = format.resolve(&mut document, overrides)?;
     let source = Source {
         file: if variables.file.is_null() {
             &written
@@ -199,8 +199,7 @@ fn split_all_keys(
     let variants = format
         .resolve_variants(opt_in, &source, &document, overrides)
         .map_err(ProfileError::from)?;
-    // An override may also define a variable that the file or its manifests use without declaring it.
-    variables.check_undeclared(|name| {
+    variables.check_undeclared(|name, values| {
         let entries = document.value["setup"].as_sequence().into_iter().flatten();
         let own_paths = opt_in.manifest_files.keys().flat_map(|key| {
             let of_variants = variants
@@ -212,7 +211,7 @@ fn split_all_keys(
         let mut texts = paths
             .filter_map(|path| files.read(path?).ok())
             .chain([written.to_string()]);
-        texts.any(|text| used_in(&text, &variables.values).contains(name))
+        texts.any(|text| used_in(&text, values).contains(name))
     })?;
     let mut file = split(&document, variables, &key_names(COMMON_KEYS))?;
     file.config =

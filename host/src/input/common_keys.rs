@@ -51,6 +51,8 @@ pub struct CommonKeys {
     /// The file before substitution, which shows where the variables are used.
     pub unsubstituted: Arc<Value>,
     pub settings: Settings,
+    /// The warnings about optional overrides whose variables the file does not know.
+    pub unknown_variables: Vec<Problem>,
     /// The objects to create before the measurement. Their manifests still refer to the variables.
     pub setup: Vec<SetupEntry>,
     /// As written. [`Components`] reads the entries from `document`, once the access to files is known.
@@ -80,6 +82,7 @@ impl CommonKeys {
             variables: variables.values,
             unsubstituted: variables.file,
             settings: variables.settings,
+            unknown_variables: variables.unknown,
             setup: value("setup").map_or_else(Vec::new, |_| reader.setup(top)),
             observe: value("observe").cloned(),
             thresholds: reader.thresholds("", top),

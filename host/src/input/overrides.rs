@@ -28,6 +28,8 @@ pub struct Parameters {
     pub variable_files: Vec<PathBuf>,
     /// The variables that the files of `--observe` declare.
     pub observe_variables: BTreeSet<String>,
+    /// `--lenient`
+    pub is_lenient: bool,
 }
 
 impl Parameters {
@@ -40,6 +42,7 @@ impl Parameters {
         let mut overrides = Vec::from_iter(variables.chain(self.sets.0.iter().cloned()));
         for item in &mut overrides {
             item.is_declared_elsewhere = self.observe_variables.contains(&item.name());
+            item.is_optional = self.is_lenient || item.origin.is_shared();
         }
         Ok(Overrides(overrides))
     }
@@ -80,6 +83,8 @@ pub struct Override {
     pub location: String,
     /// Whether the override sets a variable of another file of the run.
     pub(super) is_declared_elsewhere: bool,
+    /// Whether a variable that the file does not know is only a warning.
+    pub(super) is_optional: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -126,6 +131,7 @@ impl Override {
             location: origin.to_string(),
             origin,
             is_declared_elsewhere: false,
+            is_optional: false,
         }
     }
 

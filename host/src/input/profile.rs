@@ -234,6 +234,8 @@ impl EntryForm {
 pub struct RequestSpec {
     /// Weight relative to the other entries of the spec. An entry with 0 shares is never sent.
     pub shares: u32,
+    /// Whether the profile omits `shares`.
+    has_default_shares: bool,
     /// The generator plugin that produces the requests.
     pub plugin: PluginRef,
     /// The plugin's configuration, if any.
@@ -258,6 +260,7 @@ impl RequestSpec {
     fn new(form: EntryForm, plugin: &str) -> Self {
         Self {
             shares: 1,
+            has_default_shares: false,
             plugin: PluginRef::Name(plugin.to_owned()),
             config: None,
             name: None,

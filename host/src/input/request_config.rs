@@ -8,10 +8,8 @@ use serde_json::Value;
 
 use super::{
     common_keys::CommonKeys,
-    document::{
-        Problem,
-        source_map::{item_path, key_path},
-    },
+    document::source_map::{item_path, key_path},
+    warning::Warning,
 };
 use crate::plugins::{file_access::FileAccess, shorthands};
 
@@ -114,12 +112,14 @@ pub fn uses_payload(template: &str) -> bool {
 }
 
 /// The key `payload` and the built-in variable `$payload` need each other.
-pub fn payload_warning(bytes: Option<u64>, is_used: bool) -> Option<&'static str> {
+pub fn payload_warning(bytes: Option<u64>, is_used: bool) -> Option<Warning> {
     match (bytes, is_used) {
-        (Some(1..), false) => Some(
-            "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key",
-        ),
-        (None, true) => Some("`$payload` is empty; set its length in bytes with the key `payload`"),
+        (Some(1..), false) => Some(Warning::Ignored(
+            "`payload` has no effect, because nothing refers to `$payload`; write `$payload` into a value, or remove the key".to_owned(),
+        )),
+        (None, true) => Some(Warning::General(
+            "`$payload` is empty; set its length in bytes with the key `payload`".to_owned(),
+        )),
         _ => None,
     }
 }
@@ -129,12 +129,11 @@ pub fn unused_key_warnings(
     config: &Value,
     files: &FileAccess,
     is_inherited: impl Fn(&str) -> bool,
-) -> Vec<String> {
+) -> Vec<Warning> {
     let Some(text) = template_text(config, &|path| files.read(path).ok()) else {
         return Vec::new();
     };
-    let payload =
-        payload_warning(config["payload"].as_u64(), uses_payload(&text)).map(str::to_owned);
+    let payload = payload_warning(config["payload"].as_u64(), uses_payload(&text));
     let variables = unused_variables(config, &text)
         .into_iter()
         .filter(|name| !is_inherited(name))
@@ -143,20 +142,24 @@ pub fn unused_key_warnings(
                 "`variables.{name}` has no effect, because nothing refers to `${name}`; write `${name}` into a value, or remove the variable"
             )
         });
-    payload.into_iter().chain(variables).collect()
+    payload
+        .into_iter()
+        .chain(variables.map(Warning::Ignored))
+        .collect()
 }
 
 impl CommonKeys {
     /// Checks all requests of the file.
-    pub fn unused_request_key_warnings(&self, files: &FileAccess) -> Vec<Problem> {
+    pub fn unused_request_key_warnings(&self, files: &FileAccess) -> Vec<Warning> {
         let Some(mut file) = self.document.as_ref().and_then(|file| file.to_json().ok()) else {
             return Vec::new();
         };
         let mut warnings = Vec::new();
         for_each("", &mut file, &mut |path, config| {
-            let messages =
-                unused_key_warnings(config, files, |name| self.variables.contains_key(name));
-            warnings.extend(messages.into_iter().map(|text| self.problem(path, text)));
+            let is_inherited = |name: &str| self.variables.contains_key(name);
+            for warning in unused_key_warnings(config, files, is_inherited) {
+                warnings.push(warning.with_problem(self.problem(path, warning.to_string())));
+            }
         });
         warnings
     }

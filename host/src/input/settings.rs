@@ -12,7 +12,7 @@ use kperf_variables::{into_parsed, used_in};
 use serde_json::{Map, Value};
 
 pub use self::origin::Origin;
-use super::{field_types::value_at, overrides::unqualified};
+use super::{field_types::value_at, overrides::unqualified, warning::Warning};
 
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
@@ -84,7 +84,26 @@ impl fmt::Display for Replacement {
     }
 }
 
+impl Replacement {
+    pub fn to_warning(&self) -> Warning {
+        // The setting may still apply to other variants. The experiment checks all variants together.
+        if self.winner == Origin::Experiment {
+            return Warning::General(self.to_string());
+        }
+        self.origin.without_effect(self.to_string())
+    }
+}
+
 impl Settings {
+    /// Returns a warning for each replaced setting and, with `includes_unread`, for each variable that nothing reads.
+    pub fn without_effect(&self, includes_unread: bool) -> Vec<Warning> {
+        let mut warnings = Vec::from_iter(self.replacements().iter().map(Replacement::to_warning));
+        if includes_unread {
+            warnings.extend(self.unread_variables().into_values());
+        }
+        warnings
+    }
+
     /// Records that `origin` has changed the value at `path` from `replaced` to `value`.
     pub fn record(&mut self, origin: Origin, path: Vec<String>, value: Value, replaced: Value) {
         self.assignments.push(Assignment {

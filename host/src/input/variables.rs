@@ -43,18 +43,37 @@ pub(super) struct ResolvedVariables {
     /// The file with its overrides, before substitution.
     pub(super) file: Arc<Value>,
     pub(super) settings: Settings,
-    /// The names that only an override defines, each with the error for a misspelling.
-    undeclared: Vec<(String, Problem)>,
+    undeclared: Vec<UndeclaredVariable>,
+    /// The warnings about the optional variables that [`Self::check_undeclared`] has removed.
+    pub(super) unknown: Vec<Problem>,
+}
+
+/// A name that only an override defines.
+struct UndeclaredVariable {
+    name: String,
+    is_optional: bool,
+    /// Describes the name as a misspelling.
+    problem: Problem,
 }
 
 impl ResolvedVariables {
-    /// Rejects the first undeclared name for which `is_allowed` returns false.
+    /// An override may define a variable that the file uses without declaring it. Removes the other undeclared variables
+    /// if they are optional, and rejects them otherwise. `is_used` receives a name and all variables.
     pub(super) fn check_undeclared(
-        &self,
-        is_allowed: impl Fn(&str) -> bool,
+        &mut self,
+        is_used: impl Fn(&str, &Map<String, Value>) -> bool,
     ) -> Result<(), ProfileError> {
-        let unknown = self.undeclared.iter().find(|(name, _)| !is_allowed(name));
-        unknown.map_or(Ok(()), |(_, problem)| Err(problem.clone().into()))
+        for variable in std::mem::take(&mut self.undeclared) {
+            if is_used(&variable.name, &self.values) {
+                continue;
+            }
+            if !variable.is_optional {
+                return Err(variable.problem.into());
+            }
+            self.values.remove(&variable.name);
+            self.unknown.push(variable.problem);
+        }
+        Ok(())
     }
 }
 
@@ -64,8 +83,11 @@ pub(super) fn resolve_load(
     overrides: &Overrides,
     keys: Vec<&str>,
 ) -> Result<ResolvedVariables, ProfileError> {
-    let variables = Format::without_plugin(keys).resolve(document, overrides)?;
-    variables.check_undeclared(|_| false)?;
+    let mut variables = Format::without_plugin(keys).resolve(document, overrides)?;
+    let file = Arc::clone(&variables.file);
+    variables.check_undeclared(|name, values| {
+        kperf_variables::used_in(&file.to_string(), values).contains(name)
+    })?;
     Ok(variables)
 }
 
@@ -119,7 +141,11 @@ impl<'a> Format<'a> {
                 if kperf_variables::validate_name(name).is_err() {
                     return Err(problem.into());
                 }
-                undeclared.push((name.clone(), problem));
+                undeclared.push(UndeclaredVariable {
+                    name: name.clone(),
+                    is_optional: item.is_optional,
+                    problem,
+                });
             }
         }
         let mut settings = Settings::default();
@@ -153,6 +179,7 @@ impl<'a> Format<'a> {
             written,
             settings,
             undeclared,
+            unknown: Vec::new(),
         })
     }
 

@@ -16,7 +16,10 @@ use kperf_results::{names::code, report_builder};
 use kperf_runtime::{Exporter, Plugin, Role};
 use tokio::sync::mpsc;
 
-pub use self::{missing_reports::write_if_missing, preflight::check_outputs};
+pub use self::{
+    missing_reports::write_if_missing,
+    preflight::{check_outputs, ignored_settings},
+};
 use crate::{
     output::sink::{Destination, is_job_summary, is_replaceable, is_stream},
     process::{
@@ -110,12 +113,11 @@ impl ExportTarget {
         Some((metadata.modified().ok()?, metadata.len()))
     }
 
-    /// Prints and returns the warnings of this output's exporter about its configuration.
-    fn report_warnings(&self, exporter: &Exporter) -> Vec<String> {
+    /// Returns the warnings of this output's exporter about its configuration.
+    fn config_warnings(&self, exporter: &Exporter) -> Vec<String> {
         let messages = exporter.config_warnings().iter();
         messages
             .map(|message| format!("output {}: {message}", self.name))
-            .inspect(|warning| terminal::warn(warning))
             .collect()
     }
 

@@ -15,7 +15,10 @@ use super::{
     url_redaction::{is_url, redact_urls},
 };
 use crate::{
-    input::overrides::{Override, Overrides},
+    input::{
+        overrides::{Override, Overrides},
+        warning::Warning,
+    },
     plugins::{Plugins, is_reference, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
@@ -44,7 +47,7 @@ impl OutputSelection {
     }
 
     /// Returns a warning for each key that has several values. A setting applies to all outputs of its exporter.
-    pub fn replaced_settings(&self) -> Vec<String> {
+    pub fn replaced_settings(&self) -> Vec<Warning> {
         let warning = |key| {
             format!(
                 "--output-set {key} has several values, and the last applies to all outputs of the exporter; \
@@ -54,6 +57,7 @@ impl OutputSelection {
         repeated_keys(&self.settings)
             .into_iter()
             .map(warning)
+            .map(Warning::Ignored)
             .collect()
     }
 
@@ -190,16 +194,6 @@ fn load_exporter(
     }
     if plugin.manifest().declarations.accepts_address {
         destination = parse_destination(Destination::parse_with_address)?;
-        let port = destination_text
-            .rsplit_once(':')
-            .map(|(_, port)| port.parse::<u16>());
-        if matches!((&destination, port), (Destination::File(_), Some(Ok(_))))
-            && !destination_text.contains('/')
-        {
-            tracing::warn!(
-                "{output}: the host does not resolve, so this is a file; to push, write http://HOST:PORT, and for a file, ./HOST:PORT"
-            );
-        }
     }
     let mut overrides = Overrides::default();
     // Settings for a plugin that is loaded from a file may also use the plugin's own name.

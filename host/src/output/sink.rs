@@ -9,11 +9,7 @@
 //! * [`http`]: sends requests only below the given URL, with timeouts and retries.
 //! * [`config_map`]: stores a file in a ConfigMap, from a pod.
 
-use std::{
-    net::{Ipv4Addr, ToSocketAddrs as _},
-    path::PathBuf,
-    sync::Arc,
-};
+use std::{net::Ipv4Addr, path::PathBuf, sync::Arc};
 
 use kperf_runtime::{BoxFuture, Delivery, Failure, OpenFile, Receipt, Sinks, failure};
 use thiserror::Error;
@@ -98,15 +94,15 @@ impl Destination {
         }
     }
 
-    /// Like [`Self::parse`], but reads `HOST:PORT[/PATH]` as an HTTP URL if the host is an IP address or resolves.
+    /// Like [`Self::parse`], but reads `HOST:PORT[/PATH]` as an HTTP URL.
     pub fn parse_with_address(text: &str) -> Result<Self, DestinationError> {
         let authority = text.split('/').next().unwrap_or_default();
-        let host = authority.rsplit_once(':').unwrap_or_default().0;
+        let (host, port) = authority.rsplit_once(':').unwrap_or_default();
         // The resolver would read the file name `12:30` as the address 0.0.0.12.
         let is_number = host
             .bytes()
             .all(|byte| byte.is_ascii_digit() || byte == b'.');
-        if (!is_number || host.parse::<Ipv4Addr>().is_ok()) && authority.to_socket_addrs().is_ok() {
+        if (!is_number || host.parse::<Ipv4Addr>().is_ok()) && port.parse::<u16>().is_ok() {
             return HttpDestination::parse(&format!("http://{text}")).map(Self::Http);
         }
         Self::parse(text)

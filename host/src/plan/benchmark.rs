@@ -64,7 +64,7 @@ impl Resolver<'_> {
         let mut overrides = input.overrides.0.iter();
         if overrides.any(|item| item.origin.is_flag("--speed") && item.path.len() > 1) {
             let message = "--speed does not change the pace of this workload, and only sets the template variable `speed`; set the rate in the file";
-            (self.warn)(Warning::General(message.to_owned()));
+            (self.warn)(Warning::Ignored(message.to_owned()));
         }
     }
 
@@ -77,9 +77,10 @@ impl Resolver<'_> {
                 let (bytes, variables) = (entry["payload"].as_u64(), &file.config["variables"]);
                 let is_used = uses_payload(&entry.to_string())
                     || bytes.is_some() && uses_payload(&variables.to_string());
-                if let Some(message) = payload_warning(bytes, is_used) {
+                if let Some(warning) = payload_warning(bytes, is_used) {
                     let path = format!("{key}[{index}]");
-                    (self.warn)(Warning::AtKey(file.common.problem(&path, message)));
+                    let problem = file.common.problem(&path, warning.to_string());
+                    (self.warn)(warning.with_problem(problem));
                 }
             }
         }
@@ -91,7 +92,7 @@ impl Resolver<'_> {
         types.retain(|file_type| file_type.single_document);
         if input.config_file.is_some() || !types.is_empty() {
             let path = self.request.input.file();
-            self.warn_all(path.and_then(second_document::warning).as_slice());
+            self.report_all(path.and_then(second_document::warning));
         }
         // With `--plugin`, a key of the configuration names the file.
         if !matches!(self.request.input, Input::Plugin { .. }) {
@@ -101,7 +102,7 @@ impl Resolver<'_> {
             if let Some(path) = file_type.file.and_then(|key| config[key].as_str())
                 && let Ok(text) = input.files.for_plugin(plugin).read(path)
             {
-                self.warn_all(second_document::find(path.as_ref(), &text).as_slice());
+                self.report_all(second_document::find(path.as_ref(), &text));
             }
         }
     }
@@ -215,6 +216,10 @@ impl Resolver<'_> {
             allowed_urls: request.allowed_urls.clone(),
             allowed_tokens: request.allowed_tokens.clone(),
             mode: request.mode,
+            is_lenient: request.accepts_ignored_input(),
+            may_keep_objects: plugin.is_trusted()
+                && !request.is_in_experiment
+                && !request.given_flags.contains("cleanup"),
             max_outage: request.explicit_max_outage,
             pools: request.pools.clone(),
             runners: request.placement.clone(),

@@ -114,11 +114,15 @@ impl Resolver<'_> {
         }
         request.check_user_flags(&Value::Null)?;
         let overrides = request.parameters.to_overrides().or_exit(Exit::Usage)?;
-        let parsed = profile::read(path, request.load.lenient, &overrides).or_exit(Exit::Usage)?;
+        let parsed =
+            profile::read(path, request.parameters.is_lenient, &overrides).or_exit(Exit::Usage)?;
         self.warn_all(&parsed.warnings);
         let mut profile = parsed.profile;
         profile.set_files_directory(request.files.as_deref());
         profile.has_kperf_defaults = request.is_kperf_command;
+        if request.is_kperf_command {
+            self.warn_all(&profile.apply_kperf_shares().or_exit(Exit::Usage)?);
+        }
         Ok(profile)
     }
 
@@ -150,10 +154,10 @@ impl Resolver<'_> {
         if let Some(config) = config.as_ref().filter(|_| is_request) {
             if !request.load.expect.is_empty() && !config["expect"].is_null() {
                 let message = "--expect has no effect, because the request has its own `expect`; remove one of them";
-                (self.warn)(Warning::General(message.to_owned()));
+                (self.warn)(Warning::Ignored(message.to_owned()));
             }
-            for message in request_config::unused_key_warnings(config, &input.files, |_| false) {
-                (self.warn)(Warning::General(format!("plugin {name}: {message}")));
+            for warning in request_config::unused_key_warnings(config, &input.files, |_| false) {
+                (self.warn)(warning.with_message(format!("plugin {name}: {warning}")));
             }
         }
         let mut profile = Profile::for_plugin(&input.name, config);
@@ -207,12 +211,14 @@ impl Resolver<'_> {
         }
         // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
         if schedule == Schedule::Generator
-            && *profile.flags.client.get_or_insert(CountOrAuto::Fixed(1000)) != CountOrAuto::Auto
+            && let CountOrAuto::Fixed(clients) =
+                *profile.flags.client.get_or_insert(CountOrAuto::Fixed(1000))
         {
-            profile.flags.conns.get_or_insert(CountOrAuto::Fixed(10));
+            let conns = CountOrAuto::Fixed(clients.clamp(1, 10));
+            profile.flags.conns.get_or_insert(conns);
         }
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
-        self.warn_all(&resolved.warnings);
+        self.report_all(resolved.warnings.iter().cloned());
         let mut job = self.job(
             &profile.common,
             &profile.files(),
@@ -281,19 +287,18 @@ impl Resolver<'_> {
         let mode = self.request.mode;
         let has_runners = self.request.placement.is_some() || self.request.runners.is_some();
         check_thresholds(job, phases, has_runners).or_exit(Exit::Usage)?;
+        self.report_all(object_hints::warnings(phases, false));
+        let is_predictable = phases.iter().all(PreparedPhase::is_predictable);
+        if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_predictable {
+            let message = "--namespace does not affect the requests of this load; write `$namespace` where they name a namespace";
+            (self.warn)(Warning::Ignored(message.to_owned()));
+        }
         let mut warn = |message: String| (self.warn)(Warning::General(message));
         for warning in PlannedLoad::new(phases).warnings(job) {
             warn(warning);
         }
-        for warning in object_hints::warnings(phases, false) {
-            warn(warning);
-        }
         if let Some(warning) = shards_warning(job.load.shards, job.load.conns, phases) {
             warn(warning);
-        }
-        let is_predictable = phases.iter().all(PreparedPhase::is_predictable);
-        if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_predictable {
-            warn("--namespace does not affect the requests of this load; write `$namespace` where they name a namespace".to_owned());
         }
         required_grants::warn_about_pod_access(phases, &job.access);
         // A real run makes the remaining checks when it starts.

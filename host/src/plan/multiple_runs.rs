@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow};
 use kperf_text::file::{FileError, FileErrorKind};
 
-use super::{Input, Mode, Resolver, RunRequest, input_file::relative_path};
+use super::{Input, Mode, Resolver, RunRequest, Warning, input_file::relative_path};
 use crate::{
     input::format_detection::{FileKind, SuiteTest, detect_file_kind},
     output::live_progress::LiveView,
@@ -107,7 +107,7 @@ fn remove_empty_logs(runs: &mut Vec<(String, RunRequest)>) -> Vec<(String, RunRe
     }
     let warnings = empty
         .iter()
-        .map(|(name, _)| format!("{name} is empty, and is not replayed"));
+        .map(|(name, _)| Warning::General(format!("{name} is empty, and is not replayed")));
     others[0].1.warnings.extend(warnings);
     *runs = others;
     empty

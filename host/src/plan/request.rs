@@ -11,7 +11,7 @@ use kperf_engine::config::EngineConfig;
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_results::threshold::{FailureLimit, ThresholdSpec};
 
-use super::{CheckOptions, SearchOptions};
+use super::{CheckOptions, SearchOptions, Warning};
 use crate::{
     input::{
         overrides::{Overrides, Parameters},
@@ -43,7 +43,7 @@ pub struct RunRequest {
     /// The long names of the flags on the command line, without dashes in front.
     pub given_flags: BTreeSet<String>,
     /// The command's own warnings about its flags.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     pub target: TargetRequest,
     pub namespace: Option<String>,
     pub load: LoadOptions,
@@ -129,10 +129,14 @@ pub struct LoadOptions {
     pub expect: Vec<StatusPattern>,
     /// Selects and scales the users of an audit log.
     pub users: Overrides,
-    pub lenient: bool,
 }
 
 impl RunRequest {
+    /// Returns whether input without an effect is only a warning, as it is in kperf.
+    pub fn accepts_ignored_input(&self) -> bool {
+        self.parameters.is_lenient || self.is_kperf_command
+    }
+
     /// Returns the files that the command line names as inputs of the test.
     pub fn input_files(&self) -> Vec<PathBuf> {
         let mut files = self.parameters.variable_files.clone();

@@ -11,7 +11,6 @@ use kperf_cluster::access::grant::Grant;
 use super::{
     Mode, Resolver, RunRequest, Warning,
     load::check_thresholds,
-    settings_without_effect,
     unused_flags::{Feature, UsedFeatures},
 };
 use crate::{
@@ -87,7 +86,7 @@ impl GroupRequest {
         let mut resolver = Resolver::new(&self.run, plugins, warn);
         let mut inputs = Vec::<(&SpecUri, String, GroupFile, Job)>::new();
         for (uri, text) in uris {
-            let reading = uri.read(cluster.as_ref(), self.run.load.lenient, &overrides);
+            let reading = uri.read(cluster.as_ref(), self.run.parameters.is_lenient, &overrides);
             let mut file = runtime.block_on(reading).or_exit(Exit::Usage)?;
             let name = file.name.clone().unwrap_or_else(|| uri.default_name());
             if inputs.iter().any(|(_, other, _, _)| *other == name) {
@@ -105,6 +104,7 @@ impl GroupRequest {
                 file.profile.set_files_directory(self.run.files.as_deref());
             }
             resolver.warn_all(&file.warnings);
+            resolver.warn_all(&file.profile.apply_kperf_shares().or_exit(Exit::Usage)?);
             let pod_keys = file.pod_keys();
             if is_local && !pod_keys.is_empty() {
                 live.print_message(&format!(
@@ -113,7 +113,7 @@ impl GroupRequest {
                 ));
             }
             record_flags(&mut file, options);
-            resolver.warn_all(&file.profile.resolve().or_exit(Exit::Usage)?.warnings);
+            resolver.report_all(file.profile.resolve().or_exit(Exit::Usage)?.warnings);
             let files = file.profile.files();
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
             protect_inputs(&job.outputs, &self.protected_files(uris))?;
@@ -141,12 +141,14 @@ impl GroupRequest {
             }
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
             let mut warnings = PlannedLoad::new(group.phases()).warnings(&job);
-            warnings.extend(object_hints::warnings(group.phases(), false));
-            warnings.extend(group.setup.warnings());
             warnings.extend(used_features(&launcher).check_flags(&self.run.given_flags)?);
-            // Another group may use the variable.
-            let without_effect = settings_without_effect(&job.settings, uris.len() == 1);
-            warnings.extend(without_effect.iter().map(Warning::to_string));
+            let about_input = [
+                object_hints::warnings(group.phases(), false),
+                group.setup.warnings(),
+                // Another group may use a variable.
+                job.settings.without_effect(uris.len() == 1),
+            ];
+            warnings.extend(about_input.iter().flatten().map(Warning::to_string));
             live.warn_all(&warnings);
             job.input_warnings.extend(warnings);
             live.warn_all(&group.warnings);

@@ -115,7 +115,7 @@ impl Resolver<'_> {
         }
         if options.from > options.to && request.given_flags.contains("from") {
             let message = "--from has no effect, because it is above --to; the search tries only the value of --to";
-            (self.warn)(Warning::General(message.to_owned()));
+            (self.warn)(Warning::Ignored(message.to_owned()));
         }
         if options.precision_percent < 0.1 {
             bail_usage!(
@@ -230,9 +230,7 @@ impl Resolver<'_> {
             &input.files,
             self.request.namespace.clone(),
         )?;
-        for warning in job.setup.warnings() {
-            (self.warn)(Warning::General(warning));
-        }
+        self.report_all(job.setup.warnings());
         job.setup.set_seed(job.seed)?;
         job.observe = self.components(&file.common, &input.files)?.specs;
         *content = file.config;
@@ -374,9 +372,7 @@ impl Resolver<'_> {
             load.check_thresholds(&job.thresholds)
                 .or_exit(Exit::Usage)?;
         }
-        for warning in object_hints::warnings(&phases, true) {
-            (self.warn)(Warning::General(warning));
-        }
+        self.report_all(object_hints::warnings(&phases, true));
         if request.mode == Mode::Execute {
             kind_discovery::check(&phases, &job.target, job.setup.defined_kinds())?;
         }

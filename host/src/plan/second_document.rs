@@ -5,24 +5,24 @@ use std::path::Path;
 
 use kperf_text::file::{self, Kind};
 
-use crate::input::profile::Problem;
+use crate::input::{profile::Problem, warning::Warning};
 
 /// Leaves a pipe that the host has not read to the plugin.
-pub(super) fn warning(path: &Path) -> Option<Problem> {
+pub(super) fn warning(path: &Path) -> Option<Warning> {
     if !file::can_reread(path) {
         return None;
     }
     find(path, &file::read(path, Kind::CONFIGURATION).ok()?)
 }
 
-pub(super) fn find(path: &Path, text: &str) -> Option<Problem> {
+pub(super) fn find(path: &Path, text: &str) -> Option<Warning> {
     let line = start_line(text)?;
-    Some(Problem {
+    Some(Warning::IgnoredKey(Problem {
         file: Some(path.to_owned()),
         position: Some((line, 1)),
         path: String::new(),
-        message: "a second YAML document starts here, and is ignored; merge it into the first document, or remove it".to_owned(),
-    })
+        message: "a second YAML document starts here, but only the first is read; merge it into the first document, or remove it".to_owned(),
+    }))
 }
 
 /// Scans the lines, because a template is not valid YAML. YAML allows a marker at the start of a line only between

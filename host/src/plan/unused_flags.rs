@@ -17,7 +17,6 @@ use crate::{
 pub(super) enum Feature {
     /// A benchmark or an experiment may run programs and get URLs.
     ExternalAccess,
-    Profile,
     /// The command line names the plugin, instead of a file.
     NamedPlugin,
     Load,
@@ -42,18 +41,13 @@ const FLAGS: &[(Feature, &str, &str)] = &[
         "it applies only to benchmarks, not to load tests",
     ),
     (
-        Feature::Profile,
-        "lenient",
-        "it applies only to load profiles and runner group files",
-    ),
-    (
         Feature::NamedPlugin,
         "config",
         "it configures --plugin, and FILE has its own settings",
     ),
     (
         Feature::Load,
-        "user-agent shards deadline drain tick pile-up no-kernel-timestamps disable-compression max-backlog raw-data cleanup \
+        "user-agent shards deadline drain tick pile-up no-kernel-timestamps disable-compression max-backlog raw-data \
          interval local runners runner-image runner-flowcontrol runner-requests runner-limits rg-affinity",
         "it applies only to loads, and this benchmark sends no load",
     ),
@@ -111,12 +105,11 @@ impl UsedFeatures {
         used.record(Feature::NamedPlugin, names_plugin);
         let has_pods = matches!(request.placement, Some(Placement::Cluster { .. }));
         used.record(Feature::RunnerPods, has_pods);
-        // An experiment runs commands, and reads its own key. Its flags remain valid with `--set experiment=null`.
+        // An experiment runs commands. Its flags remain valid with `--set experiment=null`.
         let mut sets = request.parameters.sets.0.iter();
         let is_experiment =
             request.is_in_experiment || sets.any(|item| item.path == [experiment::KEY]);
         used.record(Feature::ExternalAccess, is_experiment);
-        used.record(Feature::Profile, is_experiment);
         match &plan.workload {
             Workload::Load(load) => {
                 used.record(Feature::Load, true);
@@ -125,7 +118,6 @@ impl UsedFeatures {
                     used.record(Feature::OpenLoop, phase.config.pacing.is_open_loop());
                     for entry in &phase.generators {
                         used.record(Feature::OpenLoop, entry.plugin.inspection().arrivals);
-                        used.record(Feature::Profile, entry.is_from_file);
                         used.record(
                             Feature::DefaultUserAgent,
                             !entry.object_hints.sets_user_agent,
@@ -156,7 +148,6 @@ impl UsedFeatures {
             || job.access.policy.missing_grants(&node_grant).is_empty();
         self.record(Feature::ExternalAccess, true);
         self.record(Feature::LocalPlugins, true);
-        self.record(Feature::Profile, benchmark.has_user_profile);
         self.record(Feature::Load, sends_load);
         self.record(Feature::OpenLoop, sends_load);
         self.record(Feature::DefaultUserAgent, true);
@@ -167,7 +158,7 @@ impl UsedFeatures {
         self.record(Feature::Queries, imports("kperf:benchmark/prometheus"));
     }
 
-    /// Returns a warning for each of the `given` flags whose feature is not used.
+    /// Returns a message for each of the `given` flags whose feature is not used.
     pub(super) fn check_flags(&self, given: &BTreeSet<String>) -> Result<Vec<String>, ExitError> {
         let mut warnings = Vec::new();
         for flag in given {

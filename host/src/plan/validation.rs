@@ -7,11 +7,12 @@ use std::{path::Path, sync::Arc};
 use anyhow::anyhow;
 
 pub use self::file_result::FileResult;
-use super::{Resolver, RunRequest, Warning, Workload, load::Schedule, settings_without_effect};
+use super::{Resolver, RunRequest, Warning, Workload, load::Schedule};
 use crate::{
     input::{
         format_detection::{FileKind, with_article},
         profile::{self, Profile},
+        warning::InputReview,
     },
     monitoring::server_metrics::prometheus::Queries,
     output::live_progress::LiveView,
@@ -72,11 +73,12 @@ pub fn validate(
 
 impl Resolver<'_> {
     fn validate_load(self, profile: Profile) -> Result<(), ExitError> {
-        let resolver = Resolver::new(self.request, self.plugins, &mut *self.warn);
-        let plan = resolver.load(profile, Schedule::Profile)?;
-        let warnings = settings_without_effect(&plan.job.settings, true);
-        warnings.into_iter().for_each(self.warn);
-        Ok(())
+        let mut review = InputReview::new(self.request.accepts_ignored_input(), self.warn);
+        let warn = &mut |warning| review.add(warning);
+        let plan =
+            Resolver::new(self.request, self.plugins, warn).load(profile, Schedule::Profile)?;
+        review.extend(plan.job.settings.without_effect(true));
+        review.finish().map(drop).or_exit(Exit::Usage)
     }
 
     fn validate_profile(mut self, file: &Path, show: bool) -> Result<String, ExitError> {
@@ -100,9 +102,10 @@ impl Resolver<'_> {
             .parameters
             .to_overrides()
             .or_exit(Exit::Usage)?;
-        let mut group = profile::read_group(file, self.request.load.lenient, &overrides)
+        let mut group = profile::read_group(file, self.request.parameters.is_lenient, &overrides)
             .or_exit(Exit::Usage)?;
         self.warn_all(&group.warnings);
+        self.warn_all(&group.profile.apply_kperf_shares().or_exit(Exit::Usage)?);
         group
             .profile
             .set_files_directory(self.request.files.as_deref());
@@ -115,6 +118,7 @@ impl Resolver<'_> {
         prepare(group.clone(), "group", options, &mut self.plugins)?.in_namespace("default")?;
         let request = RunRequest {
             runners: Some(group.count),
+            is_kperf_command: true,
             ..self.request.clone()
         };
         Resolver::new(&request, self.plugins, self.warn).validate_load(group.profile)?;

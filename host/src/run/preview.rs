@@ -56,6 +56,8 @@ pub struct DryRun {
     pub exit: Exit,
     /// `None` if there is nothing to show, because the dry run has failed or is only a validation.
     pub plan: Option<Plan>,
+    /// Whether the file of the workload turns the cleanup off.
+    pub keeps_objects: bool,
 }
 
 impl From<Plan> for DryRun {
@@ -63,6 +65,7 @@ impl From<Plan> for DryRun {
         Self {
             exit: Exit::Success,
             plan: Some(plan),
+            keeps_objects: false,
         }
     }
 }
@@ -122,7 +125,11 @@ pub(super) fn dry_run<W: Preflight>(
         let reused = reused.transpose()?.unwrap_or_default();
         plan.setup.print_plan(&reused);
         plan.description.iter().for_each(print_message);
-        print_message(cleanup);
+        print_message(if dry_run.keeps_objects {
+            "cleanup: skipped, as the file says, so the objects that the run creates remain; --cleanup deletes them"
+        } else {
+            cleanup
+        });
         plan.setup.add_intents(&mut plan.intents);
         components::print_components(&mut plan)?;
         let preview = plan

@@ -84,6 +84,10 @@ pub struct Benchmark {
     /// The values of `--allow-token`.
     pub allowed_tokens: Vec<String>,
     pub mode: Mode,
+    /// Whether input without an effect is only a warning.
+    pub is_lenient: bool,
+    /// Whether the plugin's file may turn the cleanup off, like `--keep`.
+    pub may_keep_objects: bool,
     /// Has no default, because a benchmark may measure an outage.
     pub max_outage: Option<Duration>,
     pub pools: PoolPlacement,
@@ -93,7 +97,7 @@ pub struct Benchmark {
     pub split_between: Option<u32>,
     /// Writes a result in kperf's format in addition to the other outputs.
     pub kperf: Option<KperfResult>,
-    /// The warnings about flags that apply if the plugin ends without having started a load.
+    /// The messages about the flags that have no effect unless the plugin starts a load.
     pub warnings_without_load: Vec<String>,
     /// Receives the warnings about the profiles of the plugin's loads, for a validation, which has no report.
     pub profile_warnings: Arc<Mutex<BTreeSet<String>>>,
@@ -112,6 +116,8 @@ impl Benchmark {
             allowed_urls: Vec::new(),
             allowed_tokens: Vec::new(),
             mode: Mode::Execute,
+            is_lenient: false,
+            may_keep_objects: false,
             max_outage: None,
             pools: PoolPlacement::default(),
             runners: None,

@@ -75,7 +75,7 @@ pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     };
     let mut request = to_request(&common, args.seed)?;
     request.run.given_flags = args.given.0;
-    request.run.load.lenient = args.lenient;
+    request.run.parameters.is_lenient = args.lenient;
     request.run.placement = local.map(Placement::Local);
     request.launch(&uris, &options, launcher, live)
 }

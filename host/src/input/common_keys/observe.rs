@@ -23,6 +23,7 @@ use crate::{
         },
         overrides::{Override, Overrides},
         variables,
+        warning::Warning,
     },
     plugins::file_access::FileAccess,
 };
@@ -40,7 +41,7 @@ pub struct Components {
     pub external_tokens: Vec<(String, Problem)>,
     /// The thresholds in the files of `--observe`.
     pub thresholds: Vec<ThresholdSpec>,
-    pub warnings: Vec<Problem>,
+    pub warnings: Vec<Warning>,
 }
 
 /// Reads one entry of `observe` that a plugin provides.
@@ -137,7 +138,8 @@ impl Components {
         let overrides = self.select_overrides(&document, overrides, main);
         // The components may need no variable.
         if let Err(error) = variables::resolve_load(&mut document, &overrides, Vec::new()) {
-            self.warnings.extend(error.problems);
+            self.warnings
+                .extend(error.problems.into_iter().map(Warning::AtKey));
         }
         self.add_list(&document, files, false)?;
         let Some(top) = document.value.as_mapping() else {
@@ -161,7 +163,8 @@ impl Components {
                     "has no effect: --observe reads only the keys `observe`, `thresholds` and `variables` of a file"
                 }
             };
-            reader.warnings.push(document.problem(key, message));
+            self.warnings
+                .push(Warning::IgnoredKey(document.problem(key, message)));
         }
         self.finish(reader)
     }
@@ -185,23 +188,24 @@ impl Components {
                 .document
                 .as_ref()
                 .is_some_and(|file| file.position(&path).is_some());
-            let message = if !main.variables.contains_key(&name) {
-                format!(
+            let warning = if !main.variables.contains_key(&name) {
+                Warning::General(format!(
                     "keeps its value, because {source} sets `{name}` only for the workload's plugin or templates; edit this file instead"
-                )
+                ))
             } else if is_in_main_file {
-                format!(
+                Warning::General(format!(
                     "keeps its value, because {source} sets `{name}` of the workload; to set this variable, give it another name"
-                )
+                ))
             } else if used_in(&text, &main.variables).contains(name.as_str()) {
                 selected.push(item.clone());
                 continue;
             } else {
-                format!(
+                source.without_effect(format!(
                     "{source} has no effect on this variable, because nothing refers to `${name}`"
-                )
+                ))
             };
-            self.warnings.push(document.problem(&path, message));
+            let problem = document.problem(&path, warning.to_string());
+            self.warnings.push(warning.with_problem(problem));
         }
         Overrides(selected)
     }
@@ -222,7 +226,8 @@ impl Components {
         if !reader.problems.is_empty() {
             return Err(ProfileError::new(reader.problems));
         }
-        self.warnings.extend(reader.warnings);
+        self.warnings
+            .extend(reader.warnings.into_iter().map(Warning::AtKey));
         Ok(())
     }
 }

@@ -16,6 +16,7 @@ use super::{ContentType, CountOrAuto, LoadSpec, PhaseOrder, Profile, auto_conns:
 use crate::input::{
     document::{Problem, ProfileError, source_map},
     settings::Origin,
+    warning::Warning,
 };
 
 /// Number of requests if neither `total` nor `duration` is set.
@@ -47,7 +48,7 @@ pub struct ResolvedProfile {
     pub load_connections: Vec<Connections>,
     /// One phase per spec.
     pub phases: Vec<PhaseConfig>,
-    pub warnings: Vec<Problem>,
+    pub warnings: Vec<Warning>,
 }
 
 /// The settings of a connection pool.
@@ -118,6 +119,9 @@ impl Profile {
     /// Sets the load flags, and records the keys to which they give another value.
     pub fn set_flags(&mut self, flags: LoadSpec) {
         self.flags = flags;
+        if !self.has_kperf_defaults {
+            self.remove_overridden_lengths();
+        }
         for spec in &self.specs {
             for ((flag, key, given), (_, _, written)) in
                 zip(self.flags.flag_values(), spec.flag_values())
@@ -127,6 +131,25 @@ impl Profile {
                     settings.record_change(Origin::flag(flag), &spec.setting_name(key));
                 }
             }
+        }
+    }
+
+    /// `--duration` replaces the `total` of the file, and `--total` its `duration`.
+    fn remove_overridden_lengths(&mut self) {
+        let has_total = self.flags.total.is_some_and(|total| total > 0);
+        let has_duration = self.flags.duration.is_some_and(|time| time.is_positive());
+        for spec in &mut self.specs {
+            let (flag, key) = match (has_total, has_duration) {
+                (false, true) if spec.total.take_if(|total| *total > 0).is_some() => {
+                    ("--duration", "total")
+                }
+                (true, false) if spec.duration.take_if(|time| time.is_positive()).is_some() => {
+                    ("--total", "duration")
+                }
+                _ => continue,
+            };
+            let settings = &mut self.common.settings;
+            settings.record_change(Origin::flag(flag), &spec.setting_name(key));
         }
     }
 
@@ -220,9 +243,14 @@ impl Profile {
         };
         for (index, spec) in self.specs.iter().enumerate().skip(1) {
             let unused = self.unused_connection_keys(spec, resolved.connections(index));
-            resolved.warnings.extend(unused);
+            resolved
+                .warnings
+                .extend(unused.into_iter().map(Warning::IgnoredKey));
         }
-        resolved.warnings.extend(self.unused_http1_conns(&resolved));
+        let unused_conns = self.unused_http1_conns(&resolved);
+        resolved
+            .warnings
+            .extend(unused_conns.map(Warning::IgnoredKey));
         Ok(resolved)
     }
 
@@ -284,7 +312,7 @@ struct Resolver<'a> {
     /// Whether the current spec is the first on its connections.
     is_first: bool,
     problems: Vec<Problem>,
-    warnings: Vec<Problem>,
+    warnings: Vec<Warning>,
 }
 
 /// The checks run in the same order as in kperf.
@@ -408,7 +436,7 @@ impl Resolver<'_> {
                  (conns: {conns})"
             );
             let warning = self.problem(spec, "rate", false, message);
-            self.warnings.push(warning);
+            self.warnings.push(Warning::AtKey(warning));
         }
     }
 
@@ -425,7 +453,7 @@ impl Resolver<'_> {
                     "a duration of 0 counts as unset, so the load has the default total of {total}; set a duration or a total"
                 );
                 let warning = self.problem(spec, "duration", flags.duration.is_some(), message);
-                self.warnings.push(warning);
+                self.warnings.push(Warning::IgnoredKey(warning));
             }
         }
         // A negative duration counts as unset.
@@ -442,11 +470,11 @@ impl Resolver<'_> {
         }
         if self.is_first && total > 0 && !duration.is_zero() {
             let message = format!(
-                "both total:{total} and duration:{} are set, duration will be ignored; to use the duration, set the total to 0",
+                "both total:{total} and duration:{} are set, so the duration has no effect; remove one of them",
                 duration.as_secs_f64()
             );
             let warning = self.problem(spec, "duration", flags.duration.is_some(), message);
-            self.warnings.push(warning);
+            self.warnings.push(Warning::IgnoredKey(warning));
             duration = Duration::ZERO;
         }
         (

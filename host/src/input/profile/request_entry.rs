@@ -7,7 +7,7 @@ use kperf_runtime::Limits;
 use serde_json::{Map, Value};
 
 use super::{
-    EntryForm, PluginRef, RequestSpec,
+    EntryForm, PluginRef, Problem, Profile, ProfileError, RequestSpec,
     request_kind::{REQUEST_KINDS, RequestKind},
 };
 use crate::{
@@ -24,7 +24,7 @@ const MAX_NAME_BYTES: usize = 200;
 
 /// The keys of an entry of `requests` that the host defines.
 const ENTRY_KEYS: &[Key] = keys! {
-    /// Relative weight in the mix. Defaults to 1 with `request` or `steps`, and otherwise to 0. An entry with 0 shares is
+    /// Relative weight in the mix. Defaults to 1. An entry with 0 shares is
     /// never sent.
     "shares": Count(None);
     /// Name of the series, or of the workflow, in the report and in thresholds. A generator with several series reports
@@ -79,6 +79,31 @@ fn unnested_request_keys(map: &Mapping) -> Vec<&str> {
         .collect()
 }
 
+const NO_SHARES: &str =
+    "all shares are 0, so nothing would be sent; set `shares` above 0 for at least one request";
+
+impl Profile {
+    /// Disables kperf's request types that have no `shares`, as kperf does. Returns a warning for each of them.
+    pub fn apply_kperf_shares(&mut self) -> Result<Vec<Problem>, ProfileError> {
+        let mut disabled = Vec::new();
+        for entry in self.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
+            if entry.has_default_shares && matches!(entry.form, EntryForm::Kind(_)) {
+                entry.shares = 0;
+                disabled.push(entry.path.clone());
+            }
+        }
+        let mut specs = self.specs.iter();
+        if let Some(spec) = specs.find(|spec| spec.entries.iter().all(|entry| entry.shares == 0)) {
+            let path = source_map::key_path(&spec.path, "requests");
+            return Err(self.problem(&path, NO_SHARES).into());
+        }
+        let message = "this request is never sent, because it has no `shares`; set `shares: 1` to send it, or `shares: 0` to disable it";
+        Ok(Vec::from_iter(
+            disabled.iter().map(|path| self.problem(path, message)),
+        ))
+    }
+}
+
 impl FieldReader<'_> {
     pub(super) fn entries(&mut self, path: &str, map: &Mapping) -> Vec<RequestSpec> {
         let path = source_map::key_path(path, "requests");
@@ -107,10 +132,7 @@ impl FieldReader<'_> {
             .filter_map(|(index, value)| self.entry(&source_map::item_path(&path, index), value))
             .collect();
         if self.problems.len() == problems_before && entries.iter().all(|entry| entry.shares == 0) {
-            self.add_problem(
-                &path,
-                "all shares are 0, so nothing would be sent; set `shares` above 0 for at least one request",
-            );
+            self.add_problem(&path, NO_SHARES);
         }
         entries
     }
@@ -137,7 +159,7 @@ impl FieldReader<'_> {
             return None;
         }
         let all_known = self.check_keys(path, map, &request_keys());
-        let shares = self.shares(path, map, forms.iter().any(|form| form.is_iteration()));
+        let shares = self.shares(path, map);
         let name = self.entry_name(path, map);
         let expect = self.expected_statuses(path, map);
         let entry = match forms.as_slice() {
@@ -185,6 +207,7 @@ impl FieldReader<'_> {
         }
         Some(RequestSpec {
             shares,
+            has_default_shares: get_non_null(map, "shares").is_none(),
             // The name of a workflow is part of its configuration.
             name: name.filter(|_| entry.form != EntryForm::Steps),
             expect,
@@ -234,15 +257,8 @@ impl FieldReader<'_> {
             .ok()
     }
 
-    /// As in kperf, an entry without `shares` is never sent, unless it has a key that kperf does not know.
-    fn shares(&mut self, path: &str, map: &Mapping, defaults_to_one: bool) -> u32 {
-        if !defaults_to_one && get_non_null(map, "shares").is_none() {
-            let message = "this request is never sent, because it has no `shares`; set `shares: 1` to send it, or `shares: 0` to disable it";
-            self.warnings.push(self.document.problem(path, message));
-        }
-        let shares = self
-            .integer(path, map, "shares")
-            .unwrap_or(defaults_to_one.into());
+    fn shares(&mut self, path: &str, map: &Mapping) -> u32 {
+        let shares = self.integer(path, map, "shares").unwrap_or(1);
         u32::try_from(shares).unwrap_or_else(|_| {
             let message = if shares < 0 {
                 format!("shares({shares}) requires >= 0")

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::input::warning::Warning;
+
 /// Displays without the value, which may be secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
@@ -37,14 +39,25 @@ impl Origin {
         matches!(self, Self::Vary | Self::Experiment)
     }
 
+    /// Whether the value may be meant for other tests too.
+    pub fn is_shared(&self) -> bool {
+        matches!(self, Self::Environment | Self::VariableFile)
+    }
+
+    /// Returns the warning for a setting of this origin that has no effect. A shared setting is never rejected.
+    pub fn without_effect(&self, message: String) -> Warning {
+        if self.is_shared() {
+            Warning::General(message)
+        } else {
+            Warning::Ignored(message)
+        }
+    }
+
     /// Whether this origin is meant to replace the values of `earlier`, so that no warning is due. Every origin is meant to
     /// replace the values of the file.
     pub(super) fn is_meant_to_replace(&self, earlier: &Self) -> bool {
-        match earlier {
-            Self::Default => true,
-            Self::VariableFile if *self == Self::Set || self.is_varied() => true,
-            _ => self == earlier,
-        }
+        let is_flag = matches!(self, Self::Set | Self::Flag(_)) || self.is_varied();
+        *earlier == Self::Default || self == earlier || earlier.is_shared() && is_flag
     }
 
     /// Names a setting of this origin in a message.

@@ -8,14 +8,14 @@ use serde_json::{Map, Value};
 
 use super::{InputFile, Origin, Settings};
 use crate::{
-    input::request_config,
+    input::{request_config, warning::Warning},
     plugins::{file_access::parent_dir, opened_files},
 };
 
 impl Settings {
     /// Returns a warning for each such variable, by its name. Call this after the run's files were opened, because plugins
     /// render their templates themselves. An experiment checks its varied variables itself.
-    pub fn unread_variables(&self) -> BTreeMap<String, String> {
+    pub fn unread_variables(&self) -> BTreeMap<String, Warning> {
         let declared = &self.file.declared;
         let mut unread: BTreeMap<&str, &Origin> = (self.assignments.iter())
             .filter_map(|assignment| Some((assignment.variable()?, &assignment.origin)))
@@ -46,7 +46,7 @@ impl Settings {
             let setting = origin.describe(name);
             (
                 name.to_owned(),
-                format!("{setting} has no effect: {reason}"),
+                origin.without_effect(format!("{setting} has no effect: {reason}")),
             )
         };
         unread.into_iter().map(warning).collect()

@@ -59,7 +59,8 @@ pub(super) fn run(
         Ok((runtime, exporters)) => {
             let warnings = exporters
                 .iter()
-                .flat_map(|open| open.target.report_warnings(&open.exporter));
+                .flat_map(|open| open.target.config_warnings(&open.exporter))
+                .inspect(|warning| terminal::warn(warning));
             started.send(Ok(warnings.collect())).ok();
             runtime.block_on(serve(exporters, &checkpointed, inbox))
         }

@@ -9,11 +9,13 @@ use kperf_runtime::{
 
 use super::ExportTarget;
 use crate::{
+    input::warning::Warning,
     output::sink::ExporterSink,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    terminal,
 };
 
 /// Rejects an unwritable destination, and an exporter that rejects its configuration or the kind of its destination.
@@ -22,14 +24,27 @@ pub fn check_outputs(outputs: &[ExportTarget]) -> Result<Vec<String>, ExitError>
     let mut warnings = Vec::new();
     for output in outputs {
         output.check()?;
-        let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
-        let messages = runtime
-            .block_on(begin(output))
-            .with_context(|| format!("output {}", output.name))
-            .or_exit(Exit::Plugin)?;
-        warnings.extend(messages);
+        warnings.extend(config_warnings(output)?);
     }
+    warnings.iter().for_each(terminal::warn);
     Ok(warnings)
+}
+
+/// Returns the settings that have no effect. A built-in exporter has no other warnings about its configuration.
+pub fn ignored_settings(outputs: &[ExportTarget]) -> Result<Vec<Warning>, ExitError> {
+    let mut ignored = Vec::new();
+    for output in outputs.iter().filter(|output| output.plugin.is_trusted()) {
+        ignored.extend(config_warnings(output)?.into_iter().map(Warning::Ignored));
+    }
+    Ok(ignored)
+}
+
+fn config_warnings(output: &ExportTarget) -> Result<Vec<String>, ExitError> {
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    runtime
+        .block_on(begin(output))
+        .with_context(|| format!("output {}", output.name))
+        .or_exit(Exit::Plugin)
 }
 
 /// Only the exporter knows which kinds of destination it supports.
@@ -49,7 +64,7 @@ async fn begin(output: &ExportTarget) -> Result<Vec<String>, PluginError> {
         matches!(code, Some("wrong-kind" | "invalid-config"))
     };
     match opened.await {
-        Ok(exporter) => Ok(output.report_warnings(&exporter)),
+        Ok(exporter) => Ok(output.config_warnings(&exporter)),
         Err(error) if is_rejection(&error) => Err(error),
         // The closed sink may be the cause of any other error.
         Err(_) => Ok(Vec::new()),

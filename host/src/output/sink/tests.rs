@@ -114,6 +114,8 @@ fn only_an_address_with_a_port_becomes_a_url() {
     for (text, kind) in [
         ("127.0.0.1:9091", "http"),
         ("[::1]:9091/prefix", "http"),
+        ("pushgateway.invalid:9091", "http"),
+        ("./pushgateway.invalid:9091", "file"),
         ("127.0.0.1", "file"),
         ("127.0.0.1:65536", "file"),
         ("out/127.0.0.1:9091", "file"),

@@ -44,15 +44,14 @@ pub(super) fn keep_varied_digits(item: Override, file_type: &FileType) -> Overri
     }
 }
 
-/// Returns an override with the names of the variables that the user has set. A varied variable is left out, because
-/// the experiment checks that it has an effect.
+/// Returns an override with the names of the variables that a template must use. A file of variables may serve other
+/// tests too, and an experiment checks its varied variables itself.
 pub(super) fn explicit_variables(overrides: &[Override], file_type: &FileType) -> Option<Override> {
     let key = file_type.explicit_variables.as_ref()?;
     let names: Vec<&str> = overrides
         .iter()
-        .filter(|item| {
-            !item.origin.is_varied() && file_type.variables.as_deref() == Some(item.key())
-        })
+        .filter(|item| !item.origin.is_varied() && !item.origin.is_shared())
+        .filter(|item| file_type.variables.as_deref() == Some(item.key()))
         .filter_map(|item| item.path.get(1).map(String::as_str))
         .collect();
     (!names.is_empty()).then(|| Override::new(key, names, Origin::Default))

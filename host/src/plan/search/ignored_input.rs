@@ -1,4 +1,4 @@
-//! Reports the input that a search replaces or does not use.
+//! Finds the input that a search replaces or does not use.
 
 use std::path::Path;
 
@@ -99,7 +99,7 @@ impl Resolver<'_> {
     pub(super) fn check_copied_manifest(&mut self, path: &Path, manifest: &Value, job: &Job) {
         let path = path.display();
         if manifest["metadata"]["namespace"].is_string() {
-            (self.warn)(Warning::General(format!(
+            (self.warn)(Warning::Ignored(format!(
                 "{path}: `metadata.namespace` has no effect, because a search creates the copies in its own namespace or that of --namespace; remove the key"
             )));
         }

@@ -9,6 +9,7 @@ use crate::{
     input::{
         format_detection::FileKind,
         profile::{Problem, ProfileError},
+        warning::IgnoredInput,
     },
     output::live_progress::LiveView,
     plan::Warning,
@@ -87,21 +88,24 @@ impl FileResult {
         live.warn(&warning);
         // The recorded text has no separate location.
         recorded_warnings::take();
+        self.add_warning(self.to_diagnostic(&warning));
+    }
+
+    fn to_diagnostic(&self, warning: &Warning) -> Diagnostic {
         let is_in_this_file = |problem: &Problem| {
             problem
                 .file
                 .as_ref()
                 .is_none_or(|file| *file == Path::new(&self.file))
         };
-        self.add_warning(match warning {
-            Warning::AtKey(problem) if is_in_this_file(&problem) => Diagnostic::from(&problem),
+        match warning.problem() {
+            Some(problem) if is_in_this_file(problem) => Diagnostic::from(problem),
             // The line and the column would refer to the wrong file.
-            Warning::AtKey(problem) => Diagnostic {
-                key: Diagnostic::from(&problem).key,
-                ..Diagnostic::without_location(problem.to_string())
+            problem => Diagnostic {
+                key: problem.and_then(|problem| Diagnostic::from(problem).key),
+                ..Diagnostic::without_location(warning.to_string())
             },
-            other => Diagnostic::without_location(other.to_string()),
-        });
+        }
     }
 
     fn add_recorded(&mut self) {
@@ -132,9 +136,12 @@ impl FileResult {
             }
             // The errors of a failed dry run follow the error of the command.
             Err(ExitError { error, .. }) => {
-                let errors = match error.downcast_ref::<ProfileError>() {
-                    Some(error) => error.problems.iter().map(Diagnostic::from).collect(),
-                    None => vec![Diagnostic::without_location(format!("{error:#}"))],
+                let errors = if let Some(error) = error.downcast_ref::<ProfileError>() {
+                    error.problems.iter().map(Diagnostic::from).collect()
+                } else if let Some(IgnoredInput(ignored)) = error.downcast_ref() {
+                    Vec::from_iter(ignored.iter().map(|input| self.to_diagnostic(input)))
+                } else {
+                    vec![Diagnostic::without_location(format!("{error:#}"))]
                 };
                 self.errors.splice(..0, errors);
             }

@@ -5,17 +5,20 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::Setup;
-use crate::input::request_config::{payload_warning, uses_payload};
+use crate::input::{
+    request_config::{payload_warning, uses_payload},
+    warning::Warning,
+};
 
 impl Setup {
-    pub fn warnings(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<Warning> {
         let mut warnings = self.payload_warnings();
-        warnings.extend(self.owner_warning());
-        warnings.extend(self.namespace_warning());
+        warnings.extend(self.owner_warning().map(Warning::General));
+        warnings.extend(self.namespace_warning().map(Warning::General));
         warnings
     }
 
-    fn payload_warnings(&self) -> Vec<String> {
+    fn payload_warnings(&self) -> Vec<Warning> {
         let values = Value::from(self.variables.clone()).to_string();
         // In a value, a letter may follow the name directly.
         let is_in_variables = uses_payload(&values) || values.contains("$payload");
@@ -30,7 +33,8 @@ impl Setup {
                 !entry.is_literal && (may_use_variable || uses_payload(&manifest.to_string()));
         }
         let warning = |(path, (bytes, is_used))| {
-            payload_warning(bytes, is_used).map(|message| format!("{path}: {message}"))
+            let warning = payload_warning(bytes, is_used)?;
+            Some(warning.with_message(format!("{path}: {warning}")))
         };
         entries.into_iter().filter_map(warning).collect()
     }

@@ -84,9 +84,7 @@ impl LoadHost for Host {
             }
             self.warn_about_load(warning);
         }
-        for warning in object_hints::warnings(&specs, false) {
-            self.warn_about_profile(format!("load `{}`: {warning}", request.name));
-        }
+        self.review_profile(&request.name, object_hints::warnings(&specs, false))?;
         self.check_load_grants(&request.name, &request.profile, &specs)?;
         let senders = self.benchmark.runners.as_ref().map_or_else(
             || Senders::in_process(&specs, &config),

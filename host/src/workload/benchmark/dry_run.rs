@@ -82,6 +82,7 @@ pub(super) struct Declarations {
     /// The error of a plugin that rejected its configuration in a silent dry run.
     config_error: Option<String>,
     rendered_digest: Option<Value>,
+    keeps_objects: bool,
     /// The warnings among the findings of the dry run.
     warnings: Vec<String>,
 }
@@ -145,6 +146,7 @@ impl Host {
     pub(super) fn take_declared(&self) -> Declarations {
         let mut declared = std::mem::take(&mut *self.declared.lock());
         declared.rendered_digest = self.recorder.rendered_digest();
+        declared.keeps_objects = self.keeps_objects();
         declared.warnings = self.recorder.warnings();
         declared.can_abort = self.thresholds.can_abort.load(Relaxed);
         declared
@@ -198,7 +200,11 @@ pub(super) fn run(
     terminal::summary::discard_results();
     let declared = Rc::into_inner(declarations).and_then(|cell| cell.into_inner());
     let Some(declared) = declared.filter(|_| mode == Mode::Preview) else {
-        return Ok(DryRun { exit, plan: None });
+        return Ok(DryRun {
+            exit,
+            plan: None,
+            keeps_objects: false,
+        });
     };
 
     let Targets {
@@ -206,11 +212,12 @@ pub(super) fn run(
         cluster_declarations,
         ..
     } = targets;
+    let keeps_objects = declared.keeps_objects;
     let declared = cluster_declarations.unwrap_or(declared);
     let (mut intents, mut description) = (declared.intents, Vec::new());
     if let Some(cluster) = &cluster {
         let existing = check_grants(&intents, policy, &setup, cluster)?;
-        if !keep {
+        if !keep && !keeps_objects {
             intents.add_cleanup(|namespace| !existing.contains(namespace));
         }
     }
@@ -261,6 +268,7 @@ pub(super) fn run(
     Ok(DryRun {
         exit,
         plan: Some(plan),
+        keeps_objects,
     })
 }
 

@@ -173,6 +173,11 @@ impl Host {
         })
     }
 
+    /// Returns whether the plugin's file has turned the cleanup off.
+    pub(super) fn keeps_objects(&self) -> bool {
+        self.benchmark.may_keep_objects && self.recorder.keeps_objects()
+    }
+
     pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
         if self.benchmark.is_dry_run() {
             self.declared.lock().has_attempted_write = true;

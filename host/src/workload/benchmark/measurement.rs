@@ -126,6 +126,7 @@ impl Measurement for BenchmarkMeasurement {
         }
         let outcome = runtime.block_on(plugin_execution::run_plugin(host, run));
         host.stop_loads(runtime);
+        run.job.cleanup.keep |= host.keeps_objects();
         if let Some(error) = host.setup_error.lock().take() {
             return Err(error);
         }

@@ -27,6 +27,10 @@ use crate::{run::Run, workload::load::required_grants};
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// After a second signal, nothing waits for the server, so the plugin only has to report its samples.
 const ABORT_GRACE_PERIOD: Duration = Duration::from_secs(1);
+/// The label of the run context that is present if input without an effect is only a warning.
+const LENIENT_LABEL: &str = "kperf-host.io/lenient";
+/// The label with a message for each flag that the plugin must reject if it will send no load.
+const LOAD_FLAGS_LABEL: &str = "kperf-host.io/load-flags";
 
 pub(super) enum PluginOutcome {
     Returned(Verdict),
@@ -41,7 +45,7 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
     let _pause_detector = host.recorder.pauses.start();
     let benchmark = &host.benchmark;
     let plugin = benchmark.plugin.run_benchmark(
-        run_context(run, benchmark.is_dry_run()),
+        run_context(run, benchmark),
         &benchmark.config,
         Arc::clone(host) as Arc<dyn BenchmarkHost>,
     );
@@ -74,7 +78,7 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
     outcome
 }
 
-pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
+pub(super) fn run_context(run: &Run, benchmark: &Benchmark) -> RunContext {
     let since_epoch = run.start.duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut labels = run.job.labels.clone();
     let namespace = run.job.setup.existing_namespace();
@@ -84,11 +88,17 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     if run.job.cleanup.keep {
         labels.push((KEEP_LABEL.to_owned(), true.to_string()));
     }
+    if benchmark.is_lenient {
+        labels.push((LENIENT_LABEL.to_owned(), true.to_string()));
+    } else if !benchmark.warnings_without_load.is_empty() {
+        let messages = benchmark.warnings_without_load.join("\n");
+        labels.push((LOAD_FLAGS_LABEL.to_owned(), messages));
+    }
     RunContext {
         run_id: run.id.clone(),
         seed: run.seed,
         start_unix_us: u64::try_from(since_epoch.as_micros()).unwrap_or(0),
-        dry_run,
+        dry_run: benchmark.is_dry_run(),
         labels: labels.into_iter().map(Into::into).collect(),
     }
 }

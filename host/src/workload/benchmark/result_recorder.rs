@@ -70,6 +70,7 @@ struct RecorderState {
     run_info: RunInfo,
     /// No part of the report, because the digest allows guessing the secrets in the templates.
     rendered_digest: Option<serde_json::Value>,
+    keeps_objects: bool,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
     missing_samples: Vec<MissingSamples>,

@@ -11,11 +11,11 @@ use kperf_engine::request::{ApiPath, ExchangeKind};
 use kperf_generator::Generator;
 
 use super::{phases::PreparedPhase, run_labelling::may_create};
-use crate::input::profile::ContentType;
+use crate::input::{profile::ContentType, warning::Warning};
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
 const REPEAT_WARNING_HINT: &str = "repeat-warning";
-/// The value is a warning about the generator's configuration.
+/// The value names a key of the generator's configuration that has no effect.
 const CONFIG_WARNING_HINT: &str = "config-warning";
 const MAX_WARNING_BYTES: usize = 500;
 const MAX_WARNINGS: usize = 10;
@@ -104,8 +104,14 @@ fn is_custom_group(group: &str) -> bool {
 }
 
 /// Returns the warnings of all generators. `is_repeated` is true if the whole load runs more than once.
-pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
-    let mut warnings = repetition_warnings(phases, is_repeated);
+pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> Vec<Warning> {
+    let repeated = repetition_warnings(phases, is_repeated).into_iter();
+    let ignored = ignored_keys(phases).into_iter().map(Warning::Ignored);
+    repeated.map(Warning::General).chain(ignored).collect()
+}
+
+fn ignored_keys(phases: &[PreparedPhase]) -> BTreeSet<String> {
+    let mut warnings = BTreeSet::new();
     let is_json = |phase: &PreparedPhase| {
         let mut entries = phase.generators.iter();
         entries.all(|entry| entry.object_hints.accepts_only_json)
@@ -145,7 +151,7 @@ pub fn warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String>
 }
 
 /// Returns the warnings of the templates that are sent in more than one phase.
-fn repetition_warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
+pub(super) fn repetition_warnings(phases: &[PreparedPhase], is_repeated: bool) -> BTreeSet<String> {
     let mut counts = BTreeMap::new();
     for phase in phases {
         let entries = phase.generators.iter();

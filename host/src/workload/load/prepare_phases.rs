@@ -117,7 +117,7 @@ pub fn prepare_phases(
             generators,
         });
     }
-    for warning in object_hints::warnings(&phases, false) {
+    for warning in object_hints::repetition_warnings(&phases, false) {
         terminal::warn(warning);
     }
     Ok(phases)

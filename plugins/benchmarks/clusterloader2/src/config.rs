@@ -53,8 +53,7 @@ pub struct Config {
     /// Template variables for the test config, as in ClusterLoader2's override files. Example: `CL2_REPLICAS: 20`.
     #[serde(default)]
     pub overrides: Map<String, Value>,
-    /// The names in `overrides` that cause a warning if no template uses them. `run FILE` sets the names from `--set`
-    /// and `--variables`.
+    /// The names in `overrides` that a template must use. `run FILE` sets the names from `--set`.
     #[serde(default)]
     pub explicit_overrides: Vec<String>,
     /// Names of steps to skip, like ClusterLoader2's `--skip-steps`.

@@ -93,11 +93,15 @@ impl Benchmark for ClusterLoader2 {
             &test,
             measurements::prometheus::is_prometheus_configured,
         )?;
-        for note in test
-            .notes
-            .iter()
-            .chain(&unused_keys::warnings(&config, &test))
-        {
+        let unused_keys = unused_keys::warnings(&config, &test);
+        workload::reject_ignored_input(
+            &context,
+            &[&test.ignored_input[..], &unused_keys].concat(),
+        )?;
+        if test.keeps_namespaces {
+            workload::keep_objects();
+        }
+        for note in &test.notes {
             findings::warning(code::TEST_CONFIG, note);
         }
         for (note, subject) in &test.skipped_measurements {
@@ -183,28 +187,27 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
         .skipped_measurements
         .clone_from(&config.skip_measurements);
     sources.client_qps = config.client_qps;
-    let test = Test::load(&sources, name, &prefix)?;
+    let mut test = Test::load(&sources, name, &prefix)?;
     if context.dry_run {
         run::report_fact("renderedDigest", &sources.rendered_digest().to_string());
     }
-    report_unused_variables(config, &sources);
+    test.ignored_input.extend(check_variables(config, &sources));
     Ok(test)
 }
 
-fn report_unused_variables(config: &Config, sources: &Sources) {
+/// Returns a message if no template uses a variable of `--set`.
+fn check_variables(config: &Config, sources: &Sources) -> Option<String> {
     let used = sources.used_variables();
     // `ImageRegistry` needs no template, because measurements use it for their own pods.
-    let (explicit, other): (Vec<&String>, Vec<&String>) = config
+    let (explicit, shared): (Vec<&String>, Vec<&String>) = config
         .overrides
         .keys()
         .partition(|name| config.explicit_overrides.contains(name) && *name != "ImageRegistry");
-    if let Some(message) = unused_variables_warning(explicit.into_iter(), &used) {
-        findings::warning(code::UNUSED_VARIABLES, &message);
-    }
-    // Informational only: environment variables may be meant for other tests.
-    if let Some(message) = unused_variables_warning(other.into_iter(), &used) {
+    // Variable files and the environment may serve other tests too.
+    if let Some(message) = unused_variables_warning(shared.into_iter(), &used) {
         findings::info(code::UNUSED_VARIABLES, &message);
     }
+    unused_variables_warning(explicit.into_iter(), &used)
 }
 
 fn load_builtin_workload(

@@ -69,13 +69,18 @@ impl ContentType {
 impl LoadConfig {
     /// Validates the load, which also compiles its generators. This precedes any change to the cluster.
     pub fn prepare(&self, profile: &Value, default_runners: u32) -> Result<PreparedLoad, Failure> {
+        let mut ignored_input = Vec::new();
         if self.total > Some(0) && self.duration > Some(0) {
             let message = "`duration` has no effect, because `total` is set; remove one of them";
-            findings::warning(code::INPUT_IGNORED, message);
+            ignored_input.push(message.to_owned());
         }
         let (profile, runners) = (profile.to_string(), self.runners.unwrap_or(default_runners));
         load::validate(LOAD_NAME, &profile, runners)?;
-        Ok(PreparedLoad { profile, runners })
+        Ok(PreparedLoad {
+            profile,
+            runners,
+            ignored_input,
+        })
     }
 }
 
@@ -86,6 +91,7 @@ const LOAD_NAME: &str = "load";
 pub struct PreparedLoad {
     profile: String,
     runners: u32,
+    ignored_input: Vec<String>,
 }
 
 impl PreparedLoad {
@@ -149,6 +155,7 @@ impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
         let description = S::describe(&config)?;
         run::describe(&description);
         let load = S::prepare_load(&config)?;
+        workload::reject_ignored_input(&context, &load.ignored_input)?;
         if context.dry_run {
             S::declare_writes(&config);
             findings::info(code::DRY_RUN, &description);

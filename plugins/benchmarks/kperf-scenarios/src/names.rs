@@ -6,5 +6,4 @@ kperf_formats::metric_names! { pub(crate) [
 
 kperf_formats::finding_codes! { pub(crate) [
     "": DRY_RUN;
-    "input/": INPUT_IGNORED;
 ]}

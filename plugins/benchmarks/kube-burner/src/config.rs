@@ -13,6 +13,7 @@ use serde_json::{Map, Value};
     {
         "name": "kube-burner configuration", "keys": ["jobs"], "file": "config", "single_document": true,
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
+        "explicit_variables": "explicitVariables",
         "text_keys": [
             "inputVars", "labelSelector", "name", "namespace", "namespaceAnnotations", "namespaceLabels",
             "nodeAffinity", "preLoadNodeLabels",
@@ -22,6 +23,7 @@ use serde_json::{Map, Value};
     {
         "name": "kube-burner configuration without jobs", "keys": ["global"], "file": "config", "single_document": true,
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
+        "explicit_variables": "explicitVariables",
         "working_directory": "workingDirectory",
     },
 ]))]
@@ -57,6 +59,9 @@ pub struct Config {
     /// Additional template variables. They take precedence over `userData`.
     #[serde(default)]
     pub variables: Map<String, Value>,
+    /// The names in `variables` that the file must use. `run FILE` sets the names from `--set`.
+    #[serde(default)]
+    pub explicit_variables: Vec<String>,
     /// Environment variables for the configuration file and the `env` template function. All other variables take
     /// precedence over them.
     #[serde(default)]

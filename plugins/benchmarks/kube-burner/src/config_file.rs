@@ -39,6 +39,8 @@ pub struct Global {
     pub cluster_health: bool,
     /// With `gvr`, a job deletes its objects kind by kind before its namespaces.
     pub deletion_strategy: String,
+    /// An explicit `false` keeps the objects of the run.
+    pub gc: Option<bool>,
     /// Commands that run before the first job or after the last job.
     pub hooks: Vec<Hook>,
     #[serde(flatten)]

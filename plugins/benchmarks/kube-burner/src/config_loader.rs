@@ -29,8 +29,10 @@ pub struct LoadedConfig {
     pub file: ConfigFile,
     /// The templates of each job's objects; `None` for an object that has no template or no replicas.
     pub templates: Vec<Vec<Option<ObjectTemplate>>>,
-    /// Warnings about settings that are ignored or behave differently from kube-burner.
+    /// Warnings about settings that behave differently from kube-burner, or change neither the load nor the result.
     pub warnings: Vec<String>,
+    /// A message for each setting of the command line that would have no effect.
+    pub ignored_input: Vec<String>,
     /// A message for each missing patch file. kube-burner does not start if a patch file is missing.
     pub missing_patches: Vec<String>,
     /// Add every measured object to the report.
@@ -128,7 +130,8 @@ pub fn read(
             "LoadBalancer".clone_into(&mut threshold.condition_type);
         }
     }
-    let skip_warnings = file.remove_skipped(config);
+    let mut ignored_input = Vec::new();
+    let skip_warnings = file.remove_skipped(config, &mut ignored_input);
     validate::check_file(&file).map_err(with_location)?;
     // Without the `jobs` key, the file only measures the activity of other clients.
     if has_jobs_key && file.jobs.is_empty() {
@@ -137,17 +140,14 @@ pub fn read(
     }
     let mut warnings = file.compatibility_warnings();
     warnings.extend(skip_warnings);
-    let variable_names = || config.variables.keys();
-    warnings.extend(
-        unused_variables_warning(variable_names(), &template.variables(variable_names())).map(
-            |unread| {
-                format!(
-                    "{unread}; to override a value in the file, use its key path, such as `--set jobs.0.qps=5`"
-                )
-            },
-        ),
-    );
-    if !config.set.is_empty() && !config.variables.is_empty() {
+    let used = template.variables(config.variables.keys());
+    let (explicit, shared): (Vec<&String>, Vec<&String>) =
+        (config.variables.keys()).partition(|name| config.explicit_variables.contains(name));
+    warnings.extend(unused_variables_warning(shared.into_iter(), &used));
+    ignored_input.extend(unused_variables_warning(explicit.iter().copied(), &used).map(|unused| {
+        format!("{unused}; to override a value in the file, use its key path, such as `--set jobs.0.qps=5`")
+    }));
+    if !config.set.is_empty() && !explicit.is_empty() {
         let render = |variables: &Value| {
             // Separate functions leave the random values of the run unchanged.
             let functions = template_functions(config, context, read_file, &Arc::default());
@@ -165,15 +165,15 @@ pub fn read(
                     .ok()?,
             ))
         };
-        warnings.extend(overridden_variables::warnings(
-            variable_names(),
+        ignored_input.extend(overridden_variables::warnings(
+            explicit.into_iter(),
             &variables,
             render,
         ));
     }
     let search_path = SearchPath::new(config);
     let (templates, missing_patches) = read_templates(&file, &search_path, &functions, read_file)?;
-    warnings.extend(unused_input_vars::warnings(
+    ignored_input.extend(unused_input_vars::warnings(
         &original,
         &overridden,
         &templates,
@@ -201,6 +201,7 @@ pub fn read(
         file,
         templates,
         warnings,
+        ignored_input,
         missing_patches,
         report_objects: config.report_objects,
         rendered_digest: kperf_sdk::random::digest(

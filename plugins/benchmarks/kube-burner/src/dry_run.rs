@@ -9,6 +9,7 @@ use workload::{
 use crate::{
     config_file::{Hook, Job, Object},
     config_loader::LoadedConfig,
+    earlier_runs,
     execute::JobPlan,
     existing_object_jobs, kubevirt, measure,
     names::code,
@@ -43,6 +44,7 @@ pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Fai
         measure::declare_requests(&global.measurements, job);
         if job.job_type == "create" {
             preload_images::declare_requests(plan, context)?;
+            earlier_runs::declare_deletions(context, global, plan)?;
             declare_creations(context, plan, global.deletion_strategy == "gvr")?;
             continue;
         }

@@ -11,7 +11,7 @@ use crate::{
     config_file::{Hook, Job, Object},
     config_loader::LoadedConfig,
     create_job::{self, CreateJob},
-    existing_object_jobs, health_check,
+    earlier_runs, existing_object_jobs, health_check,
     hooks_and_watchers::{Hooks, Watchers},
     job_summary,
     measure::{self, JobMeasurements},
@@ -168,11 +168,15 @@ fn run_jobs<'a>(
     profiles: &Profiles,
 ) -> Result<(), Failure> {
     preload_images::pull(plans, context)?;
-    // Between these two hooks, kube-burner deletes the objects of earlier runs. This plugin keeps them, because they
-    // may belong to another user.
     let has_cleanup = |plan: &&JobPlan<'_>| plan.job.job_type == "create" && plan.job.cleanup;
     for plan in plans.iter().filter(has_cleanup) {
         execution.run_hooks(*plan, "beforeGC")?;
+        earlier_runs::delete_objects(
+            context,
+            &execution.source.file.global,
+            *plan,
+            &mut execution.problems,
+        )?;
         execution.run_hooks(*plan, "afterGC")?;
     }
     report_nodes();

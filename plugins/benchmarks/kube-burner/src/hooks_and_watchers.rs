@@ -103,10 +103,15 @@ fn wait(command: &str, program: &run::Program, problems: &mut Problems) -> Resul
 pub(crate) struct Watchers(Vec<(String, load::Phase)>);
 
 impl Watchers {
+    /// Returns whether a job has watchers, which are the only load of this benchmark.
+    pub(crate) fn exist(jobs: &[Job]) -> bool {
+        let mut watchers = jobs.iter().flat_map(|job| &job.watchers);
+        watchers.any(|watcher| watcher.replicas > 0)
+    }
+
     /// Has the host compile the watchers' generators, so that no job waits for the compiler.
     pub(crate) fn prepare(jobs: &[Job]) -> Result<(), Failure> {
-        let mut watchers = jobs.iter().flat_map(|job| &job.watchers);
-        if !watchers.any(|watcher| watcher.replicas > 0) {
+        if !Self::exist(jobs) {
             return Ok(());
         }
         // The real resource may not be served until an earlier job has created its definition.

@@ -34,6 +34,7 @@ mod create_job;
 mod custom_status_paths;
 mod dry_run;
 mod duration;
+mod earlier_runs;
 mod execute;
 mod existing_object_jobs;
 mod expected_objects;
@@ -66,6 +67,7 @@ pub use config_loader::{LoadedConfig, ReadFile, read};
 pub use object_template::ObjectTemplate;
 
 use file_lookup::SearchPath;
+use hooks_and_watchers::Watchers;
 use kperf_sdk::benchmark::prelude::*;
 use prometheus_profiles::Profiles;
 
@@ -90,6 +92,14 @@ impl Benchmark for KubeBurner {
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         let source = read(&config, &context, &|path| run::read_file(path))?;
+        let mut ignored_input = source.ignored_input.clone();
+        if !Watchers::exist(&source.file.jobs) {
+            ignored_input.extend(workload::load_flag_messages(&context));
+        }
+        workload::reject_ignored_input(&context, &ignored_input)?;
+        if source.file.global.gc == Some(false) {
+            workload::keep_objects();
+        }
         for warning in source.warnings.iter().chain(&source.missing_patches) {
             findings::warning(code::LEFT_OUT, warning);
         }

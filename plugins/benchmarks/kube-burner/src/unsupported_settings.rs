@@ -53,8 +53,13 @@ const REMOVED_KEYS: &[(&str, &str)] = &[
 ];
 
 impl ConfigFile {
-    /// Removes the measurements and alert profiles that the user skips. Returns a warning for each skipped part.
-    pub(crate) fn remove_skipped(&mut self, config: &Config) -> Vec<String> {
+    /// Removes the measurements and alert profiles that the user skips. Returns a warning for each skipped part, and adds
+    /// the names that match nothing to `ignored_input`.
+    pub(crate) fn remove_skipped(
+        &mut self,
+        config: &Config,
+        ignored_input: &mut Vec<String>,
+    ) -> Vec<String> {
         let mut warnings = Vec::new();
         for name in &config.skip_measurements {
             let job_lists = self.jobs.iter_mut().map(|job| &mut job.measurements);
@@ -63,20 +68,19 @@ impl ConfigFile {
                 is_found |= measurements.iter().any(|other| other.name == *name);
                 measurements.retain(|other| other.name != *name);
             }
-            warnings.push(match is_found {
-                true => format!("skipMeasurements: {name} is skipped"),
-                false => format!("skipMeasurements: measurement `{name}` not found"),
-            });
+            if is_found {
+                warnings.push(format!("skipMeasurements: {name} is skipped"));
+            } else {
+                ignored_input.push(format!("skipMeasurements: measurement `{name}` not found"));
+            }
         }
         if config.skip_alerts {
             let endpoints = self.metrics_endpoints.iter_mut().flatten();
             let alerts = endpoints.flat_map(|endpoint| std::mem::take(&mut endpoint.alerts));
-            warnings.push(match &*Vec::from_iter(alerts).join(", ") {
-                "" => {
-                    "`skipAlerts` has no effect, because the file has no alert profile".to_owned()
-                }
-                names => format!("skipAlerts: the alerts in {names} are skipped"),
-            });
+            let names = Vec::from_iter(alerts).join(", ");
+            if !names.is_empty() {
+                warnings.push(format!("skipAlerts: the alerts in {names} are skipped"));
+            }
         }
         warnings
     }
@@ -130,25 +134,19 @@ impl ConfigFile {
         });
         hooks
             .chain(owners)
-            .chain(self.replaced_key_warnings())
+            .chain(self.indexer_warning())
             .chain(self.unused_key_warnings())
             .collect()
     }
 
-    /// Names the flags that replace keys of the file.
-    fn replaced_key_warnings(&self) -> impl Iterator<Item = String> {
+    fn indexer_warning(&self) -> Option<String> {
         let has_indexer = self.undeclared_keys().into_iter().any(|(_, keys)| {
             ["indexer", "indexers", "indexerConfig"]
                 .iter()
                 .any(|key| keys.contains_key(*key))
         });
-        let keeps_objects = self.global.other_keys.get("gc") == Some(&Value::Bool(false));
-        let indexer = "the file's indexer has no effect; only `--output kube_burner_json=DIR/` or `=URL` writes the documents";
-        let gc = "`global.gc: false` takes effect only with --keep";
-        [has_indexer.then_some(indexer), keeps_objects.then_some(gc)]
-            .into_iter()
-            .flatten()
-            .map(str::to_owned)
+        let message = "the file's indexer has no effect; only `--output kube_burner_json=DIR/` or `=URL` writes the documents";
+        has_indexer.then(|| message.to_owned())
     }
 
     /// kube-burner ignores these keys too.

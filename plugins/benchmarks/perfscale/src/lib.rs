@@ -33,6 +33,7 @@ impl Benchmark for KubevirtDensity {
             .map(|file| Ok((file.clone(), run::read_file(&file)?)))
             .collect::<Result<BTreeMap<_, _>, Failure>>()?;
         let mut plan = Plan::new(&config, &templates, &context.run_id)?;
+        workload::reject_ignored_input(&context, &plan.ignored_input)?;
         // Only `workloads` has a key for the deletion. Otherwise it is the final cleanup, as with `-delete`.
         if config.workloads.is_none()
             && context

@@ -25,6 +25,8 @@ pub struct Plan {
     /// Warnings about undefined variables, namespaces that the run does not own, and differences from
     /// perfscale-load-generator.
     pub warnings: Vec<String>,
+    /// A message for each key that would have no effect.
+    pub ignored_input: Vec<String>,
 }
 
 /// A workload with its parsed templates.
@@ -80,7 +82,7 @@ impl Plan {
         let mut warnings = BTreeSet::new();
         let mut plans = Vec::new();
         let workloads = config.workloads()?;
-        warnings.extend(config.unused_image_warnings(&workloads));
+        let ignored_input = config.unused_image_warnings(&workloads);
         let names: Vec<String> = workloads
             .iter()
             .map(|workload| workload.name.clone())
@@ -106,6 +108,7 @@ impl Plan {
             global_limit: config.global_limit()?,
             workloads: plans,
             warnings: warnings.into_iter().collect(),
+            ignored_input,
         })
     }
 }

@@ -157,9 +157,9 @@ impl Analysis {
             .exclusions()
             .map(|pattern| format!("the exclusion `{pattern}` matches no user in {log}"))
             .collect();
-        analysis
-            .warnings
-            .extend(duplicates.warning().map(str::to_owned));
+        if let Some(warning) = duplicates.warning() {
+            kperf_sdk::warn!("{warning}");
+        }
         Ok(analysis)
     }
 

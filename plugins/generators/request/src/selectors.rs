@@ -13,18 +13,20 @@ pub(crate) fn list_warning(metadata: &Value, config: &RequestConfig) -> Option<S
     let has_selector = ["labelSelector", "fieldSelector"]
         .iter()
         .any(|key| config.query.contains_key(*key));
-    // A name with variables shows that a create shares the manifest.
-    let is_shared = metadata["name"]
-        .as_str()
-        .is_some_and(|name| name.contains('$'));
     let key = ["labels", "name"]
         .into_iter()
-        .find(|key| !is_shared && !metadata[key].is_null())?;
+        .find(|key| !is_shared(metadata, config) && !metadata[key].is_null())?;
     (!has_selector).then(|| {
         format!(
             "`list` ignores the manifest's `metadata.{key}`; remove the key, or set `labelSelector` or `fieldSelector` in `query`"
         )
     })
+}
+
+/// Returns whether other requests probably use the manifest too: it is in a file, or its name has variables.
+fn is_shared(metadata: &Value, config: &RequestConfig) -> bool {
+    let name = metadata["name"].as_str();
+    config.manifest.is_none() || name.is_some_and(|name| name.contains('$'))
 }
 
 /// Returns a warning for a key that belongs in `metadata`. The server cannot warn about a manifest that is not sent.
@@ -49,7 +51,8 @@ pub(crate) fn misplaced_key_warning(manifest: &Value) -> Option<String> {
 }
 
 /// Appends selectors for the labels and the name in `metadata`. A selector in `query` takes precedence, so that the
-/// manifest from which a load creates many objects can also delete them. Returns a warning in that case.
+/// manifest from which a load creates many objects can also delete them. Returns a warning if the selector replaces
+/// a key of any other manifest.
 pub(crate) fn push(
     url: &mut Url<'_>,
     metadata: &Value,
@@ -92,12 +95,14 @@ pub(crate) fn push(
                 .map_err(|message| invalid(key, message))?;
         }
     }
-    Ok((!ignored.is_empty()).then(|| {
-        format!(
-            "`deletecollection` uses the selector in `query`, and ignores the manifest's `{}`",
-            ignored.join("` and `")
-        )
-    }))
+    Ok(
+        (!ignored.is_empty() && !is_shared(metadata, config)).then(|| {
+            format!(
+                "`deletecollection` uses the selector in `query`, and ignores the manifest's `{}`",
+                ignored.join("` and `")
+            )
+        }),
+    )
 }
 
 fn label_selector(labels: &Value) -> Result<String, Failure> {

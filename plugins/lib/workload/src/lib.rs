@@ -21,11 +21,13 @@ pub mod planned_objects;
 pub mod pod_security;
 pub mod readiness;
 pub mod tracked_objects;
+mod user_input;
 
 pub use bulk_operations::RateLimit;
 pub use duration::GoDuration;
 pub use exec_and_http::{IMMEDIATELY, fetch, report_packed, wait_for_reply, wait_for_running_pods};
 pub use object_group::{Group, GroupOptions};
+pub use user_input::{keep_objects, load_flag_messages, reject_ignored_input};
 pub use yaml::find_duplicate_key;
 
 use std::collections::BTreeSet;

@@ -7,4 +7,5 @@ kperf_formats::metric_names! { pub [
 kperf_formats::finding_codes! { pub [
     "": CREATION_FAILED, CREATION_TIMEOUT, DELETION_TIMEOUT, DRY_RUN, NOT_MEASURED, NOT_RUNNING, PREVIEW_INCOMPLETE,
         WORKLOAD;
+    "input/": INPUT_IGNORED;
 ]}

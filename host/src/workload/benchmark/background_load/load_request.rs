@@ -10,7 +10,10 @@ use kperf_results::{
 use kperf_runtime::{Failure, Role, failure};
 
 use crate::{
-    input::profile::{self, ParsedProfile, PluginRef, Profile, ResolvedProfile},
+    input::{
+        profile::{self, ParsedProfile, PluginRef, Profile, ResolvedProfile},
+        warning::{InputReview, Warning},
+    },
     workload::{
         benchmark::host_state::Host,
         load::{phases::PreparedPhase, preflight},
@@ -50,11 +53,14 @@ impl Host {
             .warnings
             .iter()
             .filter(|_| role != Some(Role::Scenario));
-        for warning in parsed.warnings.iter().chain(of_specs) {
-            // The plugin has built the specs, so their positions mean nothing to the user.
-            let (_, key) = warning.path.split_once('.').unwrap_or_default();
-            self.warn_about_profile(format!("load `{name}`: {key}: {}", warning.message));
-        }
+        let of_file = parsed.warnings.iter().cloned().map(Warning::AtKey);
+        // The plugin has built the specs, so their positions mean nothing to the user.
+        let without_position = of_file.chain(of_specs.cloned()).filter_map(|warning| {
+            let problem = warning.problem()?;
+            let (_, key) = problem.path.split_once('.').unwrap_or_default();
+            Some(warning.with_message(format!("{key}: {}", problem.message)))
+        });
+        self.review_profile(&name, without_position)?;
         let mut profile = parsed.profile;
         profile.files = Some(files.clone());
         profile.scope = self.load_scope(&profile);
@@ -93,11 +99,26 @@ impl Host {
         })
     }
 
-    /// The warnings about the user's own profile were reported when the run was resolved.
-    pub(super) fn warn_about_profile(&self, message: String) {
-        if !self.benchmark.has_user_profile {
-            self.warn_about_load(message);
+    /// Reports the warnings about the profile of a load, and rejects its keys that have no effect.
+    pub(super) fn review_profile(
+        &self,
+        load: &str,
+        warnings: impl IntoIterator<Item = Warning>,
+    ) -> Result<(), Failure> {
+        // The user's own profile was reviewed when the run was resolved.
+        if self.benchmark.has_user_profile {
+            return Ok(());
         }
+        // Without the common keys, the plugin has written the specs itself, and the user cannot correct them.
+        let declarations = &self.benchmark.plugin.manifest().declarations;
+        let is_lenient = self.benchmark.is_lenient || declarations.common_keys.is_none();
+        let print = &mut |warning: Warning| self.warn_about_load(warning.to_string());
+        let mut review = InputReview::new(is_lenient, print);
+        for warning in warnings {
+            review.add(warning.with_message(format!("load `{load}`: {warning}")));
+        }
+        let reviewed = review.finish().map(drop);
+        reviewed.map_err(|ignored| failure("invalid-config", ignored.to_string()))
     }
 
     pub(super) fn warn_about_load(&self, message: String) {

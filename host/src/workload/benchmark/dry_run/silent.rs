@@ -119,6 +119,8 @@ pub(super) fn silent_dry_run(
         allowed_tokens: benchmark.allowed_tokens.clone(),
         runners: benchmark.runners.clone(),
         has_user_profile: benchmark.has_user_profile,
+        is_lenient: benchmark.is_lenient,
+        warnings_without_load: benchmark.warnings_without_load.clone(),
         profile_warnings: Arc::clone(&benchmark.profile_warnings),
         ..Benchmark::new(plugin, config, &benchmark.files)
     };
@@ -131,7 +133,7 @@ pub(super) fn silent_dry_run(
     let (runtime, stop) = (run.runtime()?, &run.job.stop);
     let host = Arc::new(Host::new(&run, dry_run_benchmark, plugins, live)?);
     let plugin_run = benchmark.plugin.run_benchmark(
-        plugin_execution::run_context(&run, true),
+        plugin_execution::run_context(&run, &host.benchmark),
         &benchmark.config,
         Arc::clone(&host) as Arc<dyn BenchmarkHost>,
     );

@@ -6,6 +6,8 @@ use super::{MAX_LABELS, MAX_NAME_BYTES, MAX_TEXT_BYTES, Recorder, truncate};
 
 /// The fact with which a plugin identifies its rendered templates.
 const RENDERED_DIGEST_FACT: &str = "renderedDigest";
+/// The fact with which a plugin reports that its file turns the cleanup off.
+const KEEP_OBJECTS_FACT: &str = "keepObjects";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct LoadInfo {
@@ -99,6 +101,10 @@ impl Recorder {
             state.rendered_digest = Some(value);
             return;
         }
+        if name == KEEP_OBJECTS_FACT {
+            state.keeps_objects = value == true;
+            return;
+        }
         let facts = &mut state.run_info.facts;
         let fits = facts.len() < MAX_LABELS;
         if let Some((_, existing)) = facts.iter_mut().find(|(other, _)| *other == name) {
@@ -106,6 +112,10 @@ impl Recorder {
         } else if state.admit(fits) {
             state.run_info.facts.push((name, value));
         }
+    }
+
+    pub(crate) fn keeps_objects(&self) -> bool {
+        self.state.lock().keeps_objects
     }
 
     pub(crate) fn rendered_digest(&self) -> Option<Value> {

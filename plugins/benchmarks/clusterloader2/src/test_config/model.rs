@@ -31,6 +31,8 @@ pub struct NamespaceConfig {
     /// True if the namespaces may exist before the test.
     pub enable_existing: bool,
     pub delete_stale: bool,
+    /// True with `deleteAutomanagedNamespaces: false`.
+    pub is_kept: bool,
 }
 
 /// A step as written in the config, or a module that holds more steps.
@@ -104,7 +106,7 @@ impl TestConfig {
         let legacy_count = fields.count("automanagedNamespaces")?;
         let empty = Value::Object(Map::new());
         let namespace = fields.take("namespace").unwrap_or(&empty);
-        let namespace = NamespaceConfig::decode(namespace, legacy_count, unknown, &mut notes)?;
+        let namespace = NamespaceConfig::decode(namespace, legacy_count, unknown)?;
         let names: Vec<String> = fields
             .list("dependencies")?
             .iter()
@@ -162,7 +164,6 @@ impl NamespaceConfig {
         value: &Value,
         legacy_count: Option<u32>,
         unknown: &mut UnknownKeys,
-        notes: &mut Vec<String>,
     ) -> Result<Self, Failure> {
         let mut fields = Fields::new(value, "namespace")?;
         let namespace = Self {
@@ -174,13 +175,8 @@ impl NamespaceConfig {
             prefix: fields.string("prefix")?.filter(|prefix| !prefix.is_empty()),
             enable_existing: fields.boolean("enableExistingNamespaces")?.unwrap_or(false),
             delete_stale: fields.boolean("deleteStaleNamespaces")?.unwrap_or(false),
+            is_kept: fields.boolean("deleteAutomanagedNamespaces")? == Some(false),
         };
-        if fields.boolean("deleteAutomanagedNamespaces")? == Some(false) {
-            notes.push(
-                "`namespace.deleteAutomanagedNamespaces: false` takes effect only with --keep; otherwise the objects that the run created are deleted"
-                    .to_owned(),
-            );
-        }
         // Validated but unused: the host does the cleanup, with its own timeout.
         fields.duration_ns("deleteNamespaceTimeout")?;
         fields.finish(unknown);

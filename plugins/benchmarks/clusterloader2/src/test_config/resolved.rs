@@ -34,8 +34,12 @@ pub struct Test {
     pub steps: Vec<TestStep>,
     /// True if the test config has node failures that the user has not skipped.
     pub has_chaos_monkey: bool,
-    /// Warnings for the user about ignored keys and skipped features.
+    /// True if the test config turns the deletion of its namespaces off.
+    pub keeps_namespaces: bool,
+    /// Warnings for the user about skipped features.
     pub notes: Vec<String>,
+    /// A message for each key that would have no effect.
+    pub ignored_input: Vec<String>,
     /// Maps the message about each skipped measurement to its subject.
     pub skipped_measurements: BTreeMap<String, String>,
 }
@@ -98,7 +102,8 @@ impl Test {
             .skipped_steps
             .iter()
             .filter(|name| !skipped.contains(name));
-        notes.extend(missing.map(|name| format!("skipSteps: step `{name}` not found")));
+        let mut ignored_input =
+            Vec::from_iter(missing.map(|name| format!("skipSteps: step `{name}` not found")));
 
         let prefix = config
             .namespace
@@ -147,20 +152,15 @@ impl Test {
             });
         }
         let unmatched_skips = unmatched_skips.into_iter();
-        notes.extend(
+        ignored_input.extend(
             unmatched_skips.map(|name| format!("skipMeasurements: measurement `{name}` not found")),
         );
-        notes.extend(ungathered_notes(&validated_steps));
+        ignored_input.extend(ungathered_notes(&validated_steps));
         notes.sort();
         notes.dedup();
         unknown.0.sort();
         unknown.0.dedup();
-        notes.extend(
-            unknown
-                .0
-                .iter()
-                .map(|path| format!("unknown key {path} is ignored")),
-        );
+        ignored_input.extend(unknown.0.iter().map(|path| format!("unknown key {path}")));
         Ok(Self {
             name: config.name,
             prefix,
@@ -171,7 +171,9 @@ impl Test {
             client_rate: sources.client_rate(),
             steps: validated_steps,
             has_chaos_monkey,
+            keeps_namespaces: config.namespace.is_kept,
             notes,
+            ignored_input,
             skipped_measurements,
         })
     }
