@@ -181,7 +181,7 @@
   notes: "The plugin `kube_burner` reports these codes. See also the [differences from kube-burner](../migrating/kube-burner.md)."
   findings:
     - code: left-out
-      severity: [warning]
+      severity: [info, warning]
       meaning: "A setting of the file is ignored or behaves differently."
     - code: unhealthy
       severity: [error]

@@ -103,6 +103,9 @@ impl Benchmark for KubeBurner {
         for warning in source.warnings.iter().chain(&source.missing_patches) {
             findings::warning(code::LEFT_OUT, warning);
         }
+        for note in source.file.notes() {
+            findings::info(code::LEFT_OUT, &note);
+        }
         for (warning, name) in &source.file.unsupported_measurements() {
             workload::warn_not_measured(name, warning);
         }

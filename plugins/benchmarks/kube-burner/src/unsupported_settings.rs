@@ -41,6 +41,23 @@ const IGNORED_KEYS: &[&str] = &[
     "timeseriesIndexer",
 ];
 
+/// Keys that change neither the load nor the result, by name or by path, each with what applies instead.
+const NOTED_KEYS: &[(&str, &str)] = &[
+    ("global.name", "--label names a run"),
+    ("tokenFile", "use --prometheus-token-file"),
+    (
+        "pprofStageCollection",
+        "profiles are collected at the start and the end of a job, and at each `pprofInterval`",
+    ),
+];
+
+fn noted_key_reason(prefix: &str, key: &str) -> Option<&'static str> {
+    let path = format!("{prefix}{key}");
+    let mut noted = NOTED_KEYS.iter();
+    let (_, reason) = noted.find(|(name, _)| *name == key || *name == path)?;
+    Some(reason)
+}
+
 /// Keys of earlier kube-burner versions, each with its replacement.
 const REMOVED_KEYS: &[(&str, &str)] = &[
     ("churn", "churnConfig"),
@@ -191,6 +208,36 @@ impl ConfigFile {
         warnings
     }
 
+    /// Returns a note for each key that has no effect here, and changes neither the load nor the result in kube-burner.
+    pub(crate) fn notes(&self) -> BTreeSet<String> {
+        let note = |key: &str, reason: &str| format!("`{key}` has no effect; {reason}");
+        let mut notes = BTreeSet::new();
+        for (prefix, keys) in self.undeclared_keys() {
+            notes.extend(keys.keys().filter_map(|key| {
+                Some(note(
+                    &format!("{prefix}{key}"),
+                    noted_key_reason(&prefix, key)?,
+                ))
+            }));
+        }
+        let job_hooks = self.jobs.iter().flat_map(|job| &job.hooks);
+        let mut hooks = self.global.hooks.iter().chain(job_hooks);
+        if hooks.any(|hook| !hook.output_file.is_empty()) {
+            notes.insert(note(
+                "outputFile",
+                "redirect the output in the hook's command",
+            ));
+        }
+        let mut incremental_loads = self.jobs.iter().flat_map(|job| &job.incremental_load);
+        if incremental_loads.any(|load| load.scrape_metrics_per_step) {
+            notes.insert(note(
+                "scrapeMetricsPerStep",
+                "Prometheus is queried after the last job",
+            ));
+        }
+        notes
+    }
+
     /// Returns the keys that this crate's types do not declare, grouped by path prefix, such as `jobs[0].`.
     fn undeclared_keys(&self) -> Vec<(String, &Map<String, Value>)> {
         let mut keys = vec![
@@ -233,14 +280,14 @@ impl ConfigFile {
             for key in keys.keys() {
                 let is_known =
                     IGNORED_KEYS.contains(&&**key) || has_no_churn && key.starts_with("churn");
-                if is_known {
+                if is_known || noted_key_reason(&prefix, key).is_some() {
                     continue;
                 }
                 let message = match REMOVED_KEYS.iter().find(|(removed, _)| removed == key) {
                     Some((_, replacement)) => {
                         format!("this key was removed from kube-burner; use {replacement} instead")
                     }
-                    None => "unknown key".to_owned(),
+                    None => "unknown key; kperf-host reads the keys of kube-burner 2.9".to_owned(),
                 };
                 return Err(invalid(format!("{prefix}{key}"), message));
             }
