@@ -355,7 +355,7 @@ impl<'a> Resolver<'a> {
             settings: common.settings.clone(),
             setup,
             cleanup: request.cleanup,
-            deletes_load_objects: request.deletes_load_objects,
+            deletes_load_objects: request.cleans_up_loads(None),
             server: request.server,
             observe: components.specs,
             prometheus: prometheus.transpose().or_exit(Exit::Usage)?,

@@ -113,10 +113,10 @@ pub struct CleanupArgs {
     /// Delete the objects later with `cleanup --run ID`.
     #[arg(long, help_heading = "Run")]
     pub keep: bool,
-    /// Delete the objects that the load created at the end of the run.
+    /// Delete the objects that the load created, even if the profile has `cleanup: false`.
     ///
-    /// Without this flag, objects outside the run's own namespace remain, and the summary has the command that deletes
-    /// them. In a load profile, set `cleanup: true`.
+    /// Without this flag or `cleanup: true`, kperf's commands, such as `rg run`, leave the objects outside the run's own
+    /// namespaces, as kperf does.
     #[arg(
         long,
         conflicts_with = "keep",

@@ -122,7 +122,7 @@ pub struct Profile {
     /// control windows. Not part of kperf's format.
     pub warm_up: Option<Duration>,
     /// Whether the run deletes the objects that the load created outside its namespace. Not part of kperf's format.
-    pub cleanup: bool,
+    pub cleanup: Option<bool>,
     /// The run ID and, if the run does not create it, the namespace. Set by the command that runs the profile.
     pub scope: RunScope,
     /// The entries of `specs` or `loads`. Never empty.
@@ -367,7 +367,7 @@ impl Profile {
             description: String::new(),
             common: CommonKeys::default(),
             warm_up: None,
-            cleanup: false,
+            cleanup: None,
             scope: RunScope::default(),
             specs: vec![LoadSpec {
                 entries: vec![entry],

@@ -235,7 +235,7 @@ impl Resolver<'_> {
         }
         resolved.configure(&mut job.load);
         job.description.clone_from(&profile.description);
-        job.deletes_load_objects |= profile.cleanup;
+        job.deletes_load_objects = request.cleans_up_loads(profile.cleanup);
         job.access = job.access.with_run_namespace(profile.created_namespace());
         job.access.targets_simulator = request.selects_simulator();
         if request.load.has_dashboard

@@ -67,6 +67,7 @@ pub struct RunRequest {
     pub prometheus: Option<ClientConfig>,
     pub queries_file: Option<PathBuf>,
     pub cleanup: CleanupOptions,
+    /// Overrides the key `cleanup`.
     pub deletes_load_objects: bool,
     pub labels: Vec<(String, String)>,
     pub outputs: OutputSelection,
@@ -156,6 +157,11 @@ impl RunRequest {
 
     pub fn protect_inputs(&self, outputs: &[ExportTarget]) -> Result<(), ExitError> {
         protect_inputs(outputs, &self.protected_files())
+    }
+
+    /// Returns whether the run deletes the objects of its loads. `key` is the profile's `cleanup`.
+    pub(super) fn cleans_up_loads(&self, key: Option<bool>) -> bool {
+        self.deletes_load_objects || key.unwrap_or(!self.is_kperf_command)
     }
 
     pub fn new_plugins(&self) -> Result<Plugins, ExitError> {

@@ -117,7 +117,7 @@ impl GroupRequest {
             let files = file.profile.files();
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
             protect_inputs(&job.outputs, &self.protected_files(uris))?;
-            job.deletes_load_objects |= file.profile.cleanup;
+            job.deletes_load_objects = self.run.cleans_up_loads(file.profile.cleanup);
             if launcher.supervision == Supervision::Detached {
                 check_detached(&file, &job)?;
             }
@@ -303,7 +303,7 @@ fn check_detached(file: &GroupFile, job: &Job) -> Result<(), ExitError> {
             in_file("a load with `setup`, `$namespace` or a manifest"),
             "delete the run's namespace",
         )
-    } else if file.profile.cleanup {
+    } else if file.profile.cleanup == Some(true) {
         (in_file("`cleanup: true`"), "delete the load's objects")
     } else if job.deletes_load_objects {
         ("--cleanup".to_owned(), "delete the load's objects")

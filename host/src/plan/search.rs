@@ -378,6 +378,7 @@ impl Resolver<'_> {
         }
         profile.set_flags(request.load.spec.clone());
         job.settings = profile.common.settings.clone();
+        job.deletes_load_objects = request.cleans_up_loads(profile.cleanup);
         for key in spec_keys(options.grow.is_some()) {
             for spec in &profile.specs {
                 self.record_searched_key(&mut job, &spec.setting_name(key));

@@ -165,11 +165,11 @@ fn check_setup_permissions(cluster: &RunTarget, required: &Intents) -> Result<()
 fn describe_cleanup(job: &Job) -> &'static str {
     if job.cleanup.keep {
         "cleanup: skipped (--keep), so the objects that the run creates remain"
-    } else if job.deletes_load_objects || job.is_check {
+    } else if job.deletes_load_objects {
         "cleanup: delete the objects that the run and its loads create; --keep skips the cleanup"
     } else {
         "cleanup: delete the objects that the run creates; a load's objects outside the run's namespaces need \
-         --cleanup or `cleanup: true`; --keep skips the cleanup"
+         --cleanup; --keep skips the cleanup"
     }
 }
 

@@ -29,8 +29,9 @@ pub const PROFILE_KEYS: &[Key] = keys! {
     "description": String;
     /// How long to send the first spec, or all `loads`, before the measurement starts, in seconds or with a unit (`30s`).
     "warmUp": Duration, default("0");
-    /// Deletes the objects that the load created, also outside the run's namespace, at the end of the run.
-    "cleanup": Boolean, default("false");
+    /// With `false`, the objects that the load creates outside the run's own namespaces remain after the run. That is the
+    /// default of kperf's commands, such as `runner run`. `--cleanup` and experiments always delete the objects.
+    "cleanup": Boolean, default("true");
     /// The phases, which run in order.
     "specs": NonEmptyList(&Named("spec")), one_of();
     /// Up to 64 loads that run concurrently, each on its own connections.
@@ -84,10 +85,7 @@ pub(super) fn from_document(
     let mut reader = FieldReader::new(&document, lenient);
     let (description, specs) = reader.top_level(&document.value);
     let (warm_up, cleanup) = match &document.value {
-        Yaml::Mapping(top) => (
-            reader.warm_up(top),
-            reader.boolean("", top, "cleanup").unwrap_or(false),
-        ),
+        Yaml::Mapping(top) => (reader.warm_up(top), reader.boolean("", top, "cleanup")),
         _ => Default::default(),
     };
     let mut common = CommonKeys::read(&mut reader, variables, &key_names(COMMON_KEYS));

@@ -56,8 +56,8 @@ impl Profile {
         if let Some(entries) = &self.common.observe {
             top.insert("observe".into(), entries.clone());
         }
-        if self.cleanup {
-            top.insert("cleanup".into(), true.into());
+        if let Some(cleanup) = self.cleanup {
+            top.insert("cleanup".into(), cleanup.into());
         }
         let specs = self
             .specs

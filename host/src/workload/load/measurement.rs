@@ -98,7 +98,7 @@ pub fn job_from_profile(
     let job = Job {
         description: profile.description.clone(),
         setup,
-        deletes_load_objects: profile.cleanup,
+        deletes_load_objects: profile.cleanup == Some(true),
         thresholds: profile.common.thresholds.clone(),
         ..Job::new(target, access, config, seed)
     };
@@ -155,8 +155,10 @@ impl<'a> Workload for Load<'a> {
     fn open(self, run: &Run, _: &LiveView) -> Result<Self::Measurement, ExitError> {
         let job = &run.job;
         let gate = Gate::new(job.access.clone()).with_ledger(&run.ledger);
-        gate.load_objects().is_deletion_requested =
-            job.deletes_load_objects && !job.cleanup.keep && !run.has_own_simulator();
+        gate.load_objects().is_deletion_requested = job.deletes_load_objects
+            && !job.cleanup.keep
+            && !run.has_own_simulator()
+            && self.phases.iter().any(PreparedPhase::may_create);
         Ok(LoadMeasurement {
             load: self,
             gate: Arc::new(gate),

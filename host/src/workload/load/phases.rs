@@ -54,6 +54,13 @@ pub struct PreparedPhase {
 }
 
 impl PreparedPhase {
+    /// A load that cannot create objects needs no cleanup.
+    pub fn may_create(&self) -> bool {
+        self.generators
+            .iter()
+            .any(|entry| entry.object_hints.may_create)
+    }
+
     /// Returns whether all generators declare `x-predictable`, so that one instance shows what the phase sends.
     pub fn is_predictable(&self) -> bool {
         let mut manifests = self.generators.iter().map(|entry| entry.plugin.manifest());

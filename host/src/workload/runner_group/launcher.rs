@@ -118,7 +118,7 @@ impl Launcher {
             );
         }
         file.profile.common.thresholds = job.thresholds_and_measured();
-        file.profile.cleanup = job.deletes_load_objects && !job.cleanup.keep;
+        file.profile.cleanup = (job.deletes_load_objects && !job.cleanup.keep).then_some(true);
         let options = GroupOptions {
             grants: job.access.policy.grants.clone(),
             enforces_baseline: job.access.policy.enforces_baseline,

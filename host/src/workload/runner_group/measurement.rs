@@ -35,7 +35,7 @@ use crate::{
         Measured, Measurement, Preflight, Run, Workload, cleanup::CleanupOutcome, job::Job,
         preview::DryRun, record_group_collections, target::RunTarget,
     },
-    workload::load,
+    workload::load::{self, phases::PreparedPhase},
 };
 
 /// Interval between polls for new server metrics.
@@ -316,7 +316,8 @@ impl Measurement for GroupMeasurement {
     }
 
     fn load_objects(&self, run: &Run) -> LoadObjects {
-        let deletes_objects = self.workload.group.cleanup;
+        let group = &self.workload.group;
+        let deletes_objects = group.cleanup && group.phases().iter().any(PreparedPhase::may_create);
         LoadObjects {
             may_create: true,
             has_runners: true,

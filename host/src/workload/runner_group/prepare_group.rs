@@ -240,7 +240,7 @@ pub fn prepare(
         warnings,
         phases,
         setup,
-        cleanup: file.profile.cleanup,
+        cleanup: file.profile.cleanup == Some(true),
         run,
         file,
         options,

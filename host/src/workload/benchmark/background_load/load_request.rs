@@ -64,13 +64,14 @@ impl Host {
         let mut profile = parsed.profile;
         profile.files = Some(files.clone());
         profile.scope = self.load_scope(&profile);
-        if profile.cleanup && !self.benchmark.plugin.is_trusted() {
+        let requests_cleanup = profile.cleanup == Some(true);
+        if requests_cleanup && !self.benchmark.plugin.is_trusted() {
             return Err(invalid_load(
                 &name,
                 "a third-party plugin's profile cannot contain `cleanup`; only the user can request it, with --cleanup",
             ));
         }
-        self.session.gate().load_objects().is_deletion_requested |= profile.cleanup;
+        self.session.gate().load_objects().is_deletion_requested |= requests_cleanup;
         if !self.benchmark.has_user_profile && profile.specs.iter().any(|spec| spec.user.is_some())
         {
             let checked = self.session.gate().check_impersonation();
