@@ -8,6 +8,7 @@ mod field_types;
 pub mod file_types;
 pub mod format_detection;
 pub mod keys;
+pub mod open_file;
 pub mod overrides;
 pub mod profile;
 pub mod query_formats;

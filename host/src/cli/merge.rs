@@ -1,7 +1,6 @@
 //! `kperf-host merge`: merges several reports into one.
 
 use std::{
-    fs::File,
     io::{self, Read as _},
     num::NonZero,
     path::{Path, PathBuf},
@@ -19,7 +18,7 @@ use crate::{
         common_flags::parse_thresholds,
         output_flags::{self, OutputArgs},
     },
-    input::report_files::expand_paths,
+    input::{open_file::open_finite, report_files::expand_paths},
     output::{live_progress::LiveView, run_exporters::Exporters},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -145,7 +144,7 @@ fn read_input(path: &Path, buffer: &mut Vec<u8>) -> io::Result<()> {
     let result = if path == Path::new("-") {
         io::stdin().lock().read_to_end(buffer)
     } else {
-        File::open(path)?.read_to_end(buffer)
+        open_finite(path)?.read_to_end(buffer)
     };
     result.map(drop)
 }

@@ -4,7 +4,6 @@
 //! `traffic-summary`, the generator returns the sums as the body of its only template.
 
 use std::{
-    fs::File,
     io::{self, Read},
     path::{Path, PathBuf},
     sync::Arc,
@@ -26,6 +25,7 @@ use crate::{
         table::{self, ListFormat},
         user_selection_flags::UserSelectionArgs,
     },
+    input::open_file::open_finite,
     plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -146,7 +146,7 @@ impl DataFiles for ConcatenatedFiles {
             let content = if path == Path::new("-") {
                 file::stream(io::stdin())
             } else {
-                File::open(path).and_then(file::stream)
+                open_finite(path).and_then(file::stream)
             };
             let content = content.map_err(|error| {
                 let (path, problem) = (path.clone(), error.into());

@@ -46,7 +46,8 @@ impl Default for TrackOptions {
             start_timeout: Duration::from_secs(60),
             rejection_grace_period: Duration::from_secs(10),
             initial_backoff: Duration::from_millis(50),
-            max_backoff: Duration::from_secs(10),
+            // Objects that change during a longer delay would have no latency.
+            max_backoff: Duration::from_secs(2),
             max_line_bytes: 32 << 20,
             max_page_bytes: 512 << 20,
             max_objects: 1_000_000,

@@ -94,7 +94,7 @@
   source: benchmark
   in: [run]
   metrics:
-    - {name: objects_without_times, unit: objects, labels: [transition, part, job, kind, workload, clock, condition, iterations, test, measurement, method, definition, set], summary: verbose, meaning: "Existing objects without a sample in the distribution that `transition` names, if there are any. It has the labels of that distribution."}
+    - {name: objects_without_times, unit: objects, labels: [transition, part, job, kind, workload, clock, condition, iterations, test, measurement, method, definition, set], merge: sum, summary: verbose, meaning: "Existing objects without a sample in the distribution that `transition` names, if there are any. It has the labels of that distribution."}
 
 - title: Objects of a load
   reported_in: runs whose loads create objects outside the run's namespaces
@@ -182,7 +182,7 @@
   by: [host]
   source: benchmark
   metrics:
-    - {name: api_retries, unit: requests, labels: [class], meaning: "Retries of a benchmark's API requests, by error class. Absent if it is 0."}
+    - {name: api_retries, unit: requests, labels: [class], merge: sum, meaning: "Retries of a benchmark's API requests, by error class. Absent if it is 0."}
 
 - title: Server-side metrics
   reported_in: every run that can scrape `/metrics`

@@ -298,8 +298,14 @@ pub fn unknown_key_message(key: &str, known: &[&str]) -> String {
         .iter()
         .map(|known| (strsim::damerau_levenshtein(key, known), known))
         .min();
+    // Two edits turn a short key into an unrelated key, such as `rate` into `name`.
+    let max_distance = if key.len() <= 4 {
+        1
+    } else {
+        2.max(key.len() / 3)
+    };
     match nearest {
-        Some((distance, known)) if distance <= 2.max(key.len() / 3) => {
+        Some((distance, known)) if distance <= max_distance => {
             format!("unknown key, did you mean `{known}`?")
         }
         _ if known.is_empty() => "unknown key; this object accepts no keys".to_owned(),

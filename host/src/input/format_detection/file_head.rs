@@ -5,7 +5,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     io::{BufRead as _, BufReader, Read as _},
     os::unix::fs::FileTypeExt as _,
     path::Path,
@@ -19,6 +18,7 @@ use serde_json::Value;
 use super::{catalog_types, suite};
 use crate::input::{
     file_types::{FileType, LineMatcher, is_key},
+    open_file::open_finite,
     profile,
 };
 
@@ -105,7 +105,7 @@ const ZEROS: [u8; 8 << 10] = [0; 8 << 10];
 /// Reads the whole file, or the whole lines within `max_bytes`.
 fn read_head(path: &Path, max_bytes: u64) -> Result<FileHead, FileErrorKind> {
     let mut bytes = Vec::new();
-    let mut file = BufReader::new(file::stream(File::open(path)?)?);
+    let mut file = BufReader::new(file::stream(open_finite(path)?)?);
     loop {
         let block = file.fill_buf()?;
         let zeros = if ZEROS.starts_with(block) {

@@ -40,6 +40,8 @@ pub(super) enum ClientWait {
     Credentials,
     Streams,
     Clients,
+    /// The actions of a bulk operation waited at its limit on concurrent actions.
+    InFlightLimit,
 }
 
 #[derive(Debug)]
@@ -112,7 +114,7 @@ impl<'a> Diagnosis<'a> {
         let is_own_wait = match self.client_wait {
             ClientWait::SendLag | ClientWait::Streams | ClientWait::Credentials => true,
             // Only a baseline shows that the responses have not become slower.
-            ClientWait::Clients => self.baseline.is_some(),
+            ClientWait::Clients | ClientWait::InFlightLimit => self.baseline.is_some(),
             ClientWait::SlowResponses | ClientWait::Failures => false,
         };
         // A negligible wait does not explain failures.
@@ -188,15 +190,16 @@ impl<'a> Diagnosis<'a> {
     fn classify_client_wait(&self) -> ClientWait {
         let load = self.measured.load;
         let half = self.added.get(Component::Client) / 2.0;
+        let is_bulk = load.phases.iter().all(|phase| phase.is_bulk());
         if self.added_mean(metric::SEND_LAG_MEAN) >= half {
             ClientWait::SendLag
         } else if self.are_responses_slow() {
             ClientWait::SlowResponses
         } else if self.added_mean(metric::STREAM_WAIT_MEAN) >= half {
             ClientWait::Streams
-        } else if self.measured.is_generator_busy()
-            || load.phases.iter().all(|phase| phase.is_bulk())
-        {
+        } else if is_bulk && load.counter(counter::LATE) > load.counter(counter::FEED_STARVED) {
+            ClientWait::InFlightLimit
+        } else if is_bulk || self.measured.is_generator_busy() {
             ClientWait::SendLag
         } else if self.max_credential_wait() > half.max(0.0) {
             ClientWait::Credentials

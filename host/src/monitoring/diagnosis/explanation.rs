@@ -222,6 +222,9 @@ impl Diagnosis<'_> {
                 "requests waited while the credentials were renewed: use credentials that outlast the run"
             }
             ClientWait::Streams => "requests waited for an HTTP/2 stream: raise --conns",
+            ClientWait::InFlightLimit => {
+                "the limit on concurrent requests (all were waiting for responses): in an operator file, raise or remove `client`"
+            }
             ClientWait::Clients => {
                 "the number of clients (all were waiting for responses): raise --client, or use --client auto"
             }
