@@ -152,7 +152,13 @@ impl<'a> Experiment<'a> {
         let given = invocation.given_flags();
         variants::apply_flags(&mut spec, &options.spec, sets, &given).or_exit(Exit::Usage)?;
         let files = FileAccess::new(base.files.as_deref(), path);
-        let redactor = Redactor::new(&file, &files);
+        let commands = spec.before.iter().chain(&spec.after);
+        let command_variables = commands
+            .flat_map(|command| &command.words)
+            .flat_map(|word| used_in(word, &file.variables))
+            .map(str::to_owned)
+            .collect();
+        let redactor = Redactor::new(&file, &files).with_command_variables(&command_variables);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
         let mut file_warnings = Vec::from_iter(file.warnings.iter().cloned().map(Warning::AtKey));
@@ -173,7 +179,6 @@ impl<'a> Experiment<'a> {
         } else {
             1
         };
-        let commands = spec.before.iter().chain(&spec.after);
         Ok(Some(Self {
             columns: tabulation::validate(&table, &factors)?,
             programs: variants
@@ -181,11 +186,7 @@ impl<'a> Experiment<'a> {
                 .flat_map(Variant::commands)
                 .map(|command| command.program().to_owned())
                 .collect(),
-            command_variables: commands
-                .flat_map(|command| &command.words)
-                .flat_map(|word| used_in(word, &file.variables))
-                .map(str::to_owned)
-                .collect(),
+            command_variables,
             variables: file.variables,
             file_warnings,
             written_levels: serde_json::to_string(&file.written[experiment::KEY]["vary"])

@@ -44,7 +44,8 @@ pub struct ExperimentArgs {
     pub experiment_file: Option<PathBuf>,
     /// Command to run before each run, instead of those in the file.
     ///
-    /// The command is split into words, in which `$NAME` is replaced by its value. No shell is used. Repeatable.
+    /// The command is split into words, in which `$NAME` is replaced by its value. No shell is used. Outputs and
+    /// the journal name only the program. Repeatable.
     #[arg(long, value_name = "COMMAND", value_parser = parse_command, hide_short_help = true)]
     pub before: Vec<CommandSpec>,
     /// Like --before, but runs after each run's cleanup, also after a failure or Ctrl-C.

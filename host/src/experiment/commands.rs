@@ -128,7 +128,7 @@ impl Commands {
                 && let Ok(tail) = self.output_tail(start)
                 && !tail.is_empty()
             {
-                let tail = redactor.output(&tail, &command.words, &variant.values, variable_facts);
+                let tail = redactor.output(&tail, command, &variant.values, variable_facts);
                 live.print_message(&format!(
                     "the output of the `{key}` command {program} ends with:\n{tail}"
                 ));

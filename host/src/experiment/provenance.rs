@@ -1,6 +1,10 @@
 //! The file and the command line of an experiment, for publication: values that may be secrets are removed.
 
-use std::{cmp::Reverse, collections::BTreeMap, iter::zip};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    iter::zip,
+};
 
 use kperf_cluster::target::known_credentials;
 use kperf_engine::request::redaction::{names_credential, redact_output};
@@ -11,7 +15,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     input::{
-        common_keys::experiment::ExperimentFile,
+        common_keys::experiment::{self, COMMAND_KEYS, CommandSpec, ExperimentFile},
         overrides::unqualified,
         variables::{
             fingerprint, manifest_secrets,
@@ -58,6 +62,15 @@ impl Redactor {
         }
     }
 
+    /// Treats the variables in the arguments of commands as possible secrets.
+    pub(super) fn with_command_variables(mut self, names: &BTreeSet<String>) -> Self {
+        for name in names {
+            let highest = self.uses.entry(name.clone()).or_insert(Sensitivity::Text);
+            *highest = Sensitivity::Text.max(*highest);
+        }
+        self
+    }
+
     fn is_secret(&self, name: &str) -> bool {
         let name = unqualified(name);
         let mut nested_keys = name.split('.').skip(1);
@@ -81,20 +94,31 @@ impl Redactor {
         }
     }
 
+    /// Formats a command for a dry run. Only the command of a file has its arguments, because somebody else may have written it.
+    pub(super) fn preview(&self, command: &CommandSpec, values: &Map<String, Value>) -> String {
+        match command.location {
+            Some(_) => self.command(&command.words, values),
+            None => hide(
+                without_arguments(&command.words),
+                &self.secret_values(values),
+            ),
+        }
+    }
+
     /// Formats a command in which `values` have been substituted.
-    pub(super) fn command(&self, words: &[String], values: &Map<String, Value>) -> String {
+    fn command(&self, words: &[String], values: &Map<String, Value>) -> String {
         let secrets = self.secret_values(values);
         let words = redact_words(words).into_iter();
         let words = words.map(|word| shell_quote(hide(word, &secrets)));
         words.collect::<Vec<_>>().join(" ")
     }
 
-    /// Formats and indents the output of the command `words`, which may repeat its arguments, its environment or the
+    /// Formats and indents the output of a command, which may repeat its arguments, its environment or the
     /// run's credentials. Every value that `variable_facts` have only as a hash is hidden.
     pub(super) fn output(
         &self,
         text: &str,
-        words: &[String],
+        command: &CommandSpec,
         values: &Map<String, Value>,
         variable_facts: &[(String, String)],
     ) -> String {
@@ -106,7 +130,8 @@ impl Redactor {
                 false => secrets.extend(value.lines().map(|line| line.trim().to_owned())),
             }
         }
-        for (word, shown) in zip(words, redact_words(words)) {
+        secrets.extend(argument_values(command).map(str::to_owned));
+        for (word, shown) in zip(&command.words, redact_words(&command.words)) {
             let hidden = shown
                 .strip_suffix(PLACEHOLDER)
                 .and_then(|visible| word.strip_prefix(visible));
@@ -154,14 +179,20 @@ impl Redactor {
                 _ => (words.last().map_or("", String::as_str), &*word),
             };
             let (name, text) = setting.split_once('=').unwrap_or_default();
-            let is_hidden = match flag {
-                "--set" | "--output-set" => !self.is_public(name, text),
-                _ => flag == "--vary" && self.hides_level(name, text),
+            let replace =
+                |end: &str, shown: &str| word[..word.len() - end.len()].to_owned() + shown;
+            let shown = match flag {
+                "--before" | "--after" => {
+                    let command = shlex::split(setting).unwrap_or_default();
+                    replace(setting, &without_arguments(&command))
+                }
+                "--set" | "--output-set" if !self.is_public(name, text) => {
+                    replace(text, PLACEHOLDER)
+                }
+                "--vary" if self.hides_level(name, text) => replace(text, PLACEHOLDER),
+                _ => word.to_string(),
             };
-            words.push(match is_hidden {
-                true => word[..word.len() - text.len()].to_owned() + PLACEHOLDER,
-                false => word.into_owned(),
-            });
+            words.push(shown);
         }
         self.command(&words, &Map::new())
     }
@@ -176,7 +207,7 @@ impl Redactor {
             .chain(self.uses.get(name).copied().or(unknown_use))
             .max()
         {
-            _ if self.is_secret(name) => false,
+            _ if self.is_secret(name) || is_command_key(name) => false,
             Some(Sensitivity::None) => text.split(['=', ',']).all(is_plain),
             sensitivity => {
                 sensitivity == Some(Sensitivity::Text)
@@ -200,6 +231,14 @@ impl Redactor {
                             *value = PLACEHOLDER.into();
                         }
                     }
+                }
+                Yaml::Mapping(settings) if key.as_str() == Some(experiment::KEY) => {
+                    for (key, value) in settings.iter_mut() {
+                        if key.as_str().is_some_and(|key| COMMAND_KEYS.contains(&key)) {
+                            remove_arguments(value);
+                        }
+                    }
+                    self.redact(value, Sensitivity::None);
                 }
                 _ => self.redact(value, Sensitivity::None),
             }
@@ -242,6 +281,52 @@ impl Redactor {
             _ => *value = PLACEHOLDER.into(),
         }
     }
+}
+
+/// Any argument may be a secret, so only the program of a command is published.
+fn without_arguments(words: &[String]) -> String {
+    match words {
+        [] => String::new(),
+        [program] => redact_text(program),
+        [program, ..] => format!("{} {PLACEHOLDER}", redact_text(program)),
+    }
+}
+
+/// Like [`without_arguments`], for a command or a list of commands in a file.
+fn remove_arguments(command: &mut Yaml) {
+    match command {
+        Yaml::Sequence(items) if items.iter().all(Yaml::is_sequence) => {
+            items.iter_mut().for_each(remove_arguments);
+        }
+        Yaml::Sequence(words) if words.len() > 1 => {
+            words.truncate(1);
+            words.push(PLACEHOLDER.into());
+        }
+        Yaml::Sequence(_) | Yaml::Null => {}
+        // An invalid command that a flag replaces.
+        _ => *command = PLACEHOLDER.into(),
+    }
+}
+
+/// Returns whether the name of an override is that of a command, or of one of its words.
+fn is_command_key(name: &str) -> bool {
+    let mut keys = name.split('.');
+    keys.next() == Some(experiment::KEY)
+        && keys.next().is_none_or(|key| COMMAND_KEYS.contains(&key))
+}
+
+/// Returns the texts that a command could repeat from its arguments, except for the names of flags and files.
+fn argument_values(command: &CommandSpec) -> impl Iterator<Item = &str> {
+    let arguments = command.words.iter().skip(1).map(String::as_str);
+    // An argument may be a script, or a list of assignments.
+    let assigned = arguments
+        .clone()
+        .flat_map(|argument| argument.split([' ', ',', ';']))
+        .filter_map(|word| Some(word.split_once('=')?.1.trim_matches(['"', '\''])));
+    arguments
+        .filter(|argument| !argument.starts_with('-') && !command.directory.join(argument).exists())
+        .chain(assigned)
+        .filter(|text| text.len() >= MIN_EMBEDDED_BYTES)
 }
 
 fn hashed_values(values: &Map<String, Value>, variable_facts: &[(String, String)]) -> Vec<String> {

@@ -152,7 +152,7 @@ impl Experiment<'_> {
             }
             for stage in [Stage::Before, Stage::After] {
                 for command in stage.commands(variant) {
-                    let command = self.redactor.command(&command.words, &variant.values);
+                    let command = self.redactor.preview(command, &variant.values);
                     heading += &format!("\n{}: {command}", stage.key());
                 }
             }

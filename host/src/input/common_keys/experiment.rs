@@ -87,6 +87,9 @@ pub struct CommandSpec {
     pub location: Option<String>,
 }
 
+/// The keys of `experiment` that hold commands.
+pub const COMMAND_KEYS: [&str; 2] = ["before", "after"];
+
 impl CommandSpec {
     pub fn program(&self) -> &str {
         self.words.first().map_or("", String::as_str)

@@ -8,6 +8,8 @@ use kperf_results::compare::VARIABLE_PREFIX;
 use kperf_variables::{into_parsed, used_in};
 use serde_json::{Map, Value};
 
+use crate::input::common_keys::experiment::{self, COMMAND_KEYS};
+
 /// Enough to detect a change, and too few to identify a secret by trying candidates.
 const FINGERPRINT_DIGITS: usize = 4;
 const MAX_TEXT_BYTES: usize = 100;
@@ -82,7 +84,17 @@ pub fn variable_uses<'a>(
     let mut uses = BTreeMap::new();
     let keys = file.as_object().into_iter().flatten();
     for (key, value) in keys.filter(|(key, _)| *key != "variables") {
-        find_uses(value, Sensitivity::of_key(key, false), values, &mut uses);
+        match value.as_object().filter(|_| key == experiment::KEY) {
+            // A command passes its arguments on, so their use is as unknown as that of a variable in another file.
+            Some(settings) => {
+                for (key, value) in settings {
+                    if !COMMAND_KEYS.contains(&key.as_str()) {
+                        find_uses(value, Sensitivity::of_key(key, false), values, &mut uses);
+                    }
+                }
+            }
+            None => find_uses(value, Sensitivity::of_key(key, false), values, &mut uses),
+        }
     }
     // A variable inside another variable is used wherever that variable is.
     loop {
