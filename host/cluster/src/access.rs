@@ -6,7 +6,6 @@ pub mod field_managers;
 pub mod grant;
 pub mod ledger;
 pub mod load_objects;
-pub mod pod_access;
 pub mod policy;
 pub(crate) mod protected_metadata;
 pub mod rbac_preflight;

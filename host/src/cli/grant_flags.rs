@@ -19,8 +19,8 @@ pub struct GrantArgs {
     pub grants: Vec<Grant>,
     /// Reject privileged pods in the namespaces that the run creates.
     ///
-    /// Enforces the Pod Security level `baseline` there, as for third-party benchmarks. Without it, a third-party
-    /// generator with a grant such as `*:*.*@_run` can take over a node. Existing namespaces are not changed.
+    /// Enforces the Pod Security level `baseline` there, whatever the grants and the set-up allow. A run in which a
+    /// third-party plugin may write has this level by default. Existing namespaces are not changed.
     #[arg(long, help_heading = "Plugins", hide_short_help = true)]
     pub pod_security_baseline: bool,
 }

@@ -119,19 +119,19 @@ impl Resolver<'_> {
             self.request.register_credentials();
         }
         let files = input.files.for_plugin(plugin);
-        let mut file = benchmark_file::read(
+        let file = benchmark_file::read(
             plugin,
             input.config_file.as_deref(),
             &input.overrides,
             &self.request.load.benchmark_keys,
             &files,
         )?;
-        if plugin.is_trusted() {
-            file.common.grants.splice(..0, declared_grants(plugin)?);
-        }
         let setup =
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
         let mut job = self.job(&file.common, &files.for_host(), setup)?;
+        if plugin.is_trusted() {
+            job.access.policy.benchmark_grants = declared_grants(plugin)?;
+        }
         job.failure_limit = failure_limit(plugin, job.failure_limit);
         self.check_descriptors(plugin, &job)?;
         self.warn_about_unmeasured_results(plugin, &file.config, &job);

@@ -238,6 +238,9 @@ impl Resolver<'_> {
         job.deletes_load_objects = request.cleans_up_loads(profile.cleanup);
         job.access = job.access.with_run_namespace(profile.created_namespace());
         job.access.targets_simulator = request.selects_simulator();
+        if required_grants::has_third_party_generator(&phases) {
+            job.access.confine_pods();
+        }
         if request.load.has_dashboard
             && matches!(
                 job.server,
@@ -300,7 +303,6 @@ impl Resolver<'_> {
         if let Some(warning) = shards_warning(job.load.shards, job.load.conns, phases) {
             warn(warning);
         }
-        required_grants::warn_about_pod_access(phases, &job.access);
         // A real run makes the remaining checks when it starts.
         if mode == Mode::Execute {
             return Ok(());

@@ -149,10 +149,7 @@ impl Resolver<'_> {
         let input = self.named_plugin(shorthands::SEARCH, file)?;
         // An operator file has the grants and the keys of its own plugin.
         if !matches!(workload, StepWorkload::Operator(_)) {
-            job.access
-                .policy
-                .grants
-                .splice(..0, declared_grants(&search)?);
+            job.access.policy.benchmark_grants = declared_grants(&search)?;
         }
         let mut document = None;
         match workload {
@@ -161,7 +158,7 @@ impl Resolver<'_> {
             StepWorkload::Pods(pod) => {
                 self.check_copied_manifest(file.unwrap_or(Path::new("")), &pod, &job);
                 let grant = self.grant_for_copies(&pod, &job);
-                job.access.policy.grants.extend(grant);
+                job.access.policy.benchmark_grants.extend(grant);
                 config["pod"] = pod;
             }
             StepWorkload::Operator(file) => {
@@ -175,7 +172,7 @@ impl Resolver<'_> {
             if let Some(manifest) = config["grow"]["objects"].get("manifest") {
                 self.check_copied_manifest(grow, manifest, &job);
                 let grant = self.grant_for_copies(manifest, &job);
-                job.access.policy.grants.extend(grant);
+                job.access.policy.benchmark_grants.extend(grant);
             }
             if let Some((watch, namespace)) = config["grow"]
                 .get_mut("watchers")

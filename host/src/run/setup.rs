@@ -64,6 +64,7 @@ pub struct Setup {
     namespace_exists: bool,
     /// Whether new namespaces get the Pod Security level `baseline`.
     enforces_baseline: bool,
+    defaults_to_baseline: bool,
     options: SetupOptions,
     seed: u64,
     variables: Map<String, Value>,
@@ -269,6 +270,7 @@ impl Setup {
     /// Adopts the Pod Security setting of the run.
     pub fn set_pod_security(&mut self, policy: &Policy) -> Result<(), ExitError> {
         self.enforces_baseline = policy.enforces_baseline;
+        self.defaults_to_baseline = policy.defaults_to_baseline;
         if self.enforces_baseline && self.namespace_exists {
             return Err(Exit::Usage.with_error(anyhow::anyhow!(
                 "--pod-security-baseline does not change the existing namespace of --namespace; give that namespace the label \

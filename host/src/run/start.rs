@@ -77,7 +77,7 @@ impl Run {
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
         substitute_run_scope(&mut job.observe, job.setup.namespace(), &id)?;
         job.setup.set_pod_security(&job.access.policy)?;
-        let granted = format_grants(&job.access.policy.grants);
+        let granted = format_grants(&job.access.policy.all_grants());
         // Respect `disable-compression` in the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
         live.warn_all(&target.warnings);

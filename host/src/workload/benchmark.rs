@@ -42,7 +42,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_cluster::{
     RunId,
-    access::{authorization_gate::Access, grant::Grant},
+    access::{authorization_gate::Access, policy::Policy},
 };
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
@@ -129,8 +129,16 @@ impl Benchmark {
         }
     }
 
-    fn access(&self, grants: Vec<Grant>, run: &RunId) -> Access {
-        Access::for_benchmark(grants, (!self.plugin.is_trusted()).then_some(run))
+    /// Adds the default permissions of the benchmark to the policy of its job.
+    fn access(&self, policy: &Policy, run: &RunId) -> Access {
+        let untrusted_run = (!self.plugin.is_trusted()).then_some(run);
+        let mut access = Access::for_benchmark(policy.grants.clone(), untrusted_run);
+        access
+            .policy
+            .benchmark_grants
+            .clone_from(&policy.benchmark_grants);
+        access.policy.enforces_baseline = policy.enforces_baseline;
+        access
     }
 
     fn is_dry_run(&self) -> bool {

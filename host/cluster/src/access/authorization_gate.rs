@@ -10,7 +10,10 @@ use crate::access::{
     grant::{Grant, Request, RequestClass, Verb, targets_namespaces, targets_secrets},
     ledger::SharedLedger,
     load_objects::LoadObjects,
-    policy::{Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize},
+    policy::{
+        Caller, Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize,
+        authorize_caller,
+    },
     protected_metadata,
     run_id::RunId,
 };
@@ -50,6 +53,11 @@ impl Access {
     pub fn with_run_namespace(mut self, namespace: Option<String>) -> Self {
         self.policy.run_namespace = namespace;
         self
+    }
+
+    /// Call this before the run creates a namespace, if a third-party plugin takes part. Its pods must not reach the nodes.
+    pub fn confine_pods(&mut self) {
+        self.policy.defaults_to_baseline = !self.targets_simulator && self.policy.needs_baseline();
     }
 
     /// Access for a benchmark and the loads that it starts. Only a third-party benchmark has an `untrusted_run`.
@@ -158,14 +166,23 @@ impl Gate {
         self.policy.read().enforces_baseline
     }
 
+    /// Sets [`Policy::defaults_to_baseline`].
+    pub fn default_to_baseline(&self) {
+        self.policy.write().defaults_to_baseline = true;
+    }
+
+    pub(crate) fn defaults_to_baseline(&self) -> bool {
+        self.policy.read().defaults_to_baseline
+    }
+
     /// Returns whether the run may create namespaces with arbitrary labels. Does not record a missing grant.
     pub(crate) fn allows_any_labels(&self) -> bool {
         self.missing.is_some() || authorize(&self.policy.read(), &PRIVILEGED_NAMESPACE).is_ok()
     }
 
     /// Checks that the grants allow a load to impersonate other users.
-    pub fn check_impersonation(&self) -> Result<(), LoadRequestDenied> {
-        self.authorize(&IMPERSONATE)
+    pub fn check_impersonation(&self, caller: Caller) -> Result<(), LoadRequestDenied> {
+        self.decide(caller, &IMPERSONATE)
             .map_err(|denied| LoadRequestDenied {
                 request: "impersonation of other users".to_owned(),
                 reason: denied.to_string(),
@@ -173,7 +190,11 @@ impl Gate {
     }
 
     pub fn authorize(&self, request: &Request<'_>) -> Result<(), Denied> {
-        let decision = authorize(&self.policy.read(), request);
+        self.decide(Caller::Benchmark, request)
+    }
+
+    fn decide(&self, caller: Caller, request: &Request<'_>) -> Result<(), Denied> {
+        let decision = authorize_caller(&self.policy.read(), caller, request);
         let (Err(denied), Some(recorded)) = (&decision, &self.missing) else {
             return decision;
         };
@@ -238,7 +259,7 @@ impl Gate {
         required
             .extend((is_change && targets_namespaces(&request)).then_some(PRIVILEGED_NAMESPACE));
         for request in &required {
-            self.authorize(request)
+            self.decide(Caller::Generator, request)
                 .map_err(|denied| deny(denied.to_string()))?;
         }
         if self.missing.is_some() {
@@ -260,7 +281,8 @@ impl Gate {
         let deny = |reason: &str| Err(reason.to_owned());
         let policy = self.policy.read();
         let namespace = request.namespace.unwrap_or_default();
-        if policy.ownership.is_some() && policy.is_run_namespace(namespace) {
+        let is_in_run_namespace = policy.is_run_namespace(namespace);
+        if policy.has_untrusted_benchmark() && is_in_run_namespace {
             // The response to a DELETE contains the deleted secrets.
             let reveals_secrets = targets_secrets(request) && request.verb != Verb::Create;
             return if reveals_secrets && !policy.is_granted(request) {
@@ -281,12 +303,13 @@ impl Gate {
             )),
             None => Ok(()),
         };
+        let is_outside_benchmark = policy.ownership.is_some() && !is_in_run_namespace;
         match request.verb {
-            Verb::Create if policy.ownership.is_some() && !is_review(request) => deny(
+            Verb::Create if is_outside_benchmark && !is_review(request) => deny(
                 "a load may create objects only in namespaces that the run created, because some objects of a load are not labelled for \
                  cleanup; create a namespace first, or create the objects with `create` or a bulk operation",
             ),
-            Verb::Update | Verb::Patch if policy.ownership.is_some() => deny(
+            Verb::Update | Verb::Patch if is_outside_benchmark => deny(
                 "a load may modify objects only in namespaces that the run created; modify other objects with `update`, \
                  `patch` or a bulk operation",
             ),

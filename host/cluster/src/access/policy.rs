@@ -7,6 +7,8 @@
 //!
 //! An untrusted benchmark is further restricted to namespaces whose names contain the run ID, and to built-in
 //! Kubernetes kinds, because the controllers of other kinds may act anywhere. All other requests are denied.
+//!
+//! A third-party generator has only the user's grants, even if a built-in benchmark starts it; see [`Caller`].
 
 use std::{collections::BTreeSet, fmt};
 
@@ -20,7 +22,11 @@ use crate::api::{ApiFailure, Code, is_namespace_name, is_resource_name};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
+    /// The grants that the user gave.
     pub grants: Vec<Grant>,
+    /// The grants that a built-in benchmark has in addition, because the user selected it by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub benchmark_grants: Vec<Grant>,
     /// The basis for a benchmark's default permissions. `None` for a standalone load: its objects are not cleaned up,
     /// so only grants apply.
     #[serde(rename = "own")]
@@ -36,9 +42,38 @@ pub struct Policy {
     /// Runners do not need it, because their launcher creates the namespaces.
     #[serde(skip)]
     pub enforces_baseline: bool,
+    /// Whether a namespace of the run gets the level `baseline` unless its manifest has a level.
+    #[serde(skip)]
+    pub defaults_to_baseline: bool,
+}
+
+/// The plugin on whose behalf a request is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caller {
+    /// A benchmark, or a built-in generator.
+    Benchmark,
+    /// An untrusted generator. It shares the permissions of a third-party benchmark, but not those of a built-in benchmark.
+    Generator,
 }
 
 impl Policy {
+    /// Returns the grants of a built-in benchmark and those of the user.
+    pub fn all_grants(&self) -> Vec<Grant> {
+        [&self.benchmark_grants[..], &self.grants].concat()
+    }
+
+    /// Returns whether the user lets plugins write objects, which may lead to pods, but has not allowed privileged pods.
+    pub(super) fn needs_baseline(&self) -> bool {
+        let mut requests = self.grants.iter().flat_map(Grant::requests);
+        requests.any(|request| matches!(request.verb, Verb::Create | Verb::Update | Verb::Patch))
+            && !self.is_granted(&PRIVILEGED_NAMESPACE)
+    }
+
+    pub(super) fn has_untrusted_benchmark(&self) -> bool {
+        let mut ownership = self.ownership.iter();
+        ownership.any(|ownership| ownership.untrusted_run_id.is_some())
+    }
+
     /// Returns the namespaces that the scope `_run` stands for.
     pub fn run_namespaces(&self) -> impl Iterator<Item = &str> {
         let owned = self.ownership.iter();
@@ -70,15 +105,24 @@ impl Policy {
         })
     }
 
-    /// Returns whether a grant covers a well-formed request, regardless of the default permissions.
+    /// Returns whether a grant of the user covers a well-formed request, regardless of the default permissions.
     pub(super) fn is_granted(&self, request: &Request<'_>) -> bool {
-        let covers = |request: &Request<'_>| self.grants.iter().any(|grant| grant.covers(request));
+        self.is_covered(&self.grants, request)
+    }
+
+    fn is_covered(&self, grants: &[Grant], request: &Request<'_>) -> bool {
+        let covers = |request: &Request<'_>| grants.iter().any(|grant| grant.covers(request));
         covers(request) || self.to_run_scope(request).as_ref().is_some_and(covers)
     }
 
     /// Returns the grants, one for each verb, that the user must add before a plugin can use the grants that it
     /// declares. This is a prediction: it assumes that the run creates the namespaces that are named after it.
     pub fn missing_grants(&self, declared: &[Grant]) -> BTreeSet<Grant> {
+        self.missing_grants_of(Caller::Benchmark, declared)
+    }
+
+    /// Like [`Self::missing_grants`], for any caller.
+    pub fn missing_grants_of(&self, caller: Caller, declared: &[Grant]) -> BTreeSet<Grant> {
         let mut predicted = self.clone();
         if let Some(ownership) = &mut predicted.ownership {
             ownership.namespaces.insert(RUN_SCOPE.to_owned());
@@ -90,14 +134,21 @@ impl Policy {
             }) {
                 request.namespace = Some(RUN_SCOPE);
             }
-            (!predicted.allows(&request)).then(|| self.suggest_grant(&request))
+            (!predicted.allows(caller, &request)).then(|| self.suggest_grant(&request))
         });
         missing.collect()
     }
 
-    fn allows(&self, request: &Request<'_>) -> bool {
+    fn allows(&self, caller: Caller, request: &Request<'_>) -> bool {
+        if self.is_granted(request) {
+            return true;
+        }
+        if caller == Caller::Generator && !self.has_untrusted_benchmark() {
+            return false;
+        }
         let mut ownership = self.ownership.iter();
-        self.is_granted(request) || ownership.any(|ownership| ownership.covers(request))
+        self.is_covered(&self.benchmark_grants, request)
+            || ownership.any(|ownership| ownership.covers(request))
     }
 
     /// Returns the narrowest grant that allows the request in later runs too, whose namespaces have other names.
@@ -141,8 +192,7 @@ impl fmt::Display for Denied {
             Some(grant) if grant.is_run_scoped() => {
                 write!(
                     f,
-                    "to allow it in the run's namespaces, add --grant '{grant}'{}",
-                    super::pod_access::suggestion_note([&**grant])
+                    "to allow it in the run's namespaces, add --grant '{grant}'"
                 )
             }
             Some(grant) if self.is_widened => {
@@ -207,6 +257,14 @@ pub(crate) const IMPERSONATE: Request<'static> = Request {
 };
 
 pub fn authorize(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
+    authorize_caller(policy, Caller::Benchmark, request)
+}
+
+pub(super) fn authorize_caller(
+    policy: &Policy,
+    caller: Caller,
+    request: &Request<'_>,
+) -> Result<(), Denied> {
     let mut request = *request;
     // Treat a resource such as `pods/exec` as a resource and a subresource.
     if request.subresource.is_empty()
@@ -234,7 +292,7 @@ pub fn authorize(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
             missing: None,
         });
     }
-    if policy.allows(&request) {
+    if policy.allows(caller, &request) {
         return Ok(());
     }
     let missing = policy.suggest_grant(&request);

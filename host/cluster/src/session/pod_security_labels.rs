@@ -2,8 +2,8 @@
 //!
 //! The Pod Security level isolates pods from the nodes: the API server rejects pods that violate it. Policies and
 //! webhooks select namespaces by other labels. An untrusted benchmark may create namespaces and pods without any grant,
-//! so the host sets the level `baseline` and allows no other label except a stricter level. With `--pod-security-baseline`,
-//! the host sets that level in every kind of run.
+//! so the host sets the level `baseline` and allows no other label except a stricter level. If a third-party generator
+//! may write, the host sets that level unless the manifest has one. With `--pod-security-baseline`, the host always sets it.
 
 use k8s_openapi::{
     api::core::v1::{Container, Pod, PodSpec},
@@ -101,7 +101,9 @@ impl Session {
         }
         let allows_any_level = (!self.checks_grants || self.gate().allows_any_labels())
             && !self.gate().enforces_baseline();
-        if allows_any_level || enforced_level(namespace) == Some("restricted") {
+        let needs_default =
+            self.gate().defaults_to_baseline() && enforced_level(namespace).is_none();
+        if (allows_any_level && !needs_default) || enforced_level(namespace) == Some("restricted") {
             return Ok(());
         }
         let strict_default = self.has_strict_default().await;
@@ -154,7 +156,7 @@ impl Session {
     /// Extends a Pod Security rejection with a hint about the grant that would allow the pod.
     pub(crate) fn with_pod_security_hint(&self, failure: ApiFailure) -> ApiFailure {
         if !failure.message.contains("violates PodSecurity")
-            || self.gate().allows_any_labels()
+            || (self.gate().allows_any_labels() && !self.gate().defaults_to_baseline())
             || self.gate().enforces_baseline()
         {
             return failure;

@@ -11,12 +11,8 @@ use crate::{
 };
 
 impl Resolver<'_> {
-    /// Returns the grant for the copies of a manifest in the namespace of `--namespace`. A third-party generator would share
-    /// the grant, so the user has to give it in that case.
+    /// Returns the grant for the copies of a manifest in the namespace of `--namespace`.
     pub(super) fn grant_for_copies(&self, manifest: &Value, job: &Job) -> Option<Grant> {
-        if self.plugins.has_third_party_workload() {
-            return None;
-        }
         let namespace = self.request.namespace.as_ref()?;
         let (api_version, kind) = (manifest["apiVersion"].as_str()?, manifest["kind"].as_str()?);
         let guess = || ApiResource::from_gvk(&GroupVersionKind::gvk("", "", kind)).plural;

@@ -75,6 +75,9 @@ impl Setup {
         if self.enforces_baseline {
             session.gate().enforce_baseline();
         }
+        if self.defaults_to_baseline {
+            session.gate().default_to_baseline();
+        }
         self.preflight(session).await?;
         session.expect_unlabelled_updates(self.existing_namespace());
         if !self.namespace_exists {

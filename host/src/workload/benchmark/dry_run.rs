@@ -189,11 +189,14 @@ pub(super) fn run(
     job.id = Some(id.clone());
     let (setup, grants, keep) = (
         job.setup.clone(),
-        job.access.policy.grants.clone(),
+        job.access.policy.all_grants(),
         job.cleanup.keep,
     );
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
-    let policy = workload.benchmark.access(grants.clone(), &run_id).policy;
+    let policy = workload
+        .benchmark
+        .access(&job.access.policy, &run_id)
+        .policy;
     let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
 
     let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;

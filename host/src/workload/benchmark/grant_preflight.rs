@@ -8,7 +8,7 @@ use kperf_cluster::{
     access::{
         authorization_gate::{Access, MissingGrants},
         grant::Grant,
-        policy::Policy,
+        policy::{Caller, Policy},
     },
     run_preview::{Inspector, Intents},
 };
@@ -31,7 +31,9 @@ use crate::{
             generator_request_source::WeightedGenerator,
             kind_discovery::{self, UnknownKind},
             phases::PreparedPhase,
-            required_grants::{check_declared_grants, format_flags, missing_grants},
+            required_grants::{
+                check_declared_grants, format_flags, has_third_party_generator, missing_grants,
+            },
         },
         runner_group::Placement,
     },
@@ -59,9 +61,7 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
         .unwrap_or_default();
     // The run has no ID yet, and no declaration can depend on the ID.
     let id: RunId = run_id::generate().parse().or_exit(Exit::Failure)?;
-    let mut policy = benchmark
-        .access(job.access.policy.grants.clone(), &id)
-        .policy;
+    let mut policy = benchmark.access(&job.access.policy, &id).policy;
     let required = policy.missing_grants(&declared);
     policy.grants.extend(declared);
     let wanted = manifest.wanted_grants.iter();
@@ -118,7 +118,8 @@ impl Host {
         problem.map_or(Ok(()), |problem| Err(failure("invalid-config", problem)))
     }
 
-    /// Fails with `denied` if an untrusted generator of a load needs grants that the run does not have.
+    /// Fails with `denied` if an untrusted generator of a load needs grants that the run does not have. Built-in
+    /// benchmarks validate their loads before they create a namespace, so their namespaces confine the pods of such a generator.
     pub(super) fn check_load_grants(
         &self,
         load: &str,
@@ -130,7 +131,13 @@ impl Host {
         }
         // A load may be validated before its namespace is created.
         let access = self.session.gate().access();
-        let access = access.with_run_namespace(profile.created_namespace());
+        let mut access = access.with_run_namespace(profile.created_namespace());
+        if has_third_party_generator(phases) {
+            access.confine_pods();
+        }
+        if access.policy.defaults_to_baseline {
+            self.session.gate().default_to_baseline();
+        }
         if self.benchmark.is_dry_run() && !self.benchmark.plugin.is_trusted() {
             // A failure recurs when the preview samples the load, and is reported then.
             kind_discovery::connect(phases, &self.target, &[], UnknownKind::Guess).ok();
@@ -141,9 +148,9 @@ impl Host {
 
     /// Returns the grants that a sample of a generator's requests lacks, even after the benchmark has created its namespaces.
     fn sample_grants(&self, entry: &WeightedGenerator, access: &Access) -> MissingGrants {
-        // Sampling would delay the loads of a built-in benchmark, which may have to start together.
+        // Sampling would delay the later loads of a built-in benchmark, which may have to start together.
         let is_skipped =
-            access.trusts_builtin && (entry.plugin.is_trusted() || !self.benchmark.is_dry_run());
+            access.trusts_builtin && (entry.plugin.is_trusted() || self.loads.has_started_any());
         if is_skipped || entry.discovery.is_guessing() {
             return MissingGrants::default();
         }
@@ -159,7 +166,12 @@ impl Host {
             namespace.contains(run)
                 || format!("create:namespaces@{namespace}")
                     .parse()
-                    .is_ok_and(|grant| access.policy.missing_grants(&[grant]).is_empty())
+                    .is_ok_and(|grant| {
+                        access
+                            .policy
+                            .missing_grants_of(Caller::Generator, &[grant])
+                            .is_empty()
+                    })
         };
         let mut predicted = access.policy.clone();
         if let Some(ownership) = &mut predicted.ownership {
@@ -169,7 +181,7 @@ impl Host {
                 .filter(may_create);
             ownership.namespaces.extend(namespaces.map(str::to_owned));
         }
-        missing.grants = predicted.missing_grants(&needed);
+        missing.grants = predicted.missing_grants_of(Caller::Generator, &needed);
         missing
     }
 }

@@ -104,13 +104,14 @@ impl Host {
             .transpose()
             .map_err(ClientError::into_failed)?;
         let id: RunId = run.id.parse().or_exit(Exit::Failure)?;
-        let grants = run.job.access.policy.grants.clone();
         let targets_simulator = run.has_own_simulator();
         let mut access = Access {
             targets_simulator,
-            ..benchmark.access(grants, &id)
+            ..benchmark.access(&run.job.access.policy, &id)
         };
-        access.policy.enforces_baseline = run.job.access.policy.enforces_baseline;
+        if plugins.has_third_party_workload() {
+            access.confine_pods();
+        }
         let session = Arc::clone(run.open_session(Some(access))?);
         let cluster = session.cluster();
         runtime

@@ -4,7 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderValue;
-use kperf_cluster::access::authorization_gate::{Gate, LoadRequest, LoadRequestDenied};
+use kperf_cluster::access::{
+    authorization_gate::{Gate, LoadRequest, LoadRequestDenied},
+    policy::Caller,
+};
 use kperf_engine::{
     request::{
         Batch, ExpectedStatuses, NextStep, Outcomes, ShardContext, Source, SourceError,
@@ -213,7 +216,11 @@ fn open_entry(
         generator.warn_about_slow_calls();
     }
     if generator.impersonates() {
-        context.gate.check_impersonation().map_err(denied)?;
+        let caller = match entry.plugin.is_trusted() {
+            true => Caller::Benchmark,
+            false => Caller::Generator,
+        };
+        context.gate.check_impersonation(caller).map_err(denied)?;
     }
     if let Some(user) = &entry.user {
         generator.impersonate(user);

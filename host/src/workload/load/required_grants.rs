@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Once},
+    sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
 
@@ -11,7 +11,7 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::access::{
     authorization_gate::{Access, Gate, LoadRequest, MissingGrants},
     grant::{Grant, merge_grants},
-    pod_access,
+    policy::Caller,
 };
 use kperf_engine::request::{ShardContext, SourceError, Template};
 use kperf_report as report;
@@ -20,7 +20,6 @@ use kperf_results::names::code;
 use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::run_id,
-    terminal,
     workload::load::{
         declared_grants,
         generator_request_source::{self, PhaseContext, WeightedGenerator},
@@ -46,12 +45,11 @@ const MAX_FLAGS: usize = 64;
 /// # Errors
 /// Fails if grants are missing, naming all flags to add, or if a generator fails.
 pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
-    warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
         let mut missing = MissingGrants::default();
         if entry.plugin.is_trusted() && access.trusts_builtin {
             if entry.impersonates {
-                let checked = Gate::new(access.clone()).check_impersonation();
+                let checked = Gate::new(access.clone()).check_impersonation(Caller::Benchmark);
                 checked
                     .map_err(|denial| anyhow!("{}: {denial}", entry.location))
                     .or_exit(Exit::Usage)?;
@@ -65,7 +63,9 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
         if entry.impersonates {
             needed.push("impersonate:users".parse().or_exit(Exit::Failure)?);
         }
-        missing.grants.extend(access.policy.missing_grants(&needed));
+        missing
+            .grants
+            .extend(access.policy.missing_grants_of(Caller::Generator, &needed));
         Ok(missing)
     })
 }
@@ -79,27 +79,23 @@ pub fn check_declared_grants(
     access: &Access,
     sample: impl Fn(&WeightedGenerator) -> MissingGrants,
 ) -> Result<(), ExitError> {
-    warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
         let mut missing = sample(entry);
         if !entry.plugin.is_trusted() {
             let declared = declared_by(entry)?.unwrap_or_default();
-            missing
-                .grants
-                .extend(access.policy.missing_grants(&declared));
+            missing.grants.extend(
+                access
+                    .policy
+                    .missing_grants_of(Caller::Generator, &declared),
+            );
         }
         Ok(missing)
     })
 }
 
-/// Warns once if a third-party generator could start a privileged pod in the run's namespaces.
-pub fn warn_about_pod_access(phases: &[PreparedPhase], access: &Access) {
-    static WARNED: Once = Once::new();
+pub fn has_third_party_generator(phases: &[PreparedPhase]) -> bool {
     let mut entries = phases.iter().flat_map(|phase| &phase.generators);
-    if entries.any(|entry| !entry.plugin.is_trusted()) && pod_access::is_unconfined(&access.policy)
-    {
-        WARNED.call_once(|| terminal::warn(pod_access::WARNING));
-    }
+    entries.any(|entry| !entry.plugin.is_trusted())
 }
 
 /// Returns the grants that a generator declares for its configuration, or `None` if it has no declaration.
@@ -255,7 +251,6 @@ pub fn remove_redundant(grants: &mut BTreeSet<Grant>) {
 #[must_use]
 pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     let grants = merge_grants(grants, MAX_NAMESPACES);
-    let note = pod_access::suggestion_note(&grants);
     let mut grants = grants.iter();
     let flags: Vec<String> = grants
         .by_ref()
@@ -264,8 +259,8 @@ pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
         .collect();
     let text = flags.join(" ");
     match grants.count() {
-        0 => text + &note,
-        omitted => format!("{text} and {omitted} more{note}"),
+        0 => text,
+        omitted => format!("{text} and {omitted} more"),
     }
 }
 

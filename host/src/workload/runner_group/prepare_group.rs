@@ -198,6 +198,9 @@ pub fn prepare(
     });
     if options.access.is_none() {
         access.policy.enforces_baseline = options.enforces_baseline;
+        if required_grants::has_third_party_generator(&phases) {
+            access.confine_pods();
+        }
         setup.set_pod_security(&access.policy)?;
     }
     if options.access.is_none() && !access.targets_simulator {

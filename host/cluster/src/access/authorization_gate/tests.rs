@@ -117,6 +117,33 @@ fn benchmark_load_writes_only_in_owned_namespaces() {
 }
 
 #[test]
+fn generator_does_not_share_the_permissions_of_a_built_in_benchmark() {
+    let mut access = Access::for_benchmark(vec!["create:configmaps@_run".parse().unwrap()], None);
+    let declared = ["*:*.*", "impersonate:users"].map(|text| text.parse().unwrap());
+    access.policy.benchmark_grants = declared.to_vec();
+    let gate = Gate::new(access);
+    gate.add_owned_namespace("mine");
+    gate.check_impersonation(Caller::Benchmark).unwrap();
+    gate.check_impersonation(Caller::Generator).unwrap_err();
+    assert_denied(&gate, "GET /api/v1/nodes", "--grant 'list:nodes'");
+    assert_denied(
+        &gate,
+        "POST /api/v1/namespaces/mine/pods",
+        "--grant 'create:pods@_run'",
+    );
+    let create = |body| {
+        check(
+            &gate,
+            "POST /api/v1/namespaces/mine/configmaps",
+            "application/json",
+            body,
+        )
+    };
+    create("{}").unwrap();
+    create(r#"{"metadata":{"labels":{"kperf-host.io/run":"r2"}}}"#).unwrap_err();
+}
+
+#[test]
 fn simulator_allows_all_requests_and_records_missing_grants() {
     let gate = gate(&["list:pods"], None, true);
     for request in [
@@ -129,7 +156,7 @@ fn simulator_allows_all_requests_and_records_missing_grants() {
     let missing = gate.missing_grants();
     let grants: Vec<String> = missing.grants.iter().map(ToString::to_string).collect();
     assert_eq!(grants, ["get:secrets@a"]);
-    gate.check_impersonation().unwrap();
+    gate.check_impersonation(Caller::Generator).unwrap();
     let impersonate = "impersonate:users".parse().unwrap();
     assert!(gate.missing_grants().grants.contains(&impersonate));
     assert_eq!(missing.paths, BTreeSet::from(["GET /metrics".to_owned()]));

@@ -5,7 +5,6 @@ use std::{path::Path, sync::Arc};
 use kperf_cluster::access::{
     authorization_gate::Access,
     grant::{self, Grant},
-    pod_access,
     policy::Policy,
 };
 use kperf_runtime::Plugin;
@@ -50,7 +49,6 @@ pub(super) struct RequiredGrants {
     pub(super) malformed: Vec<String>,
     /// The reason why `grants` may be incomplete.
     pub(super) caveat: Option<&'static str>,
-    is_third_party_generator: bool,
 }
 
 impl RequiredGrants {
@@ -102,7 +100,6 @@ impl RequiredGrants {
             grants: grants.filter(|grants| !grants.is_empty() || malformed.is_empty()),
             malformed,
             caveat,
-            is_third_party_generator: !plugin.is_trusted() && plugin.world().is_generator(),
         }
     }
 
@@ -117,10 +114,7 @@ impl RequiredGrants {
         let caveat = self
             .caveat
             .map(|reason| format!("this list may be incomplete: {reason}"));
-        let mut grants = self.grants.iter().flatten();
-        let warning = (self.is_third_party_generator && grants.any(pod_access::needs_warning))
-            .then(|| format!("warning: {}", pod_access::WARNING));
-        self.malformed.iter().cloned().chain(caveat).chain(warning)
+        self.malformed.iter().cloned().chain(caveat)
     }
 }
 

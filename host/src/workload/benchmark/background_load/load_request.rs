@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use kperf_cluster::access::policy::Caller;
 use kperf_report::Severity;
 use kperf_results::{
     names::code,
@@ -74,7 +75,7 @@ impl Host {
         self.session.gate().load_objects().is_deletion_requested |= requests_cleanup;
         if !self.benchmark.has_user_profile && profile.specs.iter().any(|spec| spec.user.is_some())
         {
-            let checked = self.session.gate().check_impersonation();
+            let checked = self.session.gate().check_impersonation(Caller::Benchmark);
             checked.map_err(|denial| failure("denied", denial.to_string()))?;
         }
         for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
