@@ -283,7 +283,6 @@ fn record_flags(file: &mut GroupFile, options: &GroupOptions) {
 fn used_features(launcher: &Launcher) -> UsedFeatures {
     let has_pods = matches!(launcher.site, Site::Cluster { .. });
     let mut used = UsedFeatures::default();
-    used.record(Feature::Profile, true);
     used.record(Feature::Load, true);
     used.record(Feature::DefaultUserAgent, true);
     used.record(Feature::RunnerPods, has_pods);
