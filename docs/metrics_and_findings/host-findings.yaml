@@ -81,7 +81,7 @@
   findings:
     - code: input/warning
       severity: [warning]
-      meaning: "A key, flag or value does not take effect as written, or is probably a mistake. The warning is also printed before the run."
+      meaning: "A value is probably a mistake, or the run [accepted input without an effect](../result.md#input-takes-effect). The warning is also printed before the run."
       fix: "Change or remove the setting that the message names."
 
 - title: Failed requests

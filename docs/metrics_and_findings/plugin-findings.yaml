@@ -18,6 +18,10 @@
       severity: [warning, error]
       meaning: "A measurement was skipped or is incomplete. It is an error if nothing could be measured."
       fix: "Provide what the message names, such as a permission or `--prometheus`."
+    - code: input/ignored
+      severity: [warning]
+      meaning: "A setting has no effect. Only `--lenient` and kperf's commands accept such a setting."
+      fix: "Change or remove the setting that the message names."
     - code: creation-failed
       severity: [error]
       meaning: "Objects could not be created."
@@ -82,8 +86,8 @@
       severity: [warning]
       meaning: "A setting of the test config is ignored or behaves differently."
     - code: unused-variables
-      severity: [info, warning]
-      meaning: "No template uses some of the variables. This is a warning for those of `--set` and `--variables`."
+      severity: [info]
+      meaning: "No template uses some variables of `--variables` or of the environment."
       fix: "Check their spelling."
     - code: nodes-not-counted
       severity: [info]
@@ -269,11 +273,3 @@
     - code: workload
       severity: [info, warning]
       meaning: "A setting of the workload is ignored, or [behaves differently](../migrating/perfscale.md#differences-in-workloads)."
-
-- title: kperf scenarios
-  by: [kperf-scenarios]
-  findings:
-    - code: input/ignored
-      severity: [warning]
-      meaning: "A scenario has both `total` and `duration`, and uses only `total`, as kperf does."
-      fix: "Remove one of them."

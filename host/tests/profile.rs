@@ -162,41 +162,28 @@ fn flags_override_profile_with_single_spec() {
 }
 
 #[test]
-fn total_overrides_duration_from_file_or_flag() {
-    for (fields, flags, total) in [
-        (
-            "total: 7,",
-            LoadSpec {
-                duration: Some(SignedDuration::from_secs(60)),
-                ..LoadSpec::default()
-            },
-            7,
-        ),
-        (
-            "duration: 60,",
-            LoadSpec {
-                total: Some(9),
-                ..LoadSpec::default()
-            },
-            9,
-        ),
+fn length_flag_replaces_the_other_length_of_the_file() {
+    let duration = LoadSpec {
+        duration: Some(SignedDuration::from_secs(60)),
+        ..LoadSpec::default()
+    };
+    let total = LoadSpec {
+        total: Some(9),
+        ..LoadSpec::default()
+    };
+    for (fields, flags, expected) in [
+        ("total: 7,", duration, (None, Some(Duration::from_secs(60)))),
+        ("duration: 60,", total, (Some(9), None)),
     ] {
-        let resolved = with_flags(one_spec(fields), flags).unwrap();
-        assert_eq!(
-            (resolved.phases[0].total, resolved.phases[0].duration),
-            (Some(total), None)
-        );
-        let warning = resolved.warnings[0].to_string();
-        assert!(
-            warning.contains(&format!(
-                "both total:{total} and duration:60 are set, duration will be ignored"
-            )),
-            "{warning}"
-        );
+        let mut profile = one_spec(fields);
+        profile.set_flags(flags);
+        let resolved = profile.resolve().unwrap();
+        let phase = &resolved.phases[0];
+        assert_eq!((phase.total, phase.duration), expected);
+        assert!(resolved.warnings.is_empty());
     }
 }
 
-/// Values that would exhaust memory or ports are rejected before the run.
 #[test]
 fn rejects_too_many_connections_and_clients() {
     let message = one_spec("conns: 4000000000, client: 4000000000,")

@@ -12,7 +12,7 @@ mod large_inputs;
 mod multiple_files;
 mod mutated_values;
 mod name_collisions;
-mod unused_input;
+pub(crate) mod unused_input;
 mod unused_request_keys;
 mod unused_search_input;
 mod unused_variables;

@@ -3,4 +3,4 @@ specs:
   - total: 1
     requests:
       - {shares: 0, quorumList: {version: v1, resource: pods}}
-      - {quorumList: {version: v1, resource: nodes}}
+      - {shares: 0, quorumList: {version: v1, resource: nodes}}

@@ -1,6 +1,8 @@
-//! An experiment warns about variants that are the same test, and about values that are probably mistakes.
+//! An experiment rejects variants that are the same test, and warns about values that are probably mistakes.
 
 use kperf_tests::{Kperf, kperf};
+
+use crate::input::unused_input::assert_rejected;
 
 const SIM: &str = "--sim=nodes=1,pods=0,configmaps=0";
 const REQUESTS: &str = "requests: [{request: {path: /api/v1/nodes, query: {id: a-$tag}}}]";
@@ -24,13 +26,14 @@ fn assert_warning(kperf: &Kperf, arguments: &[&str], expected: Option<&str>) {
     }
 }
 
-fn validate(kperf: &Kperf, file: &str, experiment: &str, expected: Option<&str>) {
+fn with_experiment<'a>(kperf: &Kperf, file: &'a str, experiment: &str) -> [&'a str; 3] {
     kperf.write("experiment.yaml", &format!("experiment:\n  {experiment}\n"));
-    assert_warning(
-        kperf,
-        &["validate", file, "--experiment=experiment.yaml"],
-        expected,
-    );
+    ["validate", file, "--experiment=experiment.yaml"]
+}
+
+#[track_caller]
+fn validate(kperf: &Kperf, file: &str, experiment: &str, rejection: Option<&str>) {
+    assert_rejected(kperf, &with_experiment(kperf, file, experiment), rejection);
 }
 
 #[test]
@@ -83,7 +86,7 @@ fn compares_the_steps_of_searches_and_operator_files() {
             "--threshold=errors ratio < 1%",
             vary,
         ];
-        assert_warning(&kperf, &search, expected);
+        assert_rejected(&kperf, &search, expected);
     }
     kperf.write(
         "operator.yaml",
@@ -203,7 +206,11 @@ fn warns_about_likely_mistakes() {
             Some("an empty value is `null`"),
         ),
     ] {
-        validate(&kperf, "load.yaml", experiment, expected);
+        assert_warning(
+            &kperf,
+            &with_experiment(&kperf, "load.yaml", experiment),
+            expected,
+        );
     }
     kperf.write(
         "empty.yaml",
@@ -216,10 +223,10 @@ fn warns_about_likely_mistakes() {
     );
     assert_warning(&kperf, &["validate", "empty.yaml", "--set=tag=a"], None);
     let trailing_comma = ["run", "load.yaml", SIM, "--dry-run", "--vary=tag=a,"];
-    assert_warning(
+    assert_rejected(
         &kperf,
         &trailing_comma,
-        Some("after the last comma is ignored"),
+        Some("no value follows the last comma"),
     );
 }
 
@@ -230,6 +237,7 @@ fn warnings_are_findings_of_the_live_and_the_stored_table() {
     let flags = [
         "--vary=rate=1,000",
         "--vary=note=a,b",
+        "--lenient",
         "--results-dir=out",
         "-o",
         "live.json",
@@ -248,11 +256,11 @@ fn warnings_are_findings_of_the_live_and_the_stored_table() {
 }
 
 #[test]
-fn hidden_factor_is_an_error_only_in_the_first_spec() {
+fn factor_that_a_flag_hides_in_any_load_is_rejected() {
     let kperf = kperf!();
     let load =
         |name: &str, conns: &str| format!("{{name: {name}, total: 1, conns: {conns}, {REQUESTS}}}");
-    for (first, second, exit_code) in [("1", "$tag", 0), ("$tag", "1", 2)] {
+    for (first, second) in [("1", "$tag"), ("$tag", "1")] {
         let loads = [load("a", first), load("b", second)].join(", ");
         kperf.write(
             "load.yaml",
@@ -267,7 +275,7 @@ fn hidden_factor_is_an_error_only_in_the_first_spec() {
                 "--conns=4",
                 "--vary=tag=1,2",
             ])
-            .assert_exit_code(exit_code)
+            .assert_exit_code(2)
             .assert_stderr_contains(&["--conns overrides"]);
     }
 }

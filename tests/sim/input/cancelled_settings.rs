@@ -2,7 +2,7 @@
 
 use kperf_tests::kperf;
 
-use super::unused_input::{GET, profile};
+use super::unused_input::{GET, assert_rejected, profile};
 
 #[test]
 fn server_threshold_that_cannot_be_evaluated_is_reported_before_the_run() {
@@ -38,17 +38,10 @@ fn settings_that_another_setting_cancels_are_reported() {
     let (protobuf, runners) = ("--content-type=protobuf", "--local;--runners=2");
     let delivery = "--threshold=watch_delivery p99 < 1s";
     for (entry, flags, expected) in [
-        (
-            &*watch("watchers: 2, holdSeconds: 60"),
-            "--seed=1",
-            Some("`holdSeconds` has no effect"),
-        ),
-        (&watch("holdSeconds: 1"), delivery, None),
+        (&*watch("holdSeconds: 1"), delivery, None),
         (&watch("watchers: 1"), delivery, None),
         (GET, delivery, Some("holds no watch")),
-        (custom, protobuf, Some("serves custom resources as JSON")),
         (GET, protobuf, None),
-        (GET, "--duration=0", Some("counts as unset")),
         (GET, "--timeout=2s", Some("--timeout interrupts")),
         (GET, "--timeout=1m;--threshold=failed == 0 over 3s", None),
         (
@@ -79,11 +72,6 @@ fn settings_that_another_setting_cancels_are_reported() {
         (GET, runners, None),
         (
             GET,
-            "--vary=rate=5,6;--label=rate=x",
-            Some("--label rate has no effect"),
-        ),
-        (
-            GET,
             "--vary=rate=1.29,1.30;--baseline=rate=1.3",
             Some("written differently"),
         ),
@@ -104,6 +92,25 @@ fn settings_that_another_setting_cancels_are_reported() {
             expected.is_some(),
             "{entry} {flags}: {stderr}"
         );
+    }
+    for (entry, flags, expected) in [
+        (
+            &*watch("watchers: 2, holdSeconds: 60"),
+            "--seed=1",
+            "`holdSeconds` has no effect",
+        ),
+        (custom, protobuf, "serves custom resources as JSON"),
+        (GET, "--duration=0", "counts as unset"),
+        (
+            GET,
+            "--vary=rate=5,6;--label=rate=x",
+            "--label rate has no effect",
+        ),
+    ] {
+        kperf.write("load.yaml", &profile("duration: 10").replace(GET, entry));
+        let mut arguments = vec!["run", "load.yaml", "--sim=pods=0", "--dry-run"];
+        arguments.extend(flags.split(';'));
+        assert_rejected(&kperf, &arguments, Some(expected));
     }
 }
 

@@ -1,8 +1,8 @@
-//! An experiment warns before its first run about gates, commands and targets that do not work as written.
+//! An experiment reports before its first run the gates, commands and targets that do not work as written.
 
 use kperf_tests::kperf;
 
-use super::unused_input::{GET, assert_warnings, profile};
+use super::unused_input::{GET, assert_rejected, assert_warnings, profile};
 
 #[track_caller]
 fn assert_printed_warnings(stderr: &str, expected: Option<&str>) {
@@ -22,16 +22,6 @@ fn replaced_tolerances_and_shell_operators_are_reported() {
     let gate = "repeat: 2, vary: {total: [1, 2]}, tolerance: [p50 5%]";
     for (experiment, flags, expected) in [
         (gate, &["--tolerance=p50 9%"][..], None),
-        (
-            gate,
-            &["--tolerance=failed 1%"],
-            Some("`p50 5%` has no effect"),
-        ),
-        (
-            gate,
-            &["--tolerance=p50 5%", "--tolerance=p50 9%"],
-            Some("only the last applies"),
-        ),
         ("repeat: 2, tolerance: 5%", &[], Some("with one variant")),
         (
             "before: [echo, a, '&&', echo, b]",
@@ -50,10 +40,22 @@ fn replaced_tolerances_and_shell_operators_are_reported() {
             kperf.run(&[&["run", "load.yaml", "--sim=pods=0", "--dry-run"], flags].concat());
         assert_printed_warnings(&output.assert_exit_code(0).stderr, expected);
     }
+    let keys = format!("{{experiment: {{{gate}}}, ");
+    kperf.write("load.yaml", &profile("total: 1").replacen('{', &keys, 1));
+    for (flags, expected) in [
+        (&["--tolerance=failed 1%"][..], "`p50 5%` has no effect"),
+        (
+            &["--tolerance=p50 5%", "--tolerance=p50 9%"],
+            "only the last applies",
+        ),
+    ] {
+        let arguments = [&["run", "load.yaml", "--sim=pods=0", "--dry-run"], flags].concat();
+        assert_rejected(&kperf, &arguments, Some(expected));
+    }
 }
 
 #[test]
-fn contexts_with_the_same_server_and_user_are_reported() {
+fn contexts_with_the_same_server_and_user_are_rejected() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     let text = std::fs::read_to_string(kperf.path(sim.kubeconfig())).unwrap();
@@ -74,19 +76,19 @@ fn contexts_with_the_same_server_and_user_are_reported() {
         ("--vary=context=old,copy", Some("`context` changes nothing")),
         ("--vary=context=old,other", None),
     ] {
-        let output = kperf.run(&[
+        let arguments = [
             "run",
             "load.yaml",
             "--kubeconfig=contexts.yaml",
             "--dry-run",
             vary,
-        ]);
-        assert_printed_warnings(&output.assert_exit_code(0).stderr, expected);
+        ];
+        assert_rejected(&kperf, &arguments, expected);
     }
 }
 
 #[test]
-fn dropped_keys_and_surprising_values_are_reported() {
+fn surprising_values_are_reported() {
     let kperf = kperf!();
     let setup =
         "setup: [manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, spec: {v: $v}}]";
@@ -98,14 +100,9 @@ fn dropped_keys_and_surprising_values_are_reported() {
             .replace(GET, request)
             .replacen('{', &keys, 1),
     );
-    kperf.write("repeat.yaml", "experiment: {repeat: 3}");
     kperf.write("vary.yaml", "experiment: {vary: {v: [a, b]}}");
     for (flag, expected) in [
-        ("--experiment=repeat.yaml", None),
-        (
-            "--experiment=vary.yaml",
-            Some("these keys have no effect: repeat"),
-        ),
+        ("--experiment=vary.yaml", None),
         ("--vary=v=,a", Some("one of the values is empty")),
         (r#"--vary=v=["","a"]"#, None),
         (

@@ -1,4 +1,4 @@
-//! Input that has no effect is reported by `validate`, before the run, and as a finding.
+//! Input that has no effect is rejected before the run. With `--lenient`, it is a warning and a finding.
 
 use kperf_tests::{Kperf, kperf, metrics_endpoint::MetricsEndpoint};
 use serde_json::{Value, json};
@@ -34,6 +34,35 @@ pub(super) fn warnings(kperf: &Kperf, command: &str, exit_code: i32) -> Vec<Stri
     messages
 }
 
+/// Returns the messages with which a command is rejected, and checks that `--lenient` turns them into warnings.
+#[track_caller]
+pub(super) fn rejections(kperf: &Kperf, command: &str) -> Vec<String> {
+    let messages = warnings(kperf, &format!("{command} --lenient"), 0);
+    if !messages.is_empty() {
+        let arguments = Vec::from_iter(command.split_whitespace().chain(["--sim=pods=0"]));
+        let text = kperf.run(&arguments).assert_exit_code(2).text();
+        for message in &messages {
+            assert!(text.contains(message), "{message}\n{text}");
+        }
+    }
+    messages
+}
+
+/// Asserts that a command is rejected with a message that becomes a warning with `--lenient`, or else that it succeeds.
+#[track_caller]
+pub(crate) fn assert_rejected(kperf: &Kperf, arguments: &[&str], expected: Option<&str>) {
+    let Some(expected) = expected else {
+        let _ = kperf.run(arguments).assert_exit_code(0);
+        return;
+    };
+    for (flags, exit_code) in [(&[][..], 2), (&["--lenient"], 0)] {
+        let output = kperf.run(&[arguments, flags].concat());
+        let text = output.assert_exit_code(exit_code).text();
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(text.contains(expected), "{arguments:?} {flags:?}: {text}");
+    }
+}
+
 #[track_caller]
 pub(super) fn assert_warnings(actual: &[String], expected: &[&str]) {
     let mut pairs = actual.iter().zip(expected);
@@ -51,8 +80,76 @@ pub(super) fn warned_keys(kperf: &Kperf, file: &str) -> Value {
     warnings.map(|warning| warning["key"].clone()).collect()
 }
 
+/// Returns the keys that `validate` rejects.
+pub(super) fn rejected_keys(kperf: &Kperf, file: &str) -> Value {
+    let output = kperf.run(&["validate", file, "-o", "json"]);
+    let results: Value = serde_json::from_str(&output.stdout).unwrap();
+    let errors = results[0]["errors"].as_array().unwrap();
+    let _ = output.assert_exit_code(if errors.is_empty() { 0 } else { 2 });
+    errors.iter().map(|error| error["key"].clone()).collect()
+}
+
 #[test]
-fn later_spec_warns_only_about_different_connection_keys() {
+fn rejected_input_sends_nothing() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects=pods=0", "--audit-log=audit.log"]);
+    kperf.write("load.yaml", &profile("total: 2"));
+    for (flags, exit_code, is_sent) in [("--seed=1", 2, false), ("--lenient", 0, true)] {
+        let _ = kperf
+            .run(&[
+                "run",
+                "load.yaml",
+                "--tick=1ms",
+                flags,
+                "--kubeconfig",
+                sim.kubeconfig(),
+            ])
+            .assert_exit_code(exit_code);
+        kperf_tests::eventually("the audit log shows the requests", || {
+            let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap();
+            (log.contains("nodes/node-1") == is_sent)
+                .then_some(())
+                .ok_or(log)
+        });
+    }
+}
+
+#[test]
+fn length_flag_replaces_the_length_of_the_file() {
+    let kperf = kperf!();
+    for (keys, flag, sent) in [
+        ("total: 2", "--duration=100ms", 10),
+        ("duration: 60", "--total=3", 3),
+    ] {
+        kperf.write("load.yaml", &profile(&format!("rate: 100, {keys}")));
+        assert_warnings(&warnings(&kperf, &format!("run load.yaml {flag}"), 0), &[]);
+        assert_eq!(kperf.json("report.json")["overall"]["sent"], sent);
+    }
+    kperf.write("load.yaml", &profile("rate: 100, total: 2, duration: 60"));
+    assert_eq!(
+        rejected_keys(&kperf, "load.yaml"),
+        json!(["specs[0].duration"])
+    );
+
+    // In kperf, the total always wins.
+    kperf.write("load.yaml", &profile("rate: 100, total: 2"));
+    kperf
+        .run(&[
+            "runner",
+            "run",
+            "--config=load.yaml",
+            "--duration=60",
+            "--sim=pods=0",
+            "--flat",
+            "--result=result.json",
+        ])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["the duration has no effect"]);
+    assert_eq!(kperf.json("result.json")["total"], 2);
+}
+
+#[test]
+fn later_spec_is_rejected_only_for_different_connection_keys() {
     let kperf = kperf!();
     let spec = |keys: &str| format!("{{total: 2, client: 3, {keys}, requests: [{GET}]}}");
     let specs = [
@@ -65,19 +162,16 @@ fn later_spec_warns_only_about_different_connection_keys() {
     let unused = ["conns", "contentType", "disableHTTP2"].map(|key| format!("specs[2].{key}"));
     for (key, expected) in [("specs", json!(unused)), ("loads", json!([]))] {
         kperf.write("load.yaml", &format!("{{version: 1, {key}: [{specs}]}}"));
-        assert_eq!(warned_keys(&kperf, "load.yaml"), expected);
+        assert_eq!(rejected_keys(&kperf, "load.yaml"), expected);
     }
 }
 
 #[test]
-fn observe_file_applies_thresholds_and_reports_other_keys() {
+fn observe_file_applies_thresholds_and_rejects_other_keys() {
     let kperf = kperf!();
     let endpoint = MetricsEndpoint::planted(0.5, 100 << 20);
     kperf.write("load.yaml", &profile("total: 2"));
-    for (limit, other_key, exit_code, expected) in [
-        ("50MiB", "", 3, &[][..]),
-        ("200MiB", "setup: []", 0, &["setup: has no effect"]),
-    ] {
+    let write = |limit: &str, other_key: &str| {
         let url = endpoint.url();
         kperf.write(
             "components.yaml",
@@ -85,13 +179,16 @@ fn observe_file_applies_thresholds_and_reports_other_keys() {
                 "observe: [{{name: app, url: '{url}'}}]\nthresholds: ['component_memory max < {limit}']\n{other_key}"
             ),
         );
-        let command = "run load.yaml --observe components.yaml";
-        assert_warnings(&warnings(&kperf, command, exit_code), expected);
-    }
+    };
+    let command = "run load.yaml --observe components.yaml";
+    write("50MiB", "");
+    assert_warnings(&warnings(&kperf, command, 3), &[]);
+    write("200MiB", "setup: []");
+    assert_warnings(&rejections(&kperf, command), &["setup: has no effect"]);
 }
 
 #[test]
-fn flag_that_hides_a_setting_is_reported() {
+fn flag_that_hides_a_setting_is_rejected() {
     let kperf = kperf!();
     let variables = "version: 1, variables: {speed: 100, spare: 1}";
     let load = profile("total: 2, rate: $speed").replace("version: 1", variables);
@@ -116,17 +213,18 @@ fn flag_that_hides_a_setting_is_reported() {
             "search load.yaml --set speed=50 --dry-run",
             &["the search overrides `specs.0.rate`"],
         ),
-        (
-            "rg run --runnergroup group.yaml --set count=2 --local 1",
-            &["--runners overrides `count`"],
-        ),
     ] {
-        assert_warnings(&warnings(&kperf, command, 0), expected);
+        assert_warnings(&rejections(&kperf, command), expected);
     }
+    let command = "rg run --runnergroup group.yaml --set count=2 --local 1";
+    assert_warnings(
+        &warnings(&kperf, command, 0),
+        &["--runners overrides `count`"],
+    );
 }
 
 #[test]
-fn flag_without_its_feature_is_reported() {
+fn flag_without_its_feature_is_rejected_except_by_kperf_commands() {
     let kperf = kperf!();
     kperf.write("load.yaml", &profile("total: 2"));
     kperf.write(
@@ -134,21 +232,22 @@ fn flag_without_its_feature_is_reported() {
         &format!("{{count: 1, loadProfile: {}}}", profile("total: 2")),
     );
     for (command, expected) in [
-        (
-            "run load.yaml --rate 100 --tick 1ms --deadline 5s --lenient",
-            &[][..],
-        ),
+        ("run load.yaml --rate 100 --tick 1ms --deadline 5s", &[][..]),
         (
             "run load.yaml --tick 1ms --rg-affinity a=b",
             &["--rg-affinity has no effect", "--tick has no effect"],
         ),
         (
-            "rg run --runnergroup group.yaml --local --affinity a=b",
-            &["--affinity has no effect"],
-        ),
-        (
             "run --plugin pod_startup_latency --deadline 5s --dry-run",
             &["--deadline has no effect"],
+        ),
+    ] {
+        assert_warnings(&rejections(&kperf, command), expected);
+    }
+    for (command, expected) in [
+        (
+            "rg run --runnergroup group.yaml --local --affinity a=b",
+            &["--affinity has no effect"][..],
         ),
         (
             "bench list_configmaps --eks --cpu 2 --total 1 --set total=2 --dry-run --result result.json",
@@ -168,7 +267,7 @@ fn flag_without_its_feature_is_reported() {
 }
 
 #[test]
-fn experiment_reports_hidden_and_replaced_values() {
+fn experiment_rejects_hidden_and_replaced_values() {
     let kperf = kperf!();
     let experiment =
         "version: 1, experiment: {vary: {level: {a: {specs.0.total: 1}, b: {specs.0.total: 2}}}}";
@@ -190,14 +289,16 @@ fn experiment_reports_hidden_and_replaced_values() {
             1,
         ),
     ] {
-        let mut messages = warnings(&kperf, command, 0);
+        let mut messages = warnings(&kperf, &format!("{command} --lenient"), 0);
         messages.retain(|message| message.contains(expected));
         assert_eq!(messages.len(), count, "{command}: {messages:?}");
+        let arguments = Vec::from_iter(command.split(' ').chain(["--sim=pods=0", "--dry-run"]));
+        assert_rejected(&kperf, &arguments, (count > 0).then_some(expected));
     }
 }
 
 #[test]
-fn unused_payload_of_a_disruption_is_reported() {
+fn unused_payload_of_a_disruption_is_rejected() {
     let kperf = kperf!();
     for (value, expected) in [("text", json!(["disruptions[0]"])), ("$payload", json!([]))] {
         let manifest = format!(
@@ -209,7 +310,7 @@ fn unused_payload_of_a_disruption_is_reported() {
                 "incident: test\nloads: [{{name: a, rate: 5, requests: [{GET}]}}]\ndisruptions: [{{name: b, payload: 5, manifest: {manifest}}}]\n"
             ),
         );
-        assert_eq!(warned_keys(&kperf, "incident.yaml"), expected);
+        assert_eq!(rejected_keys(&kperf, "incident.yaml"), expected);
     }
 }
 
@@ -223,7 +324,7 @@ fn second_document_of_a_clusterloader2_file_is_reported_once() {
     );
     kperf.write("config.yaml", "testConfig: test.yaml");
     for input in ["test.yaml", "--plugin clusterloader2 --config config.yaml"] {
-        let messages = warnings(&kperf, &format!("run {input} --dry-run"), 0);
+        let messages = rejections(&kperf, &format!("run {input} --dry-run"));
         assert_warnings(&messages, &["test.yaml:3:1: a second YAML document"]);
         let findings = kperf.json("report.json")["findings"].to_string();
         assert!(!findings.contains("multiple documents"), "{findings}");
@@ -348,7 +449,7 @@ fn local_runners_list_the_keys_of_pods() {
 }
 
 #[test]
-fn value_that_another_setting_limits_is_reported() {
+fn value_that_another_setting_cancels_is_rejected() {
     let kperf = kperf!();
     kperf.write("load.yaml", &profile("total: 1"));
     let header = r#"--set specs.0.requests.0.request.headers={"User-Agent":"a"}"#;
@@ -357,14 +458,9 @@ fn value_that_another_setting_limits_is_reported() {
             "run load.yaml --shards 2 --conns 2 --client 2 --user-agent b",
             None,
         ),
-        ("run load.yaml --shards 2", Some("less than --shards")),
         (
             &format!("run load.yaml {header} --user-agent b"),
             Some("--user-agent has no effect"),
-        ),
-        (
-            "run load.yaml --set specs.0.as=",
-            Some("the user name is empty"),
         ),
         (
             "run load.yaml --set experiment.repeat=3 --repeat 2",
@@ -384,7 +480,13 @@ fn value_that_another_setting_limits_is_reported() {
             Some("--from has no effect"),
         ),
     ] {
-        assert_warnings(&warnings(&kperf, command, 0), expected.as_slice());
+        assert_warnings(&rejections(&kperf, command), expected.as_slice());
+    }
+    for (command, expected) in [
+        ("run load.yaml --shards 2", "less than --shards"),
+        ("run load.yaml --set specs.0.as=", "the user name is empty"),
+    ] {
+        assert_warnings(&warnings(&kperf, command, 0), &[expected]);
     }
 }
 
@@ -407,6 +509,15 @@ fn scenario_reports_a_duration_next_to_a_total() {
             "{text}"
         );
     }
+    let arguments = [
+        "run",
+        "--plugin=list_configmaps",
+        "--sim",
+        "--dry-run",
+        "--duration=60",
+        "--total=4",
+    ];
+    assert_rejected(&kperf, &arguments, Some("`duration` has no effect"));
 }
 
 #[test]
@@ -430,7 +541,7 @@ fn disruption_without_a_rate_limit_creates_an_object() {
 }
 
 #[test]
-fn reports_replaced_labels_and_unused_http1_connections() {
+fn rejects_replaced_labels_and_unused_http1_connections() {
     let kperf = kperf!();
     for (flags, expected) in [
         ("--label a=1 --label a=1 --label b=2", &[][..]),
@@ -443,7 +554,7 @@ fn reports_replaced_labels_and_unused_http1_connections() {
         ),
     ] {
         let command = format!("run --plugin request --total 2 {flags}");
-        assert_warnings(&warnings(&kperf, &command, 0), expected);
+        assert_warnings(&rejections(&kperf, &command), expected);
     }
 }
 
@@ -483,15 +594,14 @@ fn rejects_input_of_a_later_file_before_the_first_run() {
 }
 
 #[test]
-fn preview_reports_tolerance_that_matches_no_column() {
+fn preview_rejects_tolerance_that_matches_no_column() {
     let kperf = kperf!();
     for (tolerance, is_unused) in [("p50 5%", false), ("failed 1%", false), ("p99 5%", true)] {
         let arguments =
             "run --plugin request --total 1 --sim --repeat 2 --vary rate=10,20 --dry-run";
         let mut arguments = Vec::from_iter(arguments.split(' '));
         arguments.extend(["--column", "response p50", "--tolerance", tolerance]);
-        let stderr = kperf.run(&arguments).assert_exit_code(0).stderr;
-        assert_eq!(stderr.contains("has no effect"), is_unused, "{stderr}");
+        assert_rejected(&kperf, &arguments, is_unused.then_some("has no effect"));
     }
 }
 

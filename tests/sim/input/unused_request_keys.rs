@@ -1,52 +1,63 @@
-//! Keys of a request or a generator that have no effect cause a warning.
+//! Keys of a request or a generator that have no effect are rejected.
 
 use kperf_tests::kperf;
 use serde_json::json;
 
-use super::unused_input::{GET, assert_warnings, profile, warned_keys, warnings};
+use super::unused_input::{
+    GET, assert_rejected, assert_warnings, profile, rejected_keys, rejections, warnings,
+};
 
 #[test]
-fn request_without_shares_is_reported_in_every_kind_of_run() {
+fn request_without_shares_is_sent_except_by_kperf_commands() {
     let kperf = kperf!();
     let requests = format!(
         "requests: [{GET}, {{staleList: {{version: v1, resource: nodes}}}}, {{shares: 0, staleList: {{version: v1, resource: pods}}}}]"
     );
-    let load = format!("{{version: 1, specs: [{{total: 4, conns: 2, client: 2, {requests}}}]}}");
+    let load = format!("{{version: 1, specs: [{{total: 40, conns: 2, client: 2, {requests}}}]}}");
     kperf.write("load.yaml", &load);
     kperf.write("group.yaml", &format!("{{count: 1, loadProfile: {load}}}"));
     kperf.write(
         "loads.yaml",
         &format!(
-            "{{version: 1, loads: [{{total: 2, {requests}}}, {{total: 2, requests: [{GET}]}}]}}"
+            "{{version: 1, loads: [{{total: 40, {requests}}}, {{total: 2, requests: [{GET}]}}]}}"
         ),
     );
-    for (command, exit_code) in [
-        ("run load.yaml", 0),
-        ("run loads.yaml", 0),
-        ("run load.yaml --local --runners 2", 0),
-        ("run load.yaml --repeat 2", 0),
-        ("rg run --local --runnergroup group.yaml", 0),
-        ("search load.yaml --dry-run", 0),
+    let never_sent = "requests[1]: this request is never sent, because it has no `shares`";
+    for (command, is_sent) in [
+        ("run load.yaml", true),
+        ("run loads.yaml", true),
+        ("run load.yaml --local --runners 2", true),
+        ("rg run --local --runnergroup group.yaml", false),
     ] {
-        assert_warnings(
-            &warnings(&kperf, command, exit_code),
-            &["requests[1]: this request is never sent, because it has no `shares`"],
-        );
-    }
-    for file in ["load.yaml", "group.yaml"] {
-        assert_eq!(warned_keys(&kperf, file), json!(["specs[0].requests[1]"]));
-    }
-    let incident = format!(
-        "incident: test\nloads: [{{name: a, rate: 5, {requests}}}]\ndisruptions: [{{name: b, rate: 5, requests: [{GET}]}}]\n"
-    );
-    for experiment in ["", "experiment: {repeat: 2}"] {
-        kperf.write("incident.yaml", &format!("{incident}{experiment}"));
-        assert_eq!(warned_keys(&kperf, "incident.yaml"), json!([null]));
+        let messages = warnings(&kperf, &format!("{command} --seed 1"), 0);
+        assert_warnings(&messages, (!is_sent).then_some(never_sent).as_slice());
+        let series = kperf.json("report.json")["series"].to_string();
+        assert_eq!(series.contains("LIST"), is_sent, "{command}: {series}");
+        assert!(!series.contains("pods"), "{command}: {series}");
     }
 }
 
 #[test]
-fn payload_without_a_reference_is_reported() {
+fn incident_rejects_unused_keys_of_its_loads() {
+    let kperf = kperf!();
+    let custom = "{request: {path: /apis/example.com/v1/widgets}}";
+    for (keys, expected) in [
+        ("", None),
+        (
+            "contentType: protobuf,",
+            Some("serves custom resources as JSON"),
+        ),
+    ] {
+        kperf.write(
+            "incident.yaml",
+            &format!("incident: test\nloads: [{{name: a, rate: 5, {keys} requests: [{custom}]}}]\ndisruptions: [{{name: b, rate: 5, requests: [{GET}]}}]"),
+        );
+        assert_rejected(&kperf, &["validate", "incident.yaml"], expected);
+    }
+}
+
+#[test]
+fn payload_without_a_reference_is_rejected() {
     let kperf = kperf!();
     for (value, count) in [("text", 2), ("$payload", 0)] {
         let entry = |name: &str| {
@@ -62,12 +73,12 @@ fn payload_without_a_reference_is_reported() {
             ),
         );
         let expected = vec!["`payload` has no effect"; count];
-        assert_warnings(&warnings(&kperf, "run load.yaml", 0), &expected);
+        assert_warnings(&rejections(&kperf, "run load.yaml"), &expected);
     }
 }
 
 #[test]
-fn unused_keys_of_a_generator_are_reported() {
+fn unused_keys_of_a_generator_are_rejected() {
     let kperf = kperf!();
     kperf.write(
         "map.yaml",
@@ -94,6 +105,11 @@ fn unused_keys_of_a_generator_are_reported() {
         (
             "request",
             "verb: deletecollection, file: map.yaml, variables: {a: 1}, query: {labelSelector: a=b}",
+            &[],
+        ),
+        (
+            "request",
+            "verb: deletecollection, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}}, query: {labelSelector: a=b}",
             &["ignores the manifest's `metadata.name`"],
         ),
         ("watch", watch, &["`resumed` has no effect"]),
@@ -104,17 +120,17 @@ fn unused_keys_of_a_generator_are_reported() {
         let entry = format!("{{shares: 1, plugin: {plugin}, config: {config}}}");
         kperf.write("load.yaml", &profile("total: 1").replace(GET, &entry));
         let command = format!("run --plugin {plugin} --config config.yaml --total 1");
-        assert_warnings(&warnings(&kperf, &command, 0), expected);
-        let messages = warnings(&kperf, "run load.yaml", 0);
+        assert_warnings(&rejections(&kperf, &command), expected);
+        let messages = rejections(&kperf, "run load.yaml");
         assert_warnings(&messages, expected);
         assert_warnings(&messages, &vec!["specs[0].requests[0]"; expected.len()]);
-        let keys = warned_keys(&kperf, "load.yaml");
+        let keys = rejected_keys(&kperf, "load.yaml");
         assert_eq!(keys.as_array().unwrap().len(), expected.len());
     }
 }
 
 #[test]
-fn settings_that_a_replay_does_not_use_are_reported() {
+fn settings_that_a_replay_does_not_use_are_rejected() {
     let kperf = kperf!();
     let event = json!({
         "kind": "Event", "apiVersion": "audit.k8s.io/v1", "auditID": "1", "stage": "ResponseComplete", "verb": "list",
@@ -144,14 +160,14 @@ fn settings_that_a_replay_does_not_use_are_reported() {
         ("unpaced.yaml", None),
     ] {
         assert_warnings(
-            &warnings(&kperf, &format!("run {arguments}"), 0),
+            &rejections(&kperf, &format!("run {arguments}")),
             expected.as_slice(),
         );
     }
 }
 
 #[test]
-fn ignored_parts_of_a_request_are_reported() {
+fn ignored_parts_of_a_request_are_rejected() {
     let kperf = kperf!();
     let list =
         "request: {verb: list, manifest: {apiVersion: v1, kind: Pod, metadata: {labels: {a: b}}}";
@@ -181,11 +197,6 @@ fn ignored_parts_of_a_request_are_reported() {
         ),
         (
             "",
-            format!("{pods}, namespace: $NAMESPACE}}"),
-            Some("used as literal text"),
-        ),
-        (
-            "",
             "request: {path: '/version?a=1', query: {a: 2}}".to_owned(),
             Some("is also in `path`"),
         ),
@@ -198,8 +209,14 @@ fn ignored_parts_of_a_request_are_reported() {
     ] {
         let load = profile(&format!("total: 1{keys}")).replace(GET, &format!("{{{request}}}"));
         kperf.write("load.yaml", &load);
-        assert_warnings(&warnings(&kperf, "run load.yaml", 0), expected.as_slice());
+        assert_warnings(&rejections(&kperf, "run load.yaml"), expected.as_slice());
         let report = kperf.json("report.json").to_string();
         assert!(!report.contains("limit=1000.0"), "{report}");
     }
+    let request = format!("{{{pods}, namespace: $NAMESPACE}}}}");
+    kperf.write("load.yaml", &profile("total: 1").replace(GET, &request));
+    assert_warnings(
+        &warnings(&kperf, "run load.yaml", 0),
+        &["used as literal text"],
+    );
 }

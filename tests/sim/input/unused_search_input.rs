@@ -3,7 +3,7 @@
 use kperf_tests::{kperf, metrics_endpoint::MetricsEndpoint};
 use serde_json::json;
 
-use super::unused_input::{assert_warnings, profile, warnings};
+use super::unused_input::{assert_warnings, profile, rejections, warnings};
 
 #[test]
 fn search_reports_ignored_parts_of_a_manifest() {
@@ -23,11 +23,6 @@ fn search_reports_ignored_parts_of_a_manifest() {
         ),
         (
             "load.yaml",
-            "metadata: {name: a, namespace: b}",
-            Some("`metadata.namespace` has no effect"),
-        ),
-        (
-            "load.yaml",
             "metadata: {name: a}, data: {a: $padding(9)}",
             Some("`$padding` is sent as literal text"),
         ),
@@ -41,6 +36,9 @@ fn search_reports_ignored_parts_of_a_manifest() {
         let command = format!("search {file} --grow map.yaml --dry-run");
         assert_warnings(&warnings(&kperf, &command, 0), expected.as_slice());
     }
+    kperf.write("map.yaml", &map("metadata: {name: a, namespace: b}"));
+    let messages = rejections(&kperf, "search load.yaml --grow map.yaml --dry-run");
+    assert_warnings(&messages, &["`metadata.namespace` has no effect"]);
 }
 
 #[test]

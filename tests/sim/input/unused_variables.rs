@@ -1,9 +1,11 @@
-//! Variables that have no effect, or another value than the user has typed, cause a warning.
+//! A variable without an effect is rejected, unless its file may be shared. A surprising value causes a warning.
 
 use kperf_tests::{kperf, metrics_endpoint::MetricsEndpoint};
 use serde_json::json;
 
-use super::unused_input::{GET, assert_warnings, profile, warned_keys, warnings};
+use super::unused_input::{
+    GET, assert_rejected, assert_warnings, profile, rejections, warned_keys, warnings,
+};
 
 #[test]
 fn unused_value_of_a_variables_file_is_reported() {
@@ -16,10 +18,22 @@ fn unused_value_of_a_variables_file_is_reported() {
     kperf.write("values.yaml", "{n: 2, spare: 2}");
     let messages = warnings(&kperf, "run load.yaml --variables values.yaml", 0);
     assert_warnings(&messages, &["`spare` of --variables has no effect"]);
+
+    kperf.write("values.yaml", "{n: 3, other: not-for-this-test}");
+    let messages = warnings(&kperf, "run load.yaml --variables values.yaml", 0);
+    assert_warnings(&messages, &["unknown variable `other`"]);
+    let report = kperf.json("report.json");
+    assert_eq!(report["overall"]["sent"], 3);
+    assert!(
+        !report.to_string().contains("not-for-this-test"),
+        "{report}"
+    );
+    let messages = rejections(&kperf, "run load.yaml --set other=1");
+    assert_warnings(&messages, &["unknown variable `other`"]);
 }
 
 #[test]
-fn varied_variable_is_reported_unless_the_file_of_a_request_uses_it() {
+fn varied_variable_is_rejected_unless_the_file_of_a_request_uses_it() {
     let kperf = kperf!();
     kperf.write(
         "map.yaml",
@@ -34,7 +48,7 @@ specs: [{rate: $r, total: 1, requests: [request: {verb: create, file: map.yaml}]
         let command =
             format!("{command} load.yaml --sim=pods=0 --dry-run --vary=r=1,2 --vary=tag=a,b");
         let output = kperf.run(&Vec::from_iter(command.split(' ')));
-        let stderr = output.assert_exit_code(0).stderr;
+        let stderr = output.assert_exit_code(2).stderr;
         assert!(stderr.contains("`r` changes nothing"), "{stderr}");
         assert!(!stderr.contains("`tag` changes nothing"), "{stderr}");
     }
@@ -72,8 +86,13 @@ fn variable_is_reported_if_other_values_replace_all_its_uses() {
         );
         let command = format!("run load.yaml --sim=pods=0 --dry-run {flags}");
         let output = kperf.run(&Vec::from_iter(command.split(' ')));
-        let stderr = output.assert_exit_code(0).stderr;
-        let lines = stderr.lines().filter(|line| line.contains("has no effect"));
+        let is_rejected = flags == overridden && !expected.is_empty();
+        let stderr = output
+            .assert_exit_code(if is_rejected { 2 } else { 0 })
+            .stderr;
+        let lines = stderr
+            .lines()
+            .filter(|line| line.contains("has no effect") && !line.contains("--lenient"));
         assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
     }
 }
@@ -117,7 +136,7 @@ fn misspelt_variable_is_reported_outside_scripts() {
 }
 
 #[test]
-fn reports_hidden_and_empty_values_of_a_variables_file() {
+fn flags_replace_the_values_of_a_variables_file() {
     let kperf = kperf!();
     let load = profile("rate: $qps, total: 1");
     let load = load.replacen(
@@ -130,7 +149,7 @@ fn reports_hidden_and_empty_values_of_a_variables_file() {
     kperf.write("empty.yaml", "note:\n");
     for (flags, expected) in [
         ("--variables rate.yaml --set qps=8", &[][..]),
-        ("--variables rate.yaml --rate 9", &["`qps` of --variables"]),
+        ("--variables rate.yaml --rate 9", &[]),
         ("--variables empty.yaml", &["an empty value is `null`"]),
     ] {
         let command = format!("run load.yaml {flags}");
@@ -139,7 +158,7 @@ fn reports_hidden_and_empty_values_of_a_variables_file() {
 }
 
 #[test]
-fn second_document_of_a_variables_file_is_reported() {
+fn second_document_of_a_variables_file_is_rejected() {
     let kperf = kperf!();
     let load = profile("total: $n").replace("version: 1", "version: 1, variables: {n: 1}");
     kperf.write("load.yaml", &load);
@@ -152,13 +171,13 @@ fn second_document_of_a_variables_file_is_reported() {
     ] {
         kperf.write("values.yaml", text);
         let command = "run load.yaml --variables values.yaml";
-        assert_warnings(&warnings(&kperf, command, 0), expected);
+        assert_warnings(&rejections(&kperf, command), expected);
         assert_eq!(kperf.json("report.json")["overall"]["sent"], 2);
     }
 }
 
 #[test]
-fn experiment_reports_variables_that_no_variant_or_command_uses() {
+fn experiment_rejects_variables_that_no_variant_or_command_uses() {
     let kperf = kperf!();
     let load = profile("rate: $r, total: 1").replacen('{', "{variables: {r: 5, tag: a}, ", 1);
     kperf.write("load.yaml", &load);
@@ -179,15 +198,16 @@ fn experiment_reports_variables_that_no_variant_or_command_uses() {
             "--dry-run",
             "--repeat=2",
         ];
-        let output = kperf.run(&[&command, flags].concat());
-        let stderr = output.assert_exit_code(0).stderr;
-        let lines = stderr.lines().filter(|line| line.contains("has no effect"));
-        assert_warnings(&Vec::from_iter(lines.map(str::to_owned)), expected);
+        assert_rejected(
+            &kperf,
+            &[&command, flags].concat(),
+            expected.first().copied(),
+        );
     }
 }
 
 #[test]
-fn variable_of_a_literal_manifest_is_reported() {
+fn variable_of_a_literal_manifest_is_rejected() {
     let kperf = kperf!();
     let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: x$k}}";
     kperf.write("map.yaml", manifest);
@@ -196,7 +216,7 @@ fn variable_of_a_literal_manifest_is_reported() {
             let keys =
                 format!("{{variables: {{k: 1}}, setup: [{{{source}, literal: {literal}}}], ");
             kperf.write("load.yaml", &profile("total: 1").replacen('{', &keys, 1));
-            assert_warnings(&warnings(&kperf, "run load.yaml --set k=3", 0), expected);
+            assert_warnings(&rejections(&kperf, "run load.yaml --set k=3"), expected);
         }
     }
 }
@@ -323,7 +343,7 @@ fn syntax_of_helm_is_reported() {
         (r#"--set a=[1.3,"1.30"]"#, &[]),
         ("--vary a=1,b=3", &["use one --vary for each name"]),
     ] {
-        let command = format!("run load.yaml --sim=pods=0 --dry-run {flag}");
+        let command = format!("run load.yaml --sim=pods=0 --dry-run --lenient {flag}");
         let output = kperf.run(&Vec::from_iter(command.split(' ')));
         let stderr = output.assert_exit_code(0).stderr;
         let lines = stderr
@@ -343,13 +363,13 @@ fn syntax_of_helm_is_reported() {
 }
 
 #[test]
-fn variable_that_a_request_redefines_is_reported() {
+fn variable_that_a_request_redefines_is_rejected() {
     let kperf = kperf!();
     for (own, expected) in [("", &[][..]), ("variables: {a: 2}", &["is overridden"])] {
         let request = format!("{{request: {{path: '/version?$a', {own}}}}}");
         let load = profile("total: 1").replace(GET, &request);
         kperf.write("load.yaml", &load.replacen('{', "{variables: {a: 1}, ", 1));
-        assert_warnings(&warnings(&kperf, "run load.yaml --set a=3", 0), expected);
+        assert_warnings(&rejections(&kperf, "run load.yaml --set a=3"), expected);
     }
 }
 
@@ -398,25 +418,21 @@ fn named_values_may_be_versions() {
 }
 
 #[test]
-fn template_variable_that_is_varied_under_another_spelling_is_reported() {
+fn template_variable_that_is_varied_under_another_spelling_is_rejected() {
     let kperf = kperf!();
     let step = "measurements: [{method: Sleep, identifier: a, params: {duration: {{.CL2_N}}ms}}]";
     kperf.write("test.yaml", &format!("name: t\nsteps:\n- {step}\n"));
     for (flag, is_reported) in [("--set=overrides.CL2_N=3", true), ("--seed=1", false)] {
-        let output = kperf.run(&[
+        let arguments = [
             "run",
             "test.yaml",
             "--sim=pods=0",
             "--dry-run",
             "--vary=CL2_N=1,2",
             flag,
-        ]);
-        let stderr = output.assert_exit_code(0).stderr;
-        assert_eq!(
-            stderr.contains("--set overrides.CL2_N has no effect"),
-            is_reported,
-            "{stderr}"
-        );
+        ];
+        let expected = is_reported.then_some("--set overrides.CL2_N has no effect");
+        assert_rejected(&kperf, &arguments, expected);
     }
 }
 
@@ -519,7 +535,7 @@ fn replaced_environment_variable_is_reported() {
 }
 
 #[test]
-fn overridden_variable_of_a_kube_burner_file_is_reported() {
+fn overridden_variable_of_a_kube_burner_file_is_rejected() {
     let kperf = kperf!();
     kperf.write(
         "map.yaml",
@@ -531,19 +547,18 @@ fn overridden_variable_of_a_kube_burner_file_is_reported() {
     );
     for (key, is_reported) in [("jobIterations", true), ("qps", false)] {
         let flag = format!("--set=jobs.0.{key}=1");
-        let output = kperf.run(&[
+        let arguments = [
             "run",
             "test.yaml",
             "--sim=pods=0",
             "--dry-run",
             "--set=N=3",
             &flag,
-        ]);
-        let text = output.assert_exit_code(0).text();
-        assert_eq!(
-            text.contains("variable N has no effect"),
-            is_reported,
-            "{text}"
+        ];
+        assert_rejected(
+            &kperf,
+            &arguments,
+            is_reported.then_some("variable N has no effect"),
         );
     }
 }

@@ -1,8 +1,9 @@
-//! Keys without an effect in the files of other tools, and in the settings of exporters, cause a warning.
+//! Settings of benchmarks and exporters are rejected if they have no effect. A key that the original tool ignores too is
+//! only a warning.
 
 use kperf_tests::{Kperf, kperf};
 
-use super::unused_input::{assert_warnings, warnings};
+use super::unused_input::{assert_rejected, assert_warnings, rejections};
 
 const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
 
@@ -19,8 +20,18 @@ fn assert_unused(kperf: &Kperf, arguments: &str, expected: Option<&str>) {
     );
 }
 
+#[track_caller]
+fn assert_dry_run(kperf: &Kperf, arguments: &str, rejection: Option<&str>) {
+    let command = format!("run {arguments} --sim=pods=0 --dry-run");
+    assert_rejected(
+        kperf,
+        &Vec::from_iter(command.split_whitespace()),
+        rejection,
+    );
+}
+
 #[test]
-fn reports_unused_keys_of_clusterloader2() {
+fn rejects_unused_keys_of_clusterloader2() {
     let kperf = kperf!();
     for (own, expected) in [("", None), (", threshold: 9s", Some("`threshold`"))] {
         let call = |action: &str| {
@@ -34,10 +45,10 @@ fn reports_unused_keys_of_clusterloader2() {
             "test.yaml",
             &format!("name: t\nsteps:\n- {steps}\n").replace("}}", "} }"),
         );
-        assert_unused(&kperf, "test.yaml --set threshold=1ms", expected);
+        assert_dry_run(&kperf, "test.yaml --set threshold=1ms", expected);
     }
-    assert_unused(&kperf, "--plugin clusterloader2 --set threshold=1ms", None);
-    assert_unused(
+    assert_dry_run(&kperf, "--plugin clusterloader2 --set threshold=1ms", None);
+    assert_dry_run(
         &kperf,
         "--plugin clusterloader2 --set overrides.CL2_A=1",
         Some("`overrides`"),
@@ -50,7 +61,6 @@ fn reports_unused_keys_of_perfscale() {
     kperf.write("map.yaml", MAP);
     for (keys, tag, expected) in [
         ("", "''", None),
-        ("", "v1", Some("`containerTag`")),
         (
             "iterationDeletionWait: true,",
             "''",
@@ -66,6 +76,12 @@ fn reports_unused_keys_of_perfscale() {
         );
         assert_unused(&kperf, "test.yaml --set containerTag=v2", expected);
     }
+    let flags = "--set containerTag=v2 --set workloads.0.objects.0.inputVars.containerTag=v1";
+    assert_dry_run(
+        &kperf,
+        &format!("test.yaml {flags}"),
+        Some("`containerTag` has no effect"),
+    );
 }
 
 #[test]
@@ -85,10 +101,20 @@ fn reports_unused_keys_of_kube_burner() {
     ] {
         assert_unused(&kperf, &format!("test.yaml {flags}"), expected);
     }
+    kperf.write("shared.yaml", "ITERATIONS: 5");
+    let watchers = r#"--set jobs.0.watchers=[{"kind":"Pod","replicas":1}]"#;
+    for (flags, expected) in [
+        ("--set ITERATIONS=5", Some("no template uses: ITERATIONS")),
+        ("--variables shared.yaml", None),
+        ("--deadline 5s", Some("--deadline has no effect")),
+        (&format!("--deadline 5s {watchers}"), None),
+    ] {
+        assert_dry_run(&kperf, &format!("test.yaml {flags}"), expected);
+    }
 }
 
 #[test]
-fn reports_unused_settings_of_exporters() {
+fn rejects_unused_settings_of_exporters() {
     let kperf = kperf!();
     for (flags, expected) in [
         ("--output-set json.intervalHistograms=true", None),
@@ -116,7 +142,7 @@ fn reports_unused_settings_of_exporters() {
         let command = format!("run --plugin request --total 1 {flags}");
         let expected = Vec::from_iter(expected.map(|key| format!("{key} has no effect")));
         assert_warnings(
-            &warnings(&kperf, &command, 0),
+            &rejections(&kperf, &command),
             &Vec::from_iter(expected.iter().map(String::as_str)),
         );
     }

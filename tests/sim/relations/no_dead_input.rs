@@ -1,4 +1,5 @@
-//! No dead input: a changed key or flag changes the requests or the report, or causes an error or a warning that names it.
+//! No dead input: a changed key or flag changes the requests or the report, or causes an error that names it.
+//! A warning is enough only for the exemptions that have `warns`.
 //!
 //! Each check runs a baseline, and then the same test with one changed input. The YAML files next to the modules have
 //! the kinds of run, and for each input its change and its effect. `kinds.yaml` explains their format.
@@ -66,7 +67,7 @@ fn run_check(
     } else if effect.is_some_and(|effect| effect.is_visible(baseline, &changed)) {
         messages.clear();
         Some(Outcome::Effect)
-    } else if is_named {
+    } else if is_named && check.may_warn() {
         Some(Outcome::Warning)
     } else {
         let prerequisites = check.row.prerequisites();
@@ -80,7 +81,7 @@ fn run_check(
     }
     violations.require(
         outcome.is_some(),
-        format_args!("no message names the input, and it lacks the effect {effect:?}"),
+        format_args!("no error names the input, and it lacks the effect {effect:?}"),
     );
     violations.transcript = format!(
         "--- baseline\n{}--- changed\n{}",
@@ -114,7 +115,7 @@ fn count_pairs<'a>(checks: impl IntoIterator<Item = &'a Check<'a>>) -> usize {
 }
 
 #[test]
-fn every_key_and_flag_has_an_effect_or_a_message() {
+fn every_key_and_flag_has_an_effect_or_is_rejected() {
     let table = Table::read();
     let all = table.checks();
     let pairs = count_pairs(&all);

@@ -79,6 +79,7 @@
     --set: {value: path=/version?marker, effect: {more: request marker}}
     --variables: {value: values.yaml, given: {generator: {path: /version?$a, variables: {a: plain}}, /files/values.yaml: {a: marker}}, effect: {more: request marker}}
 - case: unused
+  warns: a file of variables may serve other tests too
   kinds: [Generator]
   inputs:
     --variables:
@@ -86,6 +87,7 @@
       given: {/files/values.yaml: {a: marker}}
       named: variables
 - case: unused
+  warns: a file of variables may serve other tests too
   kinds: [Profile, Loads, LocalRunners, RunnerGroup, Search, Operator, OperatorFlow]
   inputs:
     --variables: {value: values.yaml, given: {common/variables: {a: plain}, /files/values.yaml: {a: marker}}}
@@ -127,6 +129,9 @@
 - kinds: [Replay]
   inputs:
     --plugin: {value: stale_get, effect: {more: exit 2}}
+- kinds: [RunnerGroup]
+  inputs:
+    --lenient: {given: {common/typo: 1}, effect: {more: request load}}
 - kinds: [profile, benchmark]
   inputs:
     --plugin: {value: stale_get, named: plugin}
@@ -135,7 +140,7 @@
     --config: {value: test.yaml}
     --profile: {value: test.yaml}
     --runnergroup: {value: other.yaml, given: {/files/other.yaml: {count: 1, loadProfile: {version: 1, spec: {total: 1, requests: [{request: {path: /version?marker}}]}}}}, effect: {more: request marker}}
-    --lenient: {given: {common/typo: 1}, effect: {more: request load}}
+    --lenient: {given: {--label: [a=1, a=2]}, effect: {more: request}}
     --expect: {value: 404, effect: {more: report/overall/errors 200}}
     --speed: {value: 0.05, named: speed, effect: {delay: [request load=0, request load=3]}}
     --only-user: {value: alice, effect: {fewer: request load=}}

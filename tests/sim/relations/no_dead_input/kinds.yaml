@@ -16,19 +16,21 @@
 # A kind has:
 #   places    the location of each part of its file
 #   only      the places whose inputs it tries, if not all; `flags` is a place too
+#   warns     the reason why a warning that names an input is enough
 #
 # A group of rows has `inputs`, and optionally:
 #   kinds     names or tags of kinds. For each input and kind, the first row of each `case` applies.
 #   case      the name of a further check of the same input
-#   at, given, exempt    defaults of its rows
+#   at, given, exempt, warns    defaults of its rows
 #
 # A row has:
 #   at        for a key, the path of its parent
 #   value     the changed value; `true` by default
 #   change    a patch, if the change needs more than the value
-#   effect    see `Effect` in evidence.rs. Without it, an error or a warning must name the input.
+#   effect    see `Effect` in evidence.rs. Without it, an error must name the input.
 #   named     the input's name in messages, if it differs
 #   exempt    the reason why the pair is not checked
+#   warns     the reason why a warning that names the input is enough
 #
 # Effects match these facts:
 #   request verb=VERB URI succeeded=BOOL agent=AGENT as=USER BODY
@@ -100,6 +102,7 @@ kinds:
     given: {/files/test.yaml: *profile, --local: true, --runners: 2}
   - name: RunnerGroup
     command: rg run
+    warns: &kperf kperf's commands accept input without an effect, as kperf does
     tags: [profile, load, runners]
     places:
       group: /files/test.yaml
@@ -111,6 +114,7 @@ kinds:
     given: &group {/files/test.yaml: {count: 1, loadProfile: *profile}, --runnergroup: test.yaml, --local: true}
   - name: ProfileOfGroup
     command: rg run
+    warns: *kperf
     tags: [profile, load, runners]
     only: [common]
     places:
@@ -161,6 +165,7 @@ kinds:
       --grant: ["*:*.*", "impersonate:users"]
   - name: Bench
     command: bench list_configmaps
+    warns: *kperf
     tags: [load, benchmark]
     places: {length: /files/test.yaml/total}
     given:

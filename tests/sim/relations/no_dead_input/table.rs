@@ -32,6 +32,7 @@ pub(super) struct RunKind {
     pub(super) is_slow: bool,
     places: BTreeMap<String, String>,
     only: Vec<String>,
+    warns: Option<String>,
     given: Patch,
     #[serde(skip)]
     pub(super) flags: BTreeSet<String>,
@@ -45,6 +46,7 @@ struct Group {
     at: Option<String>,
     given: Patch,
     exempt: Option<String>,
+    warns: Option<String>,
     inputs: BTreeMap<String, Row>,
 }
 
@@ -64,6 +66,7 @@ pub(super) struct Row {
     pub(super) effect: Option<Effect>,
     named: Option<String>,
     pub(super) exempt: Option<String>,
+    warns: Option<String>,
 }
 
 pub(super) struct Table {
@@ -134,6 +137,7 @@ impl Group {
             at: row.at.or_else(|| self.at.clone()),
             given: self.given.clone().into_iter().chain(row.given).collect(),
             exempt: row.exempt.or_else(|| self.exempt.clone()),
+            warns: row.warns.or_else(|| self.warns.clone()),
             ..row
         })
     }
@@ -244,6 +248,11 @@ impl Check<'_> {
         patch.entry(path).or_insert(value);
         self.kind.apply(&patch, &mut test);
         test
+    }
+
+    /// Returns whether a warning that names the input is enough.
+    pub(super) fn may_warn(&self) -> bool {
+        self.kind.warns.is_some() || self.row.warns.is_some()
     }
 
     pub(super) fn name_in_messages(&self) -> &str {

@@ -1,6 +1,7 @@
 //! kube-burner configurations behave as they do in kube-burner 2.7.3, according to its source code.
 
 mod existing_objects;
+mod kept_objects;
 mod measurements;
 mod waits;
 

@@ -372,7 +372,7 @@ fn rejects_invalid_configs_at_load_time() {
 }
 
 #[test]
-fn unknown_keys_are_ignored_with_a_warning() {
+fn unknown_keys_are_found() {
     let test = load(
         "name: t\nspeed: 3\ntuningSets: [{name: q, qpsLoad: {qps: 1, burst: 5}}]\nsteps:\n\
          - measurements: [{method: Sleep, identifier: s, params: {duration: 1s, unit: x}}]\n",
@@ -380,11 +380,11 @@ fn unknown_keys_are_ignored_with_a_warning() {
     )
     .unwrap();
     assert_eq!(
-        test.notes,
+        test.ignored_input,
         [
-            "unknown key speed is ignored",
-            "unknown key steps[0].measurements[0].params.unit is ignored",
-            "unknown key tuningSets[0].qpsLoad.burst is ignored",
+            "unknown key speed",
+            "unknown key steps[0].measurements[0].params.unit",
+            "unknown key tuningSets[0].qpsLoad.burst",
         ]
     );
 }
@@ -469,7 +469,7 @@ fn skip_steps_removes_steps_by_name() {
     let test = load_skipping(&["send", "sned"], &config, &files).unwrap();
     let names: Vec<&str> = test.steps.iter().map(|step| step.name.as_str()).collect();
     assert_eq!(names, ["[step: 01] wait", "[step: 02] rest"]);
-    assert_eq!(test.notes, ["skipSteps: step `sned` not found"]);
+    assert_eq!(test.ignored_input, ["skipSteps: step `sned` not found"]);
     assert!(unsupported::check(&test, || Ok(false)).is_ok());
 }
 

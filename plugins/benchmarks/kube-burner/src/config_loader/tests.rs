@@ -245,7 +245,7 @@ fn warns_about_unused_variable() {
     )
     .unwrap();
     let is_unused_warning =
-        |warning: &String| warning.starts_with("variables that no template uses: qps; ");
+        |warning: &String| warning.starts_with("variables that no template uses: qps");
     assert!(
         source.warnings.iter().any(is_unused_warning),
         "{:?}",
