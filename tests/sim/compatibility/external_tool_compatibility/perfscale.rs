@@ -22,7 +22,7 @@ fn deleted_vmi_that_ends_as_failed_is_no_failure() {
     let workload = json!({"name": "guests", "type": "steady-state", "count": 1, "churn": 1, "timeout": "8s",
         "minChurnSleep": "1s", "object": {"templateFile": "vmi.yaml", "inputVars": {"namespace": "guests"}}});
     kperf.write("workload.yaml", &workload.to_string());
-    let run = kperf.start(&[
+    let mut run = kperf.start(&[
         "run",
         "workload.yaml",
         "--output=json=r.json",
