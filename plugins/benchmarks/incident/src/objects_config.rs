@@ -5,6 +5,8 @@ use kperf_variables::{ObjectValues, Variables, derive_seed};
 
 /// The request size limit of API servers.
 const MAX_PAYLOAD_BYTES: usize = 3 << 20;
+/// As for the objects of `setup`.
+const MAX_OBJECT_MIB: u64 = 16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Objects {
@@ -63,6 +65,12 @@ impl Objects {
                 "must be at most {MAX_PAYLOAD_BYTES} bytes (3 MiB), the API server's request size limit"
             );
             return Err(invalid("payload", message));
+        }
+        if variables.rendered_size(template, payload_bytes) > MAX_OBJECT_MIB << 20 {
+            let message = format!(
+                "the object exceeds the limit of {MAX_OBJECT_MIB} MiB; reduce its `$padding`"
+            );
+            return Err(invalid("manifest", message));
         }
         if fields.rate.is_some_and(|rate| rate < 0.0) {
             let message = "must be a positive number of objects per second, or 0 for no rate limit";

@@ -91,7 +91,8 @@ impl Benchmark for KubeBurner {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let source = read(&config, &context, &|path| run::read_file(path))?;
+        let source = read(&config, &context, &|path| run::read_file(path))
+            .map_err(workload::file_paths::reject_unreadable)?;
         let mut ignored_input = source.ignored_input.clone();
         if !Watchers::exist(&source.file.jobs) {
             ignored_input.extend(workload::load_flag_messages(&context));
@@ -110,8 +111,8 @@ impl Benchmark for KubeBurner {
             workload::warn_not_measured(name, warning);
         }
         let search_path = SearchPath::new(&config);
-        let mut profiles =
-            Profiles::read(&source.file, &search_path, &|path| run::read_file(path))?;
+        let mut profiles = Profiles::read(&source.file, &search_path, &|path| run::read_file(path))
+            .map_err(workload::file_paths::reject_unreadable)?;
         profiles.environment = config.environment;
         profiles.check()?;
         if let Some(namespace) = workload::namespaces::existing(&context) {

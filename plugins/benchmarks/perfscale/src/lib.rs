@@ -31,7 +31,8 @@ impl Benchmark for KubevirtDensity {
             .template_files()?
             .into_iter()
             .map(|file| Ok((file.clone(), run::read_file(&file)?)))
-            .collect::<Result<BTreeMap<_, _>, Failure>>()?;
+            .collect::<Result<BTreeMap<_, _>, Failure>>()
+            .map_err(workload::file_paths::reject_unreadable)?;
         let mut plan = Plan::new(&config, &templates, &context.run_id)?;
         workload::reject_ignored_input(&context, &plan.ignored_input)?;
         // Only `workloads` has a key for the deletion. Otherwise it is the final cleanup, as with `-delete`.

@@ -1,5 +1,15 @@
 //! Resolves the relative paths of files that a workload refers to.
 
+use kperf_sdk::Failure;
+
+/// Turns the failure to read a missing, oversized or undecodable file into a rejection of the input.
+pub fn reject_unreadable(failure: Failure) -> Failure {
+    match &*failure.code {
+        "not-found" | "too-large" | "invalid" => Failure::invalid_config("", failure.message),
+        _ => failure,
+    }
+}
+
 /// Joins `path` to `directory` as ClusterLoader2 does, even if `path` starts with `/`. Resolves `.` and `..` where
 /// possible.
 pub fn join(directory: &str, path: &str) -> String {

@@ -288,12 +288,8 @@ fn density_workload_applies_and_validates_options() {
     let missing_template = kperf.write_density_workload(|text| {
         quick(text).replace("templates/vmi-ephemeral.yaml", "templates/none.yaml")
     });
-    let output = run(&missing_template, 5);
-    assert!(
-        output.stdout.contains("templates/none.yaml"),
-        "{}",
-        output.stdout
-    );
+    let output = run(&missing_template, 2).text();
+    assert!(output.contains("templates/none.yaml"), "{output}");
     let missing_namespace = kperf.write_density_workload(|text| {
         quick(text).replace("namespace: kubevirt-density", "other: 1")
     });

@@ -7,6 +7,9 @@ use super::decode::{Fields, UnknownKeys, invalid};
 use super::tuning_sets::{self, Tuning};
 use crate::measurements::Call;
 
+/// The plugin keeps the name of each namespace in memory.
+const MAX_NAMESPACES: u32 = 100_000;
+
 /// A test config whose modules have not been loaded yet.
 #[derive(Clone, Debug)]
 pub struct TestConfig {
@@ -177,6 +180,10 @@ impl NamespaceConfig {
             delete_stale: fields.boolean("deleteStaleNamespaces")?.unwrap_or(false),
             is_kept: fields.boolean("deleteAutomanagedNamespaces")? == Some(false),
         };
+        if namespace.number > MAX_NAMESPACES {
+            let message = format!("exceeds the limit of {MAX_NAMESPACES} namespaces");
+            return Err(invalid("namespace.number", message));
+        }
         // Validated but unused: the host does the cleanup, with its own timeout.
         fields.duration_ns("deleteNamespaceTimeout")?;
         fields.finish(unknown);
