@@ -8,6 +8,7 @@
 
 mod commands;
 mod conditions;
+mod consent;
 mod differences;
 mod empty_columns;
 mod execution;
@@ -258,7 +259,8 @@ impl<'a> Experiment<'a> {
         if self.base.mode == Mode::Preview {
             return self.preview(&validated, live);
         }
-        let mut execution = Execution::open(self, validated, run_outputs, live)?;
+        let consent = self.obtain_consent(live)?;
+        let mut execution = Execution::open(self, validated, run_outputs, consent, live)?;
         earlier_reports::replace();
         let stopped = execution.run_all().err();
         execution.directory().check_exists().or_exit(Exit::Output)?;

@@ -6,6 +6,7 @@
 pub mod cleanup;
 pub mod cleanup_command;
 mod conclusion;
+pub mod consent;
 pub mod driver;
 pub mod earlier_reports;
 mod input_warnings;

@@ -22,6 +22,7 @@ mod dry_run_permissions;
 mod example_experiments;
 mod example_profiles;
 mod existing_cluster;
+mod foreign_objects;
 mod grafana_dashboard;
 mod html_report;
 mod ignored_tests;

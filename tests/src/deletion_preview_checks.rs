@@ -59,7 +59,7 @@ pub fn assert_preview_matches_effect(cli: ClusterCli<'_>) {
             .run(&format!("{run} --dry-run"))
             .assert_exit_code(exit_code)
             .stderr;
-        let _ = cli.run(run).assert_exit_code(exit_code);
+        let _ = cli.run(&format!("{run} --yes")).assert_exit_code(exit_code);
         for (name, _) in OBJECTS {
             let response = client.get(&format!("{MAPS}/{name}")).expect("a response");
             let is_deleted = response.error_for_status().is_err();

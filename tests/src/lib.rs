@@ -15,6 +15,7 @@ mod cluster_command_runner;
 pub mod data_command_checks;
 pub mod deletion_preview_checks;
 pub mod fault_injection;
+pub mod foreign_object_checks;
 pub mod gadget_operator;
 pub mod generated_file_checks;
 pub mod kubelet_trace;

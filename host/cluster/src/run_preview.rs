@@ -19,7 +19,10 @@ pub use affected_objects::{AffectedObject, Effect, Evidence};
 pub use planned_requests::Intents;
 use tokio::time::Instant;
 
-use crate::api::{ApiFailure, Cluster, Code, Resource};
+use crate::{
+    access::grant::Grant,
+    api::{ApiFailure, Cluster, Code, Resource},
+};
 use intent::Intent;
 
 /// Queries a cluster about [`Intents`]. Sends only reads and access reviews, without retries.
@@ -99,6 +102,15 @@ impl Inspector {
             resource => resource.map(Some),
         }
     }
+}
+
+/// Returns whether the grants let a plugin modify or delete objects outside the run's namespaces.
+pub fn allows_foreign_changes(grants: &[Grant]) -> bool {
+    grants
+        .iter()
+        .filter(|grant| !grant.is_run_scoped())
+        .flat_map(Grant::requests)
+        .any(|request| Intent::from_request(&request, "v1").effect().is_some())
 }
 
 /// Returns `in shop`, `in a, b` or `in a and 39 more namespaces`; empty for cluster-wide requests.

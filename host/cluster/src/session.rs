@@ -7,6 +7,7 @@
 
 pub mod bulk;
 pub mod cleanup;
+mod foreign_objects;
 pub(crate) mod object_operation;
 mod owned_namespaces;
 pub mod pending_operations;
@@ -43,6 +44,7 @@ use crate::{
     object_tracking::request_timing::RequestTimings,
 };
 
+use foreign_objects::ForeignObjectGuard;
 pub use retry_stats::RetryStats;
 use run_objects::RunObjects;
 use stall_diagnosis::Rejections;
@@ -78,6 +80,8 @@ pub struct Session {
     is_unmanaged: bool,
     checks_grants: bool,
     has_strict_fields: bool,
+    /// `None` if the run may change objects that it did not create.
+    foreign_guard: Option<Arc<ForeignObjectGuard>>,
 }
 
 impl Session {
@@ -112,6 +116,7 @@ impl Session {
             is_unmanaged: false,
             checks_grants: true,
             has_strict_fields: false,
+            foreign_guard: None,
         }
     }
 
@@ -135,6 +140,7 @@ impl Session {
             objects: Arc::clone(&self.objects),
             timings: Arc::clone(&self.timings),
             retry_policy: self.retry_policy,
+            foreign_guard: self.foreign_guard.clone(),
             checks_grants: false,
             ..Self::new(cluster, run, Vec::new(), self.epoch, self.stop.clone())
         }

@@ -1,8 +1,12 @@
 //! `kperf-host sim`: runs the simulator as a standalone server.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use clap::Args;
 use kperf_sim::{Sim, SimConfig, Version};
 
@@ -12,7 +16,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::signals,
+    run::{signals, target::SIMULATOR_CONTEXT},
     terminal,
 };
 
@@ -20,6 +24,9 @@ use crate::{
 pub fn run(args: &SimArgs) -> Result<Exit, ExitError> {
     let mut config = parse_config(("--objects", &args.objects), ("--faults", &args.faults))
         .or_exit(Exit::Usage)?;
+    if let Some(path) = &args.kubeconfig {
+        check_replaceable(path).or_exit(Exit::Usage)?;
+    }
     config.listen = args.listen;
     config.audit_log.clone_from(&args.audit_log);
     config.threads = args.threads.unwrap_or(config.threads);
@@ -41,6 +48,28 @@ pub fn run(args: &SimArgs) -> Result<Exit, ExitError> {
     runtime.block_on(signals::wait());
     sim.stop();
     Ok(Exit::Success)
+}
+
+/// Rejects a file with other content than a simulator's kubeconfig. For every other command, `--kubeconfig` is an input.
+fn check_replaceable(path: &Path) -> anyhow::Result<()> {
+    if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
+        return Ok(());
+    }
+    let config = kube::config::Kubeconfig::read_from(path);
+    let is_own = config.is_ok_and(|config| {
+        let clusters = config.clusters.iter().map(|cluster| &*cluster.name);
+        let users = config.auth_infos.iter().map(|user| &*user.name);
+        let contexts = config.contexts.iter().map(|context| &*context.name);
+        clusters.eq([SIMULATOR_CONTEXT])
+            && users.eq([SIMULATOR_CONTEXT])
+            && contexts.eq([SIMULATOR_CONTEXT])
+    });
+    ensure!(
+        is_own,
+        "{}: the file exists, and has other content than a simulator's kubeconfig; choose a new file for the simulator to write",
+        kperf_text::flag("--kubeconfig", path.display())
+    );
+    Ok(())
 }
 
 /// Builds the simulator configuration from two `(flag name, value)` pairs. The names appear in error messages.
@@ -113,6 +142,8 @@ pub struct SimArgs {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443")]
     pub listen: SocketAddr,
     /// Write a kubeconfig for the simulator to this file (mode 0600).
+    ///
+    /// An existing file is replaced only if the simulator wrote it.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
     /// Append all requests to this file, as an audit log.

@@ -17,7 +17,10 @@ use kperf_cluster::TargetSource;
 use crate::{
     cli::sim,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    run::{
+        consent::Consent,
+        target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    },
     terminal::warn,
     workload::runner_group::LocalTarget,
 };
@@ -106,8 +109,9 @@ pub struct TargetArgs {
     /// Faults to inject with --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
     #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = SIM_CONFLICTS, hide_short_help = true)]
     pub sim_faults: Option<String>,
-    /// Skip the countdown that is shown on a terminal before a run modifies or deletes existing objects in the current
-    /// context.
+    /// Let the run modify and delete existing objects, without a question.
+    ///
+    /// Without this flag, such a run asks on a terminal, and otherwise exits with 2. --sim and kperf's commands never ask.
     #[arg(long, hide_short_help = true)]
     pub yes: bool,
     /// Use the context even if it matches a glob in $KPERF_PROTECTED_CONTEXTS (comma-separated).
@@ -206,7 +210,11 @@ impl TargetArgs {
             source: self.source(env_token)?,
             is_implicit: !self.is_explicit(),
             allow_protected: self.allow_protected_context,
-            assume_yes: self.yes,
+            consent: if self.yes {
+                Consent::Given
+            } else {
+                Consent::Pending
+            },
         }))
     }
 

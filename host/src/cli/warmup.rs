@@ -196,6 +196,7 @@ impl WarmupArgs {
             .map(|(key, value)| Override::new(key, value, Origin::flag(format!("--{key}"))));
         request.parameters.sets.0.extend(overrides);
         request.target.choice = Ok(target.choice().clone());
+        request.is_kperf_command = true;
         request.placement = runners;
         request.server = ServerMetrics::Off;
         request.cleanup.timeout = self.timeout;

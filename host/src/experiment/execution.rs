@@ -42,9 +42,9 @@ use crate::{
         shutdown,
     },
     run::{
+        consent::{Consent, NoConsent},
         job::{RunOutcome, Supervisor},
         server_warnings, signals,
-        target::TargetChoice,
     },
     terminal::print_message,
 };
@@ -61,6 +61,8 @@ pub(super) struct Execution<'a> {
     expected_targets: Option<String>,
     /// The outputs that receive each run.
     run_outputs: Vec<ExportTarget>,
+    /// One answer applies to all later runs.
+    consent: Arc<Mutex<Consent>>,
     live: &'a LiveView,
 }
 
@@ -69,6 +71,7 @@ impl<'a> Execution<'a> {
         experiment: &'a Experiment<'a>,
         validated: Validated,
         run_outputs: Vec<ExportTarget>,
+        consent: Consent,
         live: &'a LiveView,
     ) -> Result<Self, ExitError> {
         let directory =
@@ -85,6 +88,7 @@ impl<'a> Execution<'a> {
             targets,
             expected_targets,
             run_outputs,
+            consent: Arc::new(Mutex::new(consent)),
             live,
         };
         execution.check_kubeconfig()?;
@@ -343,13 +347,14 @@ impl<'a> Execution<'a> {
             outputs: vec![format!("{}={}", shorthands::REPORT, path.display())],
             ..OutputSelection::default()
         };
-        if let Ok(TargetChoice::Cluster(cluster)) = &mut request.target.choice {
-            cluster.assume_yes |= run.repetition > 1;
+        if let Ok(choice) = &mut request.target.choice {
+            choice.set_consent(*self.consent.lock());
         }
         let recorder = Arc::new(RunRecorder {
             directory: Arc::clone(&self.directory),
             index,
             needs_cleanup: !request.selects_simulator() && !request.cleanup.keep,
+            consent: Arc::clone(&self.consent),
             result: Mutex::default(),
         });
         // The warnings of an earlier run or cleanup do not belong in this run's report.
@@ -366,6 +371,11 @@ impl<'a> Execution<'a> {
             let error = exit
                 .err()
                 .unwrap_or_else(|| Exit::Failure.with_error(anyhow!("the run has no report")));
+            if error.error.is::<NoConsent>() {
+                self.directory
+                    .update(index, |state| state.pending_cleanup = None)?;
+                return Err(error);
+            }
             self.record_failure(index, &error)?;
             return self.delete_leftovers(index, &request);
         };
@@ -468,6 +478,7 @@ struct RunRecorder {
     directory: Arc<ResultsDirectory>,
     index: usize,
     needs_cleanup: bool,
+    consent: Arc<Mutex<Consent>>,
     result: Mutex<Option<RunOutcome>>,
 }
 
@@ -495,6 +506,10 @@ impl Supervisor for RunRecorder {
                 "warning: {error}; if this run is killed, --resume may miss some of its objects"
             ));
         }
+    }
+
+    fn on_consent(&self) {
+        *self.consent.lock() = Consent::Given;
     }
 
     fn on_finish(&self, outcome: RunOutcome) {

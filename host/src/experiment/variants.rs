@@ -29,7 +29,6 @@ use crate::{
     plan::{Outline, RunRequest},
     plugins::file_access::FileAccess,
     process::exit_code::ExitError,
-    run::target::TargetChoice,
     terminal::did_you_mean::closest_match,
 };
 
@@ -465,12 +464,6 @@ impl Experiment<'_> {
             request
                 .allowed_programs
                 .retain(|program| !self.programs.contains(program));
-        }
-        // A context that only the file selects gets the countdown, like the current context.
-        if let Ok(TargetChoice::Cluster(cluster)) = &mut request.target.choice {
-            let mut flags = self.options.spec.factors.iter();
-            cluster.is_implicit =
-                !self.base.target.is_explicit && !flags.any(|flag| selects_target(&flag.name));
         }
         Ok(request)
     }

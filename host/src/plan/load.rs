@@ -3,6 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{anyhow, ensure};
+use kperf_cluster::run_preview::Intents;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
 use serde_json::Value;
@@ -21,10 +22,12 @@ use crate::{
     output::live_progress::LiveView,
     plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{FinishedRun, driver, job::Job, run_id, setup::Setup},
+    run::{FinishedRun, driver, job::Job, run_id, setup::Setup, target::RunTarget},
     workload::{
         load::{
-            self, Role, object_hints,
+            self, Role,
+            kind_discovery::{self, UnknownKind},
+            object_hints,
             phases::{PreparedPhase, planned_seconds, shards_warning},
             prepare_phases::prepare_phases,
             required_grants,
@@ -65,6 +68,17 @@ impl Load {
         let has_runners = matches!(self.senders, Senders::Runners { .. });
         check_thresholds(&job, &self.phases, has_runners).or_exit(Exit::Usage)?;
         Ok(planned_seconds(&self.phases))
+    }
+
+    /// Returns the requests that may change existing objects.
+    pub fn writes(&self, job: &Job, target: &RunTarget) -> Result<Intents, ExitError> {
+        let defined = job.setup.defined_kinds();
+        kind_discovery::connect(&self.phases, &target.server, defined, UnknownKind::Guess)?;
+        Ok(load::preview::writes(
+            &self.phases,
+            1,
+            &job.access.policy.grants,
+        ))
     }
 
     pub(super) fn run(

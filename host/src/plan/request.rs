@@ -26,6 +26,7 @@ use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{
         cleanup::CleanupOptions,
+        consent::Consent,
         job::Mode,
         target::{TargetChoice, kubeconfig_files},
     },
@@ -174,6 +175,21 @@ impl RunRequest {
     }
 
     pub(super) fn target(&self) -> Result<TargetChoice, ExitError> {
+        let mut target = self.selected_target()?;
+        target.set_consent(self.consent());
+        Ok(target)
+    }
+
+    /// kperf's commands never ask.
+    pub fn consent(&self) -> Consent {
+        match &self.target.choice {
+            _ if self.is_kperf_command => Consent::Given,
+            Ok(choice) => choice.consent(),
+            Err(_) => Consent::Pending,
+        }
+    }
+
+    fn selected_target(&self) -> Result<TargetChoice, ExitError> {
         // Local runners share a running simulator, whereas the flags alone would start a new one.
         if let Some(Placement::Local(local)) = &self.placement {
             return Ok(local.choice().clone());

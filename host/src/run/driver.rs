@@ -8,7 +8,9 @@ use anyhow::anyhow;
 use kperf_engine::StopSignal;
 
 use super::{
-    FinishedRun, Preflight, Run, Workload, cleanup, conclusion, earlier_reports,
+    FinishedRun, Preflight, Run, Workload, cleanup, conclusion,
+    consent::{Consent, ForeignChanges},
+    earlier_reports,
     job::{Job, Mode},
     measurement, preview, setup,
     signals::{self, EarlyExit},
@@ -41,7 +43,7 @@ pub fn run<W: Preflight + Workload>(
     let stop = signals::new_stop();
     let _early_exit = EarlyExit::allow();
     let target = check(&mut plans, &choice, &stop, &live);
-    // Invalid input and a cancelled countdown leave the files of an earlier run unchanged.
+    // Invalid input and a lack of consent leave the files of an earlier run unchanged.
     if matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
         earlier_reports::keep();
     } else {
@@ -62,8 +64,15 @@ fn check<W: Preflight>(
         workload.check(job, &target)?;
         preview::control_plane::locate(&mut job.observe, &target, stop)?;
     }
-    if preview::countdown::is_required(choice) {
-        preview::countdown::confirm(plans, &target, stop, live)?;
+    if choice.consent() == Consent::Pending {
+        let mut changes = ForeignChanges::default();
+        for (job, workload) in plans.iter() {
+            changes.add(&workload.writes(job, &target, live)?, &target, stop)?;
+        }
+        let consent = changes.confirm(stop)?;
+        for (job, _) in plans {
+            job.set_consent(consent);
+        }
     }
     Ok(target)
 }

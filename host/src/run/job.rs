@@ -1,6 +1,9 @@
 //! A job: the settings of a run, parsed, validated and loaded before the first request.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use kperf_cluster::{
     access::{authorization_gate::Access, cleanup_scope::CleanupScope, load_objects::Containers},
@@ -12,6 +15,7 @@ use kperf_results::threshold::{FailureLimit, ThresholdSpec};
 use super::{
     InputWarnings,
     cleanup::CleanupOptions,
+    consent::Consent,
     run_id,
     setup::Setup,
     target::{RunTarget, TargetChoice},
@@ -39,6 +43,8 @@ pub enum Mode {
 pub struct Job {
     /// `None` selects the ID of the set-up, or else a new ID.
     pub id: Option<String>,
+    /// When the server's clock reaches the time in the ID. The preview runs in the meantime.
+    pub earliest_start: Option<Instant>,
     pub description: String,
     /// Whether this is a run of `check`, which skips denied operations and breaks down the latency of each operation.
     pub is_check: bool,
@@ -96,6 +102,9 @@ pub trait Supervisor: Send + Sync {
     /// Called before the run requests an object outside the previous [scope](kperf_cluster::access::cleanup_scope).
     fn on_cleanup_scope(&self, scope: &CleanupScope);
 
+    /// Called when the user has consented on the terminal.
+    fn on_consent(&self);
+
     fn on_finish(&self, outcome: RunOutcome);
 }
 
@@ -122,6 +131,7 @@ impl Job {
     ) -> Self {
         Self {
             id: None,
+            earliest_start: None,
             description: String::new(),
             is_check: false,
             skipped_writes: None,
@@ -169,9 +179,17 @@ impl Job {
             .try_for_each(|supervisor| supervisor.on_run_id(id))
     }
 
+    pub(super) fn set_consent(&mut self, consent: Consent) {
+        self.target.set_consent(consent);
+        if let (Consent::Given, Some(supervisor)) = (consent, &self.supervisor) {
+            supervisor.on_consent();
+        }
+    }
+
     /// Gives a run that may create objects its final ID, and returns the ID.
     pub fn assign_run_id(&mut self, target: &RunTarget) -> Result<String, ExitError> {
-        let id = run_id::from_server_clock(target);
+        let (id, earliest_start) = run_id::reserve(target);
+        self.earliest_start = Some(earliest_start);
         self.announce_run_id(&id)?;
         self.setup.set_run_id(&id)?;
         if self.access.policy.run_namespace.is_some() {

@@ -1,4 +1,4 @@
-//! Shows what a run would do before it starts: in a dry run, and before the countdown.
+//! Shows what a run would do before it starts: in a dry run, and for the [consent](super::consent) to change existing objects.
 //!
 //! ```text
 //! generators → sample ─┐
@@ -10,7 +10,6 @@
 
 mod components;
 pub(super) mod control_plane;
-pub mod countdown;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -48,7 +47,7 @@ const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_OBJECTS: usize = 30;
 const MAX_PERMISSIONS: usize = 30;
 const MAX_CAVEATS: usize = 10;
-const UNKNOWN_OBJECTS: &str =
+pub(super) const UNKNOWN_OBJECTS: &str =
     "cannot determine which existing objects the run would modify or delete";
 
 /// The result of a workload's dry run.
@@ -197,6 +196,12 @@ fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
     for warning in &target.warnings {
         warn(warning);
     }
+    probe(&target)?;
+    Ok(target)
+}
+
+/// Fails if the server is unreachable, or rejects the credentials.
+pub(super) fn probe(target: &RunTarget) -> Result<(), ExitError> {
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
     let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
     let cluster = cluster.with_timeout(PROBE_TIMEOUT);
@@ -205,7 +210,7 @@ fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
         Err(failure) if failure.code != Code::Forbidden => {
             Err(anyhow!("cannot use {}: {failure}", target.description)).or_exit(Exit::Target)
         }
-        _ => Ok(target),
+        _ => Ok(()),
     }
 }
 
@@ -335,12 +340,16 @@ pub fn inspect<T>(
     runtime.block_on(async {
         tokio::select! {
             result = queries(&mut inspector) => Ok(result),
-            () = stop.stopped() => Err(countdown::aborted()),
+            () = stop.stopped() => Err(aborted()),
         }
     })
 }
 
-fn print_objects(objects: &[AffectedObject]) {
+pub(super) fn aborted() -> ExitError {
+    Exit::Interrupted.with_error(anyhow!("aborted before the run; nothing was changed"))
+}
+
+pub(super) fn print_objects(objects: &[AffectedObject]) {
     let mut lines: Vec<String> = objects.iter().take(MAX_OBJECTS).map(describe).collect();
     let mut omitted: BTreeMap<(Effect, &str), u64> = BTreeMap::new();
     for object in objects.iter().skip(MAX_OBJECTS) {
@@ -407,7 +416,7 @@ fn verb(effect: Effect) -> &'static str {
     }
 }
 
-fn print_caveats(intents: &Intents) {
+pub(super) fn print_caveats(intents: &Intents) {
     for caveat in truncated(intents.caveats(), MAX_CAVEATS) {
         print_message(format_args!("note: {}", kperf_text::line(&caveat)));
     }

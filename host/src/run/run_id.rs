@@ -1,6 +1,6 @@
 //! Generates the ID and the seed of a run.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use kperf_cluster::RunId;
 
@@ -41,14 +41,25 @@ pub fn new(start: SystemTime, seed: u64) -> String {
 /// waits for that second. Every existing object is therefore older than the ID, and the cleanup never deletes it.
 #[must_use]
 pub fn from_server_clock(target: &RunTarget) -> String {
+    let (id, earliest_start) = reserve(target);
+    wait_until(earliest_start);
+    id
+}
+
+/// Like [`from_server_clock`], but returns the instant until which the run must wait.
+pub(super) fn reserve(target: &RunTarget) -> (String, Instant) {
     if target.in_process_server() {
-        return generate();
+        return (generate(), Instant::now());
     }
-    let second = read_server_clock(target);
-    std::thread::sleep(CLOCK_TICK);
-    second.map_or_else(generate, |second| {
-        RunId::new(second + 1, random_seed()).to_string()
-    })
+    let id = match read_server_clock(target) {
+        Some(second) => RunId::new(second + 1, random_seed()).to_string(),
+        None => new(SystemTime::now() + CLOCK_TICK, random_seed()),
+    };
+    (id, Instant::now() + CLOCK_TICK)
+}
+
+pub(super) fn wait_until(instant: Instant) {
+    std::thread::sleep(instant.saturating_duration_since(Instant::now()));
 }
 
 fn read_server_clock(target: &RunTarget) -> Option<i64> {

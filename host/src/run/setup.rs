@@ -338,7 +338,7 @@ impl Setup {
         self.steps.iter().filter_map(Step::template)
     }
 
-    /// Prints the steps, for a dry run or the confirmation.
+    /// Prints the steps, for a dry run.
     /// `existing` has the positions of the steps whose object is reused.
     pub fn print_plan(&self, existing: &BTreeSet<usize>) {
         let Some(namespace) = self.namespace() else {

@@ -24,8 +24,8 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use super::{
-    LiveThresholds, Observation, Period, Timeout, cleanup_command, interim_summary::InterimSummary,
-    job::Job, run_id, signals, target::RunTarget,
+    LiveThresholds, Observation, Period, Timeout, cleanup_command, consent::Consent,
+    interim_summary::InterimSummary, job::Job, run_id, signals, target::RunTarget,
 };
 use crate::{
     input::common_keys::substitute_run_scope,
@@ -70,6 +70,9 @@ impl Run {
     /// Opens the outputs.
     pub fn start(mut job: Job, target: RunTarget, live: &LiveView) -> Result<Self, ExitError> {
         signals::install(&job.stop);
+        if let Some(instant) = job.earliest_start {
+            run_id::wait_until(instant);
+        }
         let epoch = Instant::now();
         let start = SystemTime::now();
         let seed = job.seed.unwrap_or_else(run_id::random_seed);
@@ -155,9 +158,12 @@ impl Run {
             ..RetryPolicy::for_benchmarks()
         };
         let access = access.unwrap_or_else(|| Access::for_benchmark(Vec::new(), None));
-        let session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
+        let mut session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
             .with_retry_policy(policy)
             .with_gate(Gate::new(access).with_ledger(&self.ledger));
+        if self.job.target.consent() != Consent::Given {
+            session = session.protecting_foreign_objects();
+        }
         Ok(self.session.get_or_init(|| Arc::new(session)))
     }
 

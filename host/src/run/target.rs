@@ -8,8 +8,8 @@ use kperf_engine::config::Target;
 use kperf_sim::{Sim, SimConfig};
 use parking_lot::Mutex;
 
-use super::protected_contexts;
 pub use super::protected_contexts::FLAG as ALLOW_PROTECTED_FLAG;
+use super::{consent::Consent, protected_contexts};
 use crate::{
     process::{
         blocking_runtime::BlockingRuntime,
@@ -33,11 +33,27 @@ pub struct ClusterChoice {
     pub is_implicit: bool,
     /// Use the context even if it is protected.
     pub allow_protected: bool,
-    /// Skip the countdown.
-    pub assume_yes: bool,
+    pub consent: Consent,
 }
 
 impl TargetChoice {
+    /// A simulator that is started for the run has nobody's objects.
+    pub fn consent(&self) -> Consent {
+        match self {
+            Self::Cluster(cluster) => cluster.consent,
+            Self::Sim(_) => Consent::Given,
+        }
+    }
+
+    /// Has no effect once consent is given.
+    pub fn set_consent(&mut self, consent: Consent) {
+        if let Self::Cluster(cluster) = self
+            && cluster.consent != Consent::Given
+        {
+            cluster.consent = consent;
+        }
+    }
+
     /// Returns the flags that select the same kubeconfig and context in another command.
     pub(super) fn kubeconfig_flags(&self) -> Vec<String> {
         let Self::Cluster(ClusterChoice {
@@ -125,8 +141,8 @@ impl ClusterConnection {
     }
 }
 
-/// Name of the context in the kubeconfig that the simulator writes.
-const SIMULATOR_CONTEXT: &str = "kperf-sim";
+/// Name of the context, the cluster and the user in the kubeconfig that the simulator writes.
+pub const SIMULATOR_CONTEXT: &str = "kperf-sim";
 
 impl TargetChoice {
     /// Makes a simulator serve every API that it has. A benchmark's kinds are unknown until it runs.

@@ -23,7 +23,7 @@ pub trait Preflight {
     /// Checks the workload against its target, and assigns the ID of a run that may create objects.
     fn check(&mut self, job: &mut Job, target: &RunTarget) -> Result<(), ExitError>;
 
-    /// Returns the writes of the workload, which the user must confirm if they affect existing objects.
+    /// Returns the writes of the workload, which need consent if they affect existing objects.
     fn writes(&self, job: &Job, target: &RunTarget, live: &LiveView) -> Result<Intents, ExitError>;
 }
 

@@ -51,7 +51,9 @@ use serde_json::Value;
 
 use self::measurement::BenchmarkWorkload;
 pub use self::{
-    descriptors::declared_descriptors, dry_run::validate_silently, kperf_bench_output::KperfResult,
+    descriptors::declared_descriptors,
+    dry_run::{validate_silently, writes},
+    kperf_bench_output::KperfResult,
     virtual_nodes::PoolPlacement,
 };
 use crate::{

@@ -1,7 +1,7 @@
-//! Safeguards for production clusters: the target is printed, a dry run previews changes, and a terminal shows a
-//! countdown.
+//! Safeguards for production clusters: the target is printed, a dry run previews changes, and changes to existing
+//! objects need consent.
 
-mod countdown;
+mod consent;
 mod dry_run;
 mod protected_contexts;
 mod redaction;

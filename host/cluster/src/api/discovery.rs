@@ -64,6 +64,19 @@ impl Resource {
         }
     }
 
+    /// Returns the resource from which the objects can be read. A group that serves only subresources has no objects of its
+    /// own: `subresources.kubevirt.io` acts on those of `kubevirt.io`. Returns `None` if that other group is unknown.
+    pub(crate) fn to_readable(&self) -> Option<Self> {
+        let group = match self.kind.as_str() {
+            "" => self.group.strip_prefix("subresources.")?,
+            _ => &self.group,
+        };
+        Some(Self {
+            group: group.to_owned(),
+            ..self.clone()
+        })
+    }
+
     pub(crate) fn api_service_name(&self) -> String {
         format!("{}.{}", self.version, self.group)
     }

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 pub use create_and_delete::{DataError, add, delete};
 pub use kind::DataKind;
 pub use list::{DataSet, list};
+use serde_json::Value;
 
 use crate::api::{is_namespace_name, typed_objects::string_map};
 
@@ -108,6 +109,15 @@ impl DataSpec {
             (position_label, &position.to_string()),
         ])
     }
+}
+
+/// Returns whether an object is a member of any data set. `resource` is a name such as `daemonsets.apps`.
+pub(crate) fn is_test_data(resource: &str, metadata: &Value) -> bool {
+    let name = metadata["name"].as_str().unwrap_or_default();
+    DataKind::from_resource(resource).is_some_and(|kind| {
+        kind.parse_member_name(name)
+            .is_some_and(|(set, _)| create_and_delete::is_member(kind, set, metadata))
+    })
 }
 
 fn check_name(name: &str) -> Result<(), DataError> {

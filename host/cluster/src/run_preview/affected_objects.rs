@@ -2,12 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::json;
+
 use super::{
     Inspector, Intents,
     intent::{Intent, qualified_name},
     planned_requests::TargetObjects,
 };
-use crate::api::{ApiFailure, Code, Resource, Scope, json_accessors::string_or_empty};
+use crate::{
+    api::{ApiFailure, Code, Resource, Scope, json_accessors::string_or_empty},
+    provisioning::dataset::{self, DataKind},
+};
 
 /// Up to this many objects are fetched individually, which is cheaper for the server than a list of unknown size.
 const PREFERRED_GETS: usize = 16;
@@ -55,6 +60,33 @@ type Match = (String, String, Evidence);
 impl Inspector {
     /// Returns each affected object once, sorted by evidence and with deletions first.
     pub async fn affected_objects(&mut self, intents: &Intents) -> Vec<AffectedObject> {
+        let addressed = self.addressed_objects(intents).await;
+        self.with_dependents(addressed).await
+    }
+
+    /// Like [`Self::affected_objects`], but without test data, which every run may change.
+    pub async fn foreign_objects(&mut self, intents: &Intents) -> Vec<AffectedObject> {
+        let mut foreign = Vec::new();
+        for object in self.addressed_objects(intents).await {
+            if !self.is_test_data(&object).await {
+                foreign.push(object);
+            }
+        }
+        self.with_dependents(foreign).await
+    }
+
+    async fn is_test_data(&self, object: &AffectedObject) -> bool {
+        let (namespace, name) = (&object.namespace, &object.name);
+        let mut metadata = json!({"name": name});
+        // Only a label shows that a DaemonSet is test data.
+        if DataKind::from_resource(&object.resource) == Some(DataKind::DaemonSet) {
+            let path = format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}");
+            metadata = self.get_json(&path).await.unwrap_or_default()["metadata"].clone();
+        }
+        dataset::is_test_data(&object.resource, &metadata)
+    }
+
+    async fn addressed_objects(&mut self, intents: &Intents) -> Vec<AffectedObject> {
         let mut by_kind: BTreeMap<_, Vec<(&Intent, &TargetObjects, Effect)>> = BTreeMap::new();
         for (intent, targets) in &intents.groups {
             let is_addressed = !targets.names.is_empty() || !targets.selectors.is_empty();
@@ -67,6 +99,10 @@ impl Inspector {
         for groups in by_kind.into_values() {
             affected.extend(self.affected_of_kind(&groups).await);
         }
+        affected
+    }
+
+    async fn with_dependents(&self, mut affected: Vec<AffectedObject>) -> Vec<AffectedObject> {
         affected.extend(self.dependents(&affected).await);
         affected.sort_unstable();
         let mut seen = BTreeSet::new();
@@ -139,11 +175,10 @@ impl Inspector {
         if targets.names.is_empty() || resource.namespaced == namespace.is_empty() {
             return Vec::new();
         }
-        if resource.kind.is_empty() {
-            // The objects of a subresource-only group, such as KubeVirt's, cannot be read.
+        let Some(resource) = &resource.to_readable() else {
             let to_match = |name: &str| (namespace.into(), name.into(), Evidence::Addressed);
             return names.map(to_match).collect();
-        }
+        };
         if let Some(listing) = cluster_wide {
             return match_in_listing(listing, namespace, targets);
         }

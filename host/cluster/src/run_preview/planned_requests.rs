@@ -88,6 +88,30 @@ impl Intents {
         self.has_failed
     }
 
+    /// Whether the run may change objects that the requests do not show.
+    pub fn has_unknown_targets(&self) -> bool {
+        self.has_failed || !self.unclassified.is_empty() || self.items >= MAX_ITEMS
+    }
+
+    /// Forgets the objects that cannot exist before the run, because their namespace, their name or the value of a selected
+    /// label `is_new`.
+    pub fn remove_new_objects(&mut self, is_new: impl Fn(&str) -> bool) {
+        let selects_new = |requirement: &str| {
+            let equality = requirement.split_once('=');
+            equality.is_some_and(|(key, value)| !key.ends_with('!') && is_new(value))
+        };
+        self.has_failed |= self.items >= MAX_ITEMS;
+        self.groups.retain(|intent, _| !is_new(&intent.namespace));
+        self.items = self.groups.len();
+        for targets in self.groups.values_mut() {
+            targets.names.retain(|name, _| !is_new(name));
+            targets.selectors.retain(|(labels, fields)| {
+                !labels.split(',').chain(fields.split(',')).any(selects_new)
+            });
+            self.items += targets.names.len() + targets.selectors.len();
+        }
+    }
+
     pub fn caveats(&self) -> Vec<String> {
         let unclassified = self
             .unclassified
@@ -446,7 +470,7 @@ impl Intents {
     fn add_selector(&mut self, intent: Intent, selector: (String, String)) {
         if selector.0.len() + selector.1.len() > MAX_SELECTOR_BYTES {
             let kind = kperf_text::one_line(&intent.kind, MAX_NAME_BYTES);
-            self.add_caveat(format!("a selector for {kind} was not examined: it exceeds the limit of {MAX_SELECTOR_BYTES} bytes"));
+            self.add_failure(format!("a selector for {kind} was not examined: it exceeds the limit of {MAX_SELECTOR_BYTES} bytes"));
             return;
         }
         let has_capacity = self.items < MAX_ITEMS;

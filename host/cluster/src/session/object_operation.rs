@@ -238,6 +238,9 @@ impl Session {
                 prepared = self.prepare(operation) => prepared?,
             };
             if conflict_retries == 0 {
+                let object = (&*prepared.namespace, &*prepared.name);
+                self.check_may_change(operation, &prepared.resource, object)
+                    .await?;
                 on_send(prepared.request.series());
             }
             let count_retry = |failure: &ApiFailure| {
@@ -460,6 +463,7 @@ impl Session {
         if prepared.resource.is("", "namespaces") {
             self.add_owned_namespace(name, &metadata.uid);
         }
+        self.allow_changes(&prepared.resource, &prepared.namespace, name);
         self.gate()
             .load_objects()
             .containers

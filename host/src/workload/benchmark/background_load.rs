@@ -1,6 +1,7 @@
 //! `kperf:benchmark/load`: background loads that run while the benchmark continues. A load is sent either by a thread
 //! of this process or by a runner group.
 
+mod foreign_objects;
 mod handle;
 mod in_process;
 mod late_start;
@@ -115,6 +116,7 @@ impl LoadHost for Host {
         tracing::debug!("starting load {name}");
         let start = async {
             let request = self.parse_load_request(name, profile, runners.max(1))?;
+            self.check_spares_foreign_objects(&request).await?;
             self.provide_namespace(&request.profile).await?;
             for threshold in &request.thresholds {
                 self.loads.thresholds.add(threshold.clone());

@@ -1,4 +1,4 @@
-//! The preview of a benchmark, for its dry run and for the countdown.
+//! The preview of a benchmark, for its dry run and for the consent to change existing objects.
 //!
 //! In a dry run a plugin declares a change or attempts it: the host denies the attempt and records it. The host also
 //! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
@@ -17,13 +17,13 @@ use kperf_cluster::{
     provisioning::nodepool,
     run_preview::Intents,
 };
+use kperf_engine::config::Target;
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{Failure, benchmark::Kind};
 use serde_json::Value;
 
 use self::silent::silent_dry_run;
-pub use self::silent::validate_silently;
-pub(super) use self::silent::writes;
+pub use self::silent::{validate_silently, writes};
 use super::{
     Benchmark, grant_preflight, host_state::Host, measurement::BenchmarkWorkload,
     virtual_nodes::eks,
@@ -79,6 +79,10 @@ pub(super) struct Declarations {
     has_passed: bool,
     /// Whether the plugin ended a silent dry run by returning the denial of a write.
     has_ended_at_write: bool,
+    /// Why a silent dry run ended before the plugin had declared everything.
+    failure: Option<String>,
+    /// The ID of a silent dry run.
+    run_id: String,
     /// The error of a plugin that rejected its configuration in a silent dry run.
     config_error: Option<String>,
     rendered_digest: Option<Value>,
@@ -218,6 +222,9 @@ pub(super) fn run(
     let keeps_objects = declared.keeps_objects;
     let declared = cluster_declarations.unwrap_or(declared);
     let (mut intents, mut description) = (declared.intents, Vec::new());
+    if let Some(failure) = declared.failure {
+        intents.add_failure(failure);
+    }
     if let Some(cluster) = &cluster {
         let existing = check_grants(&intents, policy, &setup, cluster)?;
         if !keep && !keeps_objects {
@@ -226,7 +233,7 @@ pub(super) fn run(
     }
     for (name, specs) in &declared.loads {
         if let Some(cluster) = &cluster {
-            discover_kinds(specs, cluster, &setup);
+            discover_kinds(specs, &cluster.server, &setup);
         }
         let heading = format!("plan of load {name}:");
         let (text, load_intents) = load::preview::describe(&heading, specs, 1, cluster.is_some());
@@ -342,14 +349,8 @@ impl Targets {
 }
 
 /// Resolves the kinds of a load for its preview. A failure recurs when the load is sampled, and is reported then.
-fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget, setup: &Setup) {
-    kind_discovery::connect(
-        specs,
-        &target.server,
-        setup.defined_kinds(),
-        UnknownKind::Guess,
-    )
-    .ok();
+pub(super) fn discover_kinds(specs: &[PreparedPhase], server: &Target, setup: &Setup) {
+    kind_discovery::connect(specs, server, setup.defined_kinds(), UnknownKind::Guess).ok();
 }
 
 /// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.

@@ -163,7 +163,8 @@ impl Measurement for BenchmarkMeasurement {
         host.thresholds.planned.describe_metrics(&mut report);
         run.add_threshold_data(&mut report, &phases);
         run.add_target_to_runner_advice(&mut report);
-        let mut exit = if outcome.is_invalid_config() {
+        let lacks_consent = !outcome.is_pass() && host.session.has_denied_foreign_change();
+        let mut exit = if outcome.is_invalid_config() || lacks_consent {
             Exit::Usage
         } else {
             Exit::Success

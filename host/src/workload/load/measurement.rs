@@ -144,8 +144,8 @@ impl Preflight for Load<'_> {
         Ok(())
     }
 
-    fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
-        Ok(preview::writes(&self.phases, 1))
+    fn writes(&self, job: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
+        Ok(preview::writes(&self.phases, 1, &job.access.policy.grants))
     }
 }
 

@@ -10,19 +10,23 @@ use kperf_cluster::server_metrics::is_extension_group;
 use kperf_engine::request::{ApiPath, ExchangeKind};
 use kperf_generator::Generator;
 
-use super::{phases::PreparedPhase, run_labelling::may_create};
+use super::{phases::PreparedPhase, preview::own_objects::is_change, run_labelling::may_create};
 use crate::input::{profile::ContentType, warning::Warning};
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
 const REPEAT_WARNING_HINT: &str = "repeat-warning";
 /// The value names a key of the generator's configuration that has no effect.
 const CONFIG_WARNING_HINT: &str = "config-warning";
+/// The requests address only objects that the generator has created. Only a built-in generator is believed.
+const OWN_OBJECTS_HINT: &str = "own-objects";
 const MAX_WARNING_BYTES: usize = 500;
 const MAX_WARNINGS: usize = 10;
 
 #[derive(Clone, Debug, Default)]
 pub struct ObjectHints {
     pub may_create: bool,
+    /// Whether the templates only read objects, create them, or change those that the generator has created.
+    pub spares_existing_objects: bool,
     pub creates_pods: bool,
     pub has_watch: bool,
     pub expects_statuses: bool,
@@ -63,8 +67,17 @@ impl ObjectHints {
             .into_iter()
             .map(|(_, warning)| kperf_text::one_line(warning, MAX_WARNING_BYTES))
             .take(MAX_WARNINGS);
+        let own_templates = generator.templates_with_hint(OWN_OBJECTS_HINT);
+        let own_changes = own_templates
+            .iter()
+            .filter(|(template, _)| is_change(template));
+        let changes = generator
+            .templates()
+            .iter()
+            .filter(|template| is_change(template));
         Self {
             may_create: creates,
+            spares_existing_objects: own_changes.count() == changes.count(),
             creates_pods: generator.templates().iter().any(|template| {
                 let path = ApiPath::parse(template.path.as_str());
                 may_create(template)

@@ -1,10 +1,14 @@
 //! What a load would do, according to a sample of its requests.
 
+pub(super) mod own_objects;
 mod plan;
 mod request_sampling;
 mod workflow_intents;
 
-use kperf_cluster::run_preview::Intents;
+use kperf_cluster::{
+    access::grant::Grant,
+    run_preview::{Intents, allows_foreign_changes},
+};
 
 use self::request_sampling::Coverage;
 use super::{
@@ -84,13 +88,12 @@ pub fn describe(
     (description, request_sampling::merge(&samples))
 }
 
-/// Returns the intents of the generators that may write.
-pub fn writes(phases: &[PreparedPhase], runners: u32) -> Intents {
-    request_sampling::merge(&request_sampling::sample_all(
-        phases,
-        runners,
-        Coverage::Writers,
-    ))
+/// Returns the requests that may change existing objects. `grants` limit the requests of third-party generators.
+pub fn writes(phases: &[PreparedPhase], runners: u32, grants: &[Grant]) -> Intents {
+    let coverage = Coverage::Changes {
+        includes_third_party: allows_foreign_changes(grants),
+    };
+    request_sampling::merge(&request_sampling::sample_all(phases, runners, coverage))
 }
 
 /// Resolves the kinds of the load, and checks the grants that depend on them.

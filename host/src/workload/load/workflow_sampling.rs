@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 /// The simulated value of a capture that only the server knows. It needs no escaping in paths and in JSON.
 pub const UNKNOWN_VALUE: &str = "kperf-unknown-value";
 /// The simulated name of an object that the workflow has created, which is therefore not an existing object.
-const CREATED_NAME: &str = "kperf-created-object";
+pub const CREATED_NAME: &str = "kperf-created-object";
 /// An iteration may poll until a response changes, which a simulated response never does.
 const MAX_STEPS: usize = 200;
 

@@ -29,7 +29,10 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
         programs::detached_command,
     },
-    run::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    run::{
+        consent::Consent,
+        target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    },
     terminal::warn,
 };
 
@@ -86,7 +89,7 @@ impl LocalTarget {
                     },
                     is_implicit: false,
                     allow_protected: true,
-                    assume_yes: true,
+                    consent: Consent::Given,
                 }),
                 sim: Some((sim, directory)),
             });

@@ -128,6 +128,7 @@ impl Preflight for GroupWorkload {
         Ok(load::preview::writes(
             self.group.phases(),
             self.load_copies(),
+            &self.group.bundle.plan.access.policy.grants,
         ))
     }
 }

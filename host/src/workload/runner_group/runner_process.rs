@@ -39,6 +39,7 @@ use crate::{
         shutdown,
     },
     run::{
+        consent::Consent,
         driver,
         job::{Job, Mode},
         setup::Setup,
@@ -230,6 +231,8 @@ fn measure(
     // The runs of a group start in the same second, so the index distinguishes them.
     job.id = Some(format!("{}-{}", plan.run, runner.index));
     job.stop = stop.clone();
+    // The launcher has previewed the load of all runners.
+    job.target.set_consent(Consent::Given);
     job.classes = Arc::clone(&link.classes);
     let exit = link.serve(runtime, job.load.interval, |listener| {
         let member = GroupMember {

@@ -195,7 +195,7 @@ async fn check_name_collisions(session: &Session, spec: &DataSpec) -> Result<(),
 }
 
 /// An update of a load may have removed the labels of a member.
-fn is_member(kind: DataKind, set: &str, metadata: &serde_json::Value) -> bool {
+pub(super) fn is_member(kind: DataKind, set: &str, metadata: &serde_json::Value) -> bool {
     let label = |key: &str| metadata["labels"][key].as_str();
     match label(kind.set_label()) {
         Some(label) => label == set,

@@ -23,6 +23,14 @@ impl DataKind {
         Self::Event,
     ];
 
+    /// `resource` is a name such as `daemonsets.apps`.
+    pub(crate) fn from_resource(resource: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| match kind {
+            Self::DaemonSet => resource == "daemonsets.apps",
+            _ => resource == kind.plural(),
+        })
+    }
+
     pub fn kind(self) -> &'static str {
         match self {
             Self::ConfigMap => "ConfigMap",

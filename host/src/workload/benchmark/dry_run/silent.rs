@@ -1,8 +1,8 @@
-//! Dry runs that print nothing: for validation, and for the writes that a countdown lists.
+//! Dry runs that print nothing: for validation, and for the writes that need consent.
 
 use std::{sync::Arc, time::Duration};
 
-use kperf_cluster::run_preview::Intents;
+use kperf_cluster::run_preview::{Intents, allows_foreign_changes};
 use kperf_runtime::benchmark::BenchmarkHost;
 use serde_json::Value;
 use tracing::subscriber::NoSubscriber;
@@ -32,17 +32,24 @@ use crate::{
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
-pub(in crate::workload::benchmark) fn writes(
+///
+/// A failed dry run is no reason to ask: the real run reports a failure that recurs, and denies undeclared changes.
+pub fn writes(
     job: &Job,
     benchmark: &Benchmark,
     target: &RunTarget,
     live: &LiveView,
 ) -> Result<Intents, ExitError> {
+    let grants = &job.access.policy.grants;
+    if !benchmark.plugin.is_trusted() && !allows_foreign_changes(grants) {
+        return Ok(Intents::default());
+    }
     let declared = silent_dry_run(job, benchmark, target, live)?;
     let mut intents = declared.intents;
+    intents.remove_new_objects(|name| name.contains(&declared.run_id));
     for (_, specs) in &declared.loads {
-        discover_kinds(specs, target, &job.setup);
-        intents.merge(&load::preview::writes(specs, 1));
+        discover_kinds(specs, &target.server, &job.setup);
+        intents.merge(&load::preview::writes(specs, 1, grants));
     }
     if benchmark.pools.removes_eks_tolerations {
         eks::add_intents(&mut intents);
@@ -82,7 +89,12 @@ pub fn validate_silently(
     }
     // The benchmark may need objects that only the real target has. It need not support dry runs.
     if !declared.has_passed && !declared.has_ended_at_write {
-        for caveat in declared.intents.caveats() {
+        for caveat in declared
+            .intents
+            .caveats()
+            .into_iter()
+            .chain(declared.failure)
+        {
             warn(format!("on the simulator, {caveat}"));
         }
     }
@@ -167,9 +179,7 @@ pub(super) fn silent_dry_run(
     if let (PluginOutcome::Failed(error), true) = (&outcome, outcome.is_invalid_config()) {
         declared.config_error = Some(plugin_execution::describe_error(error, benchmark));
     }
-    if let Some(reason) = reason {
-        let reason = format!("the preview is incomplete: {reason}");
-        declared.intents.add_failure(reason);
-    }
+    declared.failure = reason.map(|reason| format!("the preview is incomplete: {reason}"));
+    declared.run_id.clone_from(&run.id);
     Ok(declared)
 }

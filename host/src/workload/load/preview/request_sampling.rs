@@ -13,11 +13,14 @@ use kperf_cluster::{
 };
 use kperf_engine::{
     config::ArrivalProcess,
-    request::{ShardContext, Source, SourceError},
+    request::{ShardContext, Source, SourceError, Template},
 };
 use tracing::subscriber::NoSubscriber;
 
-use super::workflow_intents::{ExampleStep, WorkflowSteps};
+use super::{
+    own_objects::{has_new_target, is_change, remove_new_objects},
+    workflow_intents::{ExampleStep, WorkflowSteps},
+};
 use crate::{
     run::run_id,
     workload::load::{
@@ -43,8 +46,11 @@ const DETERMINISTIC_ROUNDS: u64 = 12;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Coverage {
     All,
-    /// Skips generators whose templates only read.
-    Writers,
+    /// Only the requests that may change existing objects.
+    Changes {
+        /// False if the gate denies such requests of third-party generators.
+        includes_third_party: bool,
+    },
     /// Enough for a plan, when no cluster is queried about the objects.
     Plan,
 }
@@ -128,6 +134,9 @@ struct Sampler<'a> {
 impl Sampler<'_> {
     fn sample(&self) -> Sample {
         let mut sample = Sample::default();
+        if self.is_skipped() {
+            return sample;
+        }
         let mut caveats = Vec::new();
         if let Err(error) = self.round(&mut sample) {
             let (requests, reason) = (sample.examined(), error.message);
@@ -166,10 +175,32 @@ impl Sampler<'_> {
         sample
     }
 
+    /// Empty if the run has no ID.
+    fn run(&self) -> &str {
+        self.entry.scope.run.as_deref().unwrap_or_default()
+    }
+
+    fn covers_only_changes(&self) -> bool {
+        matches!(self.coverage, Coverage::Changes { .. })
+    }
+
+    /// Returns whether the generator need not be opened, because it cannot change existing objects.
+    fn is_skipped(&self) -> bool {
+        match self.coverage {
+            Coverage::All | Coverage::Plan => false,
+            _ if self.entry.plugin.is_trusted() => self.entry.object_hints.spares_existing_objects,
+            Coverage::Changes {
+                includes_third_party,
+            } => !includes_third_party,
+        }
+    }
+
     /// Adds further rounds after a complete first round. Returns the number of requests in all rounds if the rounds
     /// differ.
     fn repeat(&self, sample: &mut Sample) -> Option<u64> {
-        if self.coverage == Coverage::Plan || !sample.intents.may_affect_existing() {
+        let mut existing = sample.intents.clone();
+        remove_new_objects(&mut existing, self.run());
+        if self.coverage == Coverage::Plan || !existing.may_affect_existing() {
             return None;
         }
         let first_len = sample.intents.len();
@@ -215,11 +246,17 @@ impl Sampler<'_> {
             .templates()
             .iter()
             .any(|template| !template.method.is_safe());
-        if !writes && self.coverage == Coverage::Writers {
+        let (is_scheduled, run) = (source.owns_arrivals(), self.run());
+        // Unless it follows a schedule, such as an audit log, a built-in generator repeats the patterns of its templates.
+        let is_repetitive = self.entry.plugin.is_trusted() && !is_scheduled;
+        let is_harmless = |template: &Template| {
+            template.method.is_safe()
+                || is_repetitive && (!is_change(template) || has_new_target(template, run))
+        };
+        if self.covers_only_changes() && source.templates().iter().all(is_harmless) {
             return Ok(());
         }
         sample.may_write = writes;
-        let is_scheduled = source.owns_arrivals();
         sample.is_reactive = source.wants_outcomes();
         let total = self.total(is_scheduled);
         let budget = if is_scheduled || writes && self.coverage != Coverage::Plan {
@@ -227,7 +264,8 @@ impl Sampler<'_> {
         } else {
             MAX_REQUESTS_FOR_KINDS
         };
-        let mut steps = WorkflowSteps::new(&self.entry.location);
+        let mut steps = WorkflowSteps::new(&self.entry.location, run);
+        let mut may_end_early = self.covers_only_changes() && is_repetitive;
         loop {
             let limit = (total.min(budget) - sample.requests).min(BATCH_SIZE) as u32;
             let mut is_last = false;
@@ -246,14 +284,45 @@ impl Sampler<'_> {
             sample.requests += u64::from(taken);
             sample.is_complete = is_last || sample.requests >= total;
             let is_over_budget = sample.requests >= budget || Instant::now() >= self.deadline;
-            if sample.is_complete || is_over_budget || taken == 0 {
+            if may_end_early {
+                remove_new_objects(&mut sample.intents, run);
+                may_end_early = !sample.intents.may_affect_existing();
+            }
+            let ends_early = may_end_early && sample.requests >= BATCH_SIZE;
+            if sample.is_complete || is_over_budget || taken == 0 || ends_early {
                 let templates = source.templates();
                 steps.add_unreached(templates, &mut sample.intents);
+                if self.covers_only_changes() {
+                    remove_new_objects(&mut sample.intents, run);
+                    self.add_unexamined_changes(&*source, &steps, sample);
+                }
                 sample.workflows = steps.examples(templates);
                 sample.has_plain_requests =
                     templates.iter().any(|template| template.workflow.is_none());
                 return Ok(());
             }
+        }
+    }
+
+    /// Records that the sample says nothing about later changes: those in the rest of a schedule, and those that a
+    /// third-party generator has a template for, but has not made yet.
+    fn add_unexamined_changes(
+        &self,
+        source: &dyn Source,
+        steps: &WorkflowSteps<'_>,
+        sample: &mut Sample,
+    ) {
+        let templates = source.templates();
+        let has_later_changes =
+            source.owns_arrivals() && !sample.is_complete && templates.iter().any(is_change);
+        let has_unused_template = !self.entry.plugin.is_trusted()
+            && (sample.is_reactive || !sample.is_complete)
+            && steps.unreached(templates).any(is_change);
+        if has_later_changes || has_unused_template {
+            sample.intents.add_failure(format!(
+                "{}: the sample does not show which objects later requests change",
+                self.entry.location
+            ));
         }
     }
 

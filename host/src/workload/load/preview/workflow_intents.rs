@@ -8,6 +8,7 @@ use kperf_cluster::{
 };
 use kperf_engine::request::{Batch, Source, SourceError, Template};
 
+use super::own_objects::{has_new_target, is_new};
 use crate::workload::load::workflow_sampling::{self, has_placeholder, request_path};
 
 /// A step of a workflow, for the plan.
@@ -22,14 +23,16 @@ pub(super) struct ExampleStep {
 pub(super) struct WorkflowSteps<'a> {
     /// The location of the entry, for messages.
     location: &'a str,
+    run: &'a str,
     /// The first examined path of each template, by index.
     reached: BTreeMap<usize, String>,
 }
 
 impl<'a> WorkflowSteps<'a> {
-    pub(super) fn new(location: &'a str) -> Self {
+    pub(super) fn new(location: &'a str, run: &'a str) -> Self {
         Self {
             location,
+            run,
             reached: BTreeMap::new(),
         }
     }
@@ -41,13 +44,6 @@ impl<'a> WorkflowSteps<'a> {
         batch: &Batch,
         intents: &mut Intents,
     ) -> Result<(), SourceError> {
-        if source
-            .templates()
-            .iter()
-            .all(|template| template.workflow.is_none())
-        {
-            return Ok(());
-        }
         for row in batch.rows() {
             let index = row.template as usize;
             if let Some(template) = source.templates().get(index) {
@@ -55,16 +51,34 @@ impl<'a> WorkflowSteps<'a> {
                 self.reached.entry(index).or_insert_with(path);
             }
         }
+        if source
+            .templates()
+            .iter()
+            .all(|template| template.workflow.is_none())
+        {
+            return Ok(());
+        }
         workflow_sampling::complete_iterations(source, batch, &mut |index, template, path, body| {
             self.reached.entry(index).or_insert_with(|| path.to_owned());
             self.add(template, path, Some(body), intents);
         })
     }
 
+    /// Returns the templates that no examined request has used.
+    pub(super) fn unreached<'t>(
+        &self,
+        templates: &'t [Template],
+    ) -> impl Iterator<Item = &'t Template> {
+        let templates = templates.iter().enumerate();
+        templates
+            .filter(|(index, _)| !self.reached.contains_key(index))
+            .map(|(_, template)| template)
+    }
+
     /// Adds the steps that simulated responses did not lead to, such as those after a check, from their templates.
     pub(super) fn add_unreached(&self, templates: &[Template], intents: &mut Intents) {
-        for (index, template) in templates.iter().enumerate() {
-            if template.workflow.is_none() || self.reached.contains_key(&index) {
+        for template in self.unreached(templates) {
+            if template.workflow.is_none() {
                 continue;
             }
             if !template.needs_path {
@@ -114,7 +128,10 @@ impl<'a> WorkflowSteps<'a> {
                 .any(has_placeholder),
         };
         if is_target_unknown && may_affect_existing(method, path, body) {
-            self.add_unknown_target(template, intents);
+            let is_in_new_namespace = request.namespace.is_some_and(|name| is_new(name, self.run));
+            if !is_in_new_namespace && !has_new_target(template, self.run) {
+                self.add_unknown_target(template, intents);
+            }
             intents.add_permission(&Request {
                 namespace: request
                     .namespace

@@ -1,0 +1,52 @@
+//! Recognises the writes that cannot reach an existing object, so that the preview of an ordinary load needs no sample and no request.
+
+use http::Method;
+use kperf_cluster::{
+    access::grant::{Request, RequestClass},
+    run_preview::Intents,
+};
+use kperf_engine::request::Template;
+
+use crate::workload::load::workflow_sampling::CREATED_NAME;
+
+/// How the default path of a built-in generator shows a name that differs in every run.
+const UNIQUE_PLACEHOLDER: &str = "$unique";
+
+/// Returns whether the requests of a template may modify or delete an object, according to its method and default path.
+pub(in crate::workload::load) fn is_change(template: &Template) -> bool {
+    let is_creation = template.method == Method::POST
+        && default_request(template).is_some_and(|request| request.name.is_none());
+    !template.method.is_safe() && !is_creation
+}
+
+/// Returns whether the default path has a namespace or a name that cannot exist before the run.
+pub(super) fn has_new_target(template: &Template, run: &str) -> bool {
+    default_request(template).is_some_and(|request| {
+        let mut names = request.namespace.into_iter().chain(request.name);
+        names.any(|name| is_new(name, run) || is_unique(name))
+    })
+}
+
+/// Forgets the objects that cannot exist before the run.
+pub(super) fn remove_new_objects(intents: &mut Intents, run: &str) {
+    intents.remove_new_objects(|name| is_new(name, run));
+}
+
+/// The name of the run's namespace contains the run ID too.
+pub(super) fn is_new(name: &str, run: &str) -> bool {
+    !run.is_empty() && name.contains(run) || name.contains(CREATED_NAME)
+}
+
+/// A longer placeholder, such as `$unique_name`, stands for a captured value.
+fn is_unique(name: &str) -> bool {
+    let continues = |next: char| next.is_ascii_alphanumeric() || next == '_';
+    let mut remainders = name.split(UNIQUE_PLACEHOLDER).skip(1);
+    remainders.any(|rest| !rest.starts_with(continues))
+}
+
+fn default_request(template: &Template) -> Option<Request<'_>> {
+    match RequestClass::parse(template.method.as_str(), template.path.as_str()) {
+        RequestClass::Resource(request) if !template.needs_path => Some(request),
+        _ => None,
+    }
+}
