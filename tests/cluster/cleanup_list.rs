@@ -13,7 +13,7 @@ fn cleanup_list_warns_about_resources_the_user_cannot_list() {
     let client = plane.client().unwrap();
     let create = |path: &str, object| {
         client
-            .post(path, &object)
+            .post(&format!("{path}?fieldManager=kperf-host"), &object)
             .unwrap()
             .error_for_status()
             .unwrap()

@@ -115,7 +115,7 @@ fn simulated_kubelets_make_nodes_ready() {
     let kubeconfig = admin_kubeconfig(&plane);
     // The start-up of a node takes nine requests, so the last five are lease renewals.
     let load = "run --plugin kubelets --set nodes=20 --set startSeconds=6 --set impersonate=true \
-                --grant impersonate:users --conns 20 --client 100 --shards 1 --total 185 --output json=r.json --kubeconfig";
+                --grant impersonate:users --conns 20 --client 100 --shards 1 --total 185 --keep --output json=r.json --kubeconfig";
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
     let mut load = kperf.start(&load);
     eventually(

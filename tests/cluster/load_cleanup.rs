@@ -67,7 +67,7 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
     };
 
     let report = eventually("the binding takes effect", || {
-        let output = writer.run("run p.yaml --output json");
+        let output = writer.run("run p.yaml --keep --user-agent tester/1 --output json");
         let report: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
         (output.code == Some(0) && report["overall"]["succeeded"] == 2)
             .then_some(report)
@@ -83,7 +83,7 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
     admin.run(&cleanup).assert_exit_code(0);
     assert_eq!(count(&report), 0);
 
-    let report = admin.run_json("run p.yaml --cleanup");
+    let report = admin.run_json("run p.yaml");
     assert_eq!(
         (report["overall"]["succeeded"].as_u64(), count(&report)),
         (Some(2), 0)
@@ -132,7 +132,7 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
     ]
     .map(|(collection, object, is_kept)| {
         client
-            .post(collection, &object)
+            .post(&format!("{collection}?fieldManager=kperf-host"), &object)
             .unwrap()
             .error_for_status()
             .unwrap();
@@ -162,6 +162,60 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
     for (path, is_kept) in objects {
         assert_eq!(client.get(&path).unwrap().status == 200, is_kept, "{path}");
     }
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn cleanup_without_controllers_removes_the_namespace_and_keeps_a_copy() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let cli = ClusterCli {
+        kperf: &kperf!(),
+        kubeconfig: &admin_kubeconfig(&plane),
+    };
+    let before = object_names(client);
+    let map = |name, namespace| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": namespace}});
+    let requests = [
+        json!({"verb": "apply", "manifest": map("unlabelled", "$namespace")}),
+        json!({"verb": "create", "manifest": map("load-$unique", "default")}),
+    ];
+    let specs = requests.map(|request| json!({"total": 2, "requests": [{"request": request}]}));
+    cli.kperf
+        .write("p.yaml", &json!({"version": 1, "specs": specs}).to_string());
+    let report = cli.run_json("run p.yaml --keep --runners 2 --local");
+    let run = report["run_id"].as_str().unwrap();
+    let copy = json!({"metadata": {"name": "copy", "labels": {"kperf-host.io/run": run}}});
+    let path = format!("{MAPS}?fieldManager=kubectl-create");
+    client
+        .post(&path, &copy)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
+
+    cli.run(&format!("cleanup --run {run}"))
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["1 namespace", "did not create: default/copy;"]);
+    client
+        .delete(&format!("{MAPS}/copy"))
+        .unwrap()
+        .error_for_status()
+        .unwrap();
+    assert_eq!(object_names(client), before);
+}
+
+/// Returns the names of the namespaces, and of the ConfigMaps outside `kube-system`.
+fn object_names(client: &Client) -> Vec<Value> {
+    let paths = [
+        "/api/v1/namespaces",
+        "/api/v1/configmaps?fieldSelector=metadata.namespace!%3Dkube-system",
+    ];
+    let lists = paths.map(|path| client.get(path).unwrap().json());
+    let objects = lists
+        .iter()
+        .flat_map(|list| list["items"].as_array().unwrap());
+    objects
+        .map(|object| object["metadata"]["name"].clone())
+        .collect()
 }
 
 /// The cleanup must delete the run's admission policy, then the Gadget that the policy protects, and only then the Secret.

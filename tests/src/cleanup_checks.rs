@@ -26,7 +26,7 @@ pub fn check_ownership_and_order(cli: ClusterCli<'_>) {
     cli.kperf.write("gadgets.yaml", &profile.to_string());
 
     let operator = GadgetOperator::start(kubeconfig, true);
-    for flags in ["", "--namespace default --cleanup"] {
+    for flags in ["", "--namespace default"] {
         let report = cli.run_json(&format!("run gadgets.yaml {flags}"));
         assert_eq!(report["overall"]["succeeded"], 3);
         assert_eq!(cluster_state(&client), before, "{flags}");

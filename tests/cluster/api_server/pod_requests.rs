@@ -55,7 +55,7 @@ fn post_del_pods_have_run_label_and_honour_virtual_nodes_setting() {
         let generator = format!(
             "post_del version=v1 resource=pods namespace=ns-0 deleteRatio=0.15 virtualNodes={virtual_nodes}"
         );
-        let report = run(&kperf, &generator, &target, "--total 40 --client 4");
+        let report = run(&kperf, &generator, &target, "--total 40 --client 4 --keep");
         assert_eq!(report["overall"]["succeeded"], 40, "{report:#}");
         let pods = eventually("all pods have nodes", || {
             let pods = list_pods(client, "kperf.io%2Frun");
@@ -75,7 +75,7 @@ fn post_del_pods_have_run_label_and_honour_virtual_nodes_setting() {
     client.delete("/api/v1/nodes/pool-0").unwrap();
 }
 
-/// Deletes the pods that `post_del` left in a namespace, as its documentation recommends.
+/// Deletes the pods that `post_del` left in a namespace.
 pub(super) fn delete_pods(plane: &ControlPlane, namespace: &str) {
     let client = plane.client().unwrap();
     let path = format!(

@@ -57,7 +57,7 @@ pub(super) fn requests(user: &User<'_>) {
     ];
     replacements.extend(shares.iter().map(|shares| (shares.as_str(), "shares: 1,")));
     write_example(user, "profiles/nine-kinds.yaml", "nine.yaml", &replacements);
-    run_load(user, "run nine.yaml --cleanup");
+    run_load(user, "run nine.yaml");
     run_load(user, "run examples/audit-logs/trace.txt");
     let watch = "--set version=v1 --set resource=pods --set watchers=1 --duration 1s";
     user.run_to_any_result(&format!("run --plugin watch {watch}"));
@@ -75,24 +75,21 @@ pub(super) fn setup(user: &User<'_>) {
     run_load(user, "run setup.yaml");
 }
 
-fn delete_kubelet_nodes(user: &User<'_>, report: &Value) {
-    let run_id = report["run_id"].as_str().unwrap();
-    user.run_as_admin(&format!("cleanup --run {run_id}"));
-}
-
 pub(super) fn kubelets(user: &User<'_>) {
     let args = format!("{KUBELETS} --set objects=2 --duration 10m --output json");
     let output = user.run_until_request(&args, "update", "leases");
-    let report = serde_json::from_str(&output.stdout).unwrap();
-    delete_kubelet_nodes(user, &report);
+    assert!(output.stderr.contains("1 node"), "{}", output.stderr);
 }
 
 pub(super) fn impersonation(user: &User<'_>) {
     let replacements = [("duration: 10", "total: 5\n    as: kperf-requests")];
     write_example(user, "search/lists.yaml", "lists.yaml", &replacements);
     run_load(user, "run lists.yaml");
-    let flags = "--set impersonate=true --grant impersonate:users --duration 3s";
-    delete_kubelet_nodes(user, &run_load(user, &format!("{KUBELETS} {flags}")));
+    let flags = "--set impersonate=true --grant impersonate:users --duration 3s --keep";
+    // The cleanup does not impersonate, so it would need the role of `kubelets`.
+    let report = run_load(user, &format!("{KUBELETS} {flags}"));
+    let run_id = report["run_id"].as_str().unwrap();
+    user.run_as_admin(&format!("cleanup --run {run_id}"));
 }
 
 pub(super) fn pod_startup(user: &User<'_>) {

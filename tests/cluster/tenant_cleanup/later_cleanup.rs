@@ -227,6 +227,12 @@ fn retry_of_a_cleanup_fails_while_a_revoked_permission_hides_objects() {
             true => plugin_load(),
             false => map_load(12000),
         };
+        let profile = match ending {
+            Ending::Interrupt(_) => {
+                profile.replacen("version: 1,", "version: 1, cleanup: false,", 1)
+            }
+            _ => profile,
+        };
         kperf.write("test.yaml", &profile);
         let command = format!("run test.yaml --yes --namespace=first {target} {flags}");
         let command: Vec<_> = command.split_whitespace().collect();

@@ -101,7 +101,10 @@ fn resume_searches_a_namespace_that_has_denied_a_creation() {
 
     // This stands for a creation whose response the run has not received.
     let late = json!({"metadata": {"name": "late", "labels": {"kperf-host.io/run": run}}});
-    let response = tenant.post("/api/v1/namespaces/first/configmaps", &late);
+    let response = tenant.post(
+        "/api/v1/namespaces/first/configmaps?fieldManager=kperf-host",
+        &late,
+    );
     response.unwrap().error_for_status().unwrap();
     let mut resumed = kperf.start(&command);
     resumed.wait_for_stderr("run 1 of 2");

@@ -290,3 +290,91 @@ fn timeout_of_the_cleanup_command_applies_to_the_searches_for_groups_and_pools()
             "cannot list node pools: timed out",
         ]);
 }
+
+#[test]
+fn later_cleanup_knows_the_field_manager_of_a_load() {
+    with_simulator(|cli, client| {
+        let mut map = manifest("ConfigMap", "own");
+        map["metadata"]["labels"] = json!({"kperf-host.io/run": "$run"});
+        let request = json!({"verb": "apply", "fieldManager": "tester", "manifest": map});
+        let profile =
+            json!({"version": 1, "specs": [{"total": 1, "requests": [{"request": request}]}]});
+        cli.kperf.write("p.yaml", &profile.to_string());
+        let report = cli.run_json("run p.yaml --namespace default --keep");
+        let maps = "/api/v1/namespaces/default/configmaps";
+        let mut copy = client.get(&format!("{maps}/own")).unwrap().json();
+        let metadata = &mut copy["metadata"];
+        metadata["name"] = "copy".into();
+        metadata["resourceVersion"] = Value::Null;
+        metadata["managedFields"][0]["manager"] = "kubectl".into();
+        client
+            .post(maps, &copy)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+
+        cli.run(&format!(
+            "cleanup --run {}",
+            report["run_id"].as_str().unwrap()
+        ))
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted 1 configmap", "did not create: default/copy;"]);
+        assert_eq!(client.get(&format!("{maps}/copy")).unwrap().status, 200);
+    });
+}
+
+#[test]
+fn objects_of_a_load_do_not_keep_the_crd_of_the_setup() {
+    with_simulator(|cli, _| {
+        let path = format!("{}/namespaces/default/gadgets", gadget_operator::API);
+        let body = json!({"apiVersion": "example.com/v1", "kind": "Gadget", "metadata": {"generateName": "g-"}});
+        let request = json!({"method": "POST", "path": path, "body": body.to_string()});
+        for cleanup in [true, false] {
+            let profile = json!({
+                "version": 1, "cleanup": cleanup, "setup": [{"manifest": gadget_operator::definition()}],
+                "specs": [{"total": 2, "requests": [{"request": request}]}],
+            });
+            cli.kperf.write("p.yaml", &profile.to_string());
+            cli.run("run p.yaml")
+                .assert_exit_code(0)
+                .assert_stderr_contains(&["1 customresourcedefinition"]);
+        }
+    });
+}
+
+#[test]
+fn setup_rejects_a_workload_that_would_adopt_an_existing_pod() {
+    with_simulator(|cli, client| {
+        let pod = |app| json!({"metadata": {"name": "bare", "labels": {"app": app}}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+        client
+            .post("/api/v1/namespaces/default/pods", &pod("web"))
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+        for (app, selector, exit_code) in [
+            ("web", json!({"matchLabels": {"app": "web"}}), 2),
+            (
+                "db",
+                json!({"matchExpressions": [{"key": "app", "operator": "Exists"}]}),
+                2,
+            ),
+            ("$run", json!({"matchLabels": {"app": "$run"}}), 0),
+        ] {
+            let spec = json!({"replicas": 0, "selector": selector, "template": pod(app)});
+            let set = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web"}, "spec": spec});
+            let profile = json!({"version": 1, "setup": [{"manifest": set}], "specs": [{"total": 1, "requests": [{"request": {"path": "/version"}}]}]});
+            cli.kperf.write("p.yaml", &profile.to_string());
+            let output = cli
+                .run("run p.yaml --namespace default")
+                .assert_exit_code(exit_code);
+            assert_eq!(
+                output
+                    .stderr
+                    .contains("would adopt an existing object: pods default/bare"),
+                exit_code == 2,
+                "{}",
+                output.stderr
+            );
+        }
+    });
+}

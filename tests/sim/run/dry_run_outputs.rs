@@ -77,7 +77,10 @@ fn dry_run_rejects_a_test_that_needs_its_own_namespaces() {
 #[test]
 fn preview_describes_the_cleanup() {
     let kperf = kperf!();
-    kperf.write("load.yaml", LOAD);
+    kperf.write(
+        "load.yaml",
+        &LOAD.replace("version: 1\n", "version: 1\ncleanup: false\n"),
+    );
     for (flag, line) in [
         (
             "--yes",

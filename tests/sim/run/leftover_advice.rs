@@ -20,7 +20,7 @@ specs:
 fn note_counts_the_objects_of_all_runners() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
-    kperf.write("load.yaml", CREATES);
+    kperf.write("load.yaml", &format!("{CREATES}cleanup: false\n"));
     let command = ["run", "load.yaml", "--runners=2", "--local", "-o", "r.json"];
     let output = kperf.run(&[&command[..], &["--kubeconfig", sim.kubeconfig()]].concat());
     let _ = output.assert_exit_code(0);
@@ -44,7 +44,10 @@ fn interrupted_warm_up_names_the_cleanup_command() {
         let list = client.get("/api/v1/namespaces/default/configmaps").unwrap();
         list.json()["items"].as_array().unwrap().len()
     };
-    kperf.write("load.yaml", &format!("{CREATES}warmUp: 600\n"));
+    kperf.write(
+        "load.yaml",
+        &format!("{CREATES}warmUp: 600\ncleanup: false\n"),
+    );
     for flags in [&[][..], &["--runners=2", "--local"]] {
         let before = count();
         let command = ["run", "load.yaml", "--kubeconfig", sim.kubeconfig()];
@@ -107,7 +110,7 @@ fn cleanup_of_runners_searches_the_namespaces_of_a_tenant() {
         kubeconfig: "tenant",
     };
     // The proxy supports only HTTP/1.1.
-    let profile = format!("{CREATES}    disableHTTP2: true\ncleanup: true\n");
+    let profile = format!("{CREATES}    disableHTTP2: true\n");
     kperf.write("load.yaml", &profile);
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
     let objects = || {

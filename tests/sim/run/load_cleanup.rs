@@ -130,6 +130,47 @@ fn cleanup_deletes_only_the_objects_that_a_third_party_generator_created() {
 }
 
 #[test]
+fn objects_are_deleted_by_default_except_by_the_commands_of_kperf() {
+    let fixture = Fixture::start();
+    let request =
+        json!({"method": "POST", "path": MAPS, "body": {"metadata": {"generateName": "a-"}}});
+    let search = "search p.yaml --from 5 --to 5 --step 1s";
+    for (key, command, is_kept) in [
+        (None, "run p.yaml", false),
+        (None, "run p.yaml --runners 2 --local", false),
+        (None, search, false),
+        (None, "runner run --config p.yaml", true),
+        (None, "rg run --local --runnergroup g.yaml", true),
+        (Some(true), "runner run --config p.yaml", false),
+        (Some(false), "run p.yaml --namespace ns-0", true),
+        (Some(false), "run p.yaml --runners 2 --local", true),
+        (Some(false), search, true),
+    ] {
+        let mut profile = json!({"version": 1, "specs": [{"total": 2, "requests": [{"shares": 1, "request": request}]}]});
+        if let Some(key) = key {
+            profile["cleanup"] = Value::Bool(key);
+        }
+        fixture.kperf.write("p.yaml", &profile.to_string());
+        fixture.kperf.write(
+            "g.yaml",
+            &json!({"count": 1, "loadProfile": profile}).to_string(),
+        );
+        let before = fixture.objects(MAPS).len();
+        let output = fixture.cli().run(command).text();
+        assert_eq!(
+            fixture.objects(MAPS).len() > before,
+            is_kept,
+            "{key:?} {command}: {output}"
+        );
+        assert_eq!(
+            output.contains(": deleted "),
+            !is_kept,
+            "{key:?} {command}: {output}"
+        );
+    }
+}
+
+#[test]
 fn flag_and_profile_key_delete_the_objects_at_the_end() {
     let fixture = Fixture::start();
     let config = json!({"requests": [create(&json!({"generateName": "a-"}))]});
@@ -301,7 +342,7 @@ fn interrupted_benchmark_reports_or_deletes_the_objects_of_its_loads() {
         load("h")
     );
     fixture.kperf.write("i.yaml", &incident);
-    for (flags, remaining) in [(&["--cleanup"][..], 0), (&[], 1)] {
+    for (flags, remaining) in [(&[][..], 0), (&["--keep"], 1)] {
         let command = [
             "run",
             "i.yaml",

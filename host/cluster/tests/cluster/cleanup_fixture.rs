@@ -34,6 +34,17 @@ pub(crate) fn labelled(mut object: Value) -> Value {
     object
 }
 
+/// Adds what an API server records when a client creates the object. The simulator records only applies.
+pub(crate) fn created_by(manager: &str, mut object: Value) -> Value {
+    let mut fields = json!({"f:data": {}});
+    if object["metadata"]["labels"][RUN_LABEL].is_string() {
+        fields["f:metadata"] = json!({"f:labels": {".": {}, format!("f:{RUN_LABEL}"): {}}});
+    }
+    object["metadata"]["managedFields"] =
+        json!([{"manager": manager, "operation": "Update", "fieldsV1": fields}]);
+    object
+}
+
 /// A ConfigMap with a finalizer.
 pub(crate) fn held(namespace: &str, name: &str) -> Value {
     let mut object = configmap(namespace, name);

@@ -47,6 +47,9 @@ fn default_seeds_have_every_fault_and_dependency() {
     assert!(has(&|scenario| scenario.fault == Fault::TransientErrors));
     assert!(has(&|scenario| scenario.fault == Fault::DeadController));
     for has_record in [false, true] {
+        assert!(has(
+            &|scenario| scenario.has_record == has_record && scenario.shared_crd.is_some()
+        ));
         assert!(has(&|scenario| {
             let finalizers = || {
                 scenario
@@ -115,7 +118,10 @@ async fn check_result(
         Some(format!(
             "the cleanup succeeded, but objects remain: groups {remaining:?}"
         ))
-    } else if scenario.is_healthy() && !report.is_complete() {
+    } else if scenario.shared_crd.is_some() && (report.leftover_count != 1 || !remaining.is_empty())
+    {
+        Some("the shared CRD is not the only leftover".to_owned())
+    } else if scenario.is_healthy() && scenario.shared_crd.is_none() && !report.is_complete() {
         Some("a healthy cleanup failed".to_owned())
     } else if scenario.is_healthy() && elapsed >= HEALTHY_TIMEOUT / 2 {
         Some("a healthy cleanup waited for a timeout".to_owned())

@@ -15,8 +15,8 @@ use tokio::sync::mpsc;
 use crate::{
     cleanup_fixture::{
         POLL_INTERVAL, RBAC_DENIAL, TIMEOUT, WEBHOOK_DENIAL, clean_up_with_operator,
-        clean_up_with_recreating_operator, create, denying_deletion_of_config_maps, has_secret,
-        held, labelled, owned_by, secret, service_account, set_up, via_proxy,
+        clean_up_with_recreating_operator, create, created_by, denying_deletion_of_config_maps,
+        has_secret, held, labelled, owned_by, secret, service_account, set_up, via_proxy,
     },
     fault_proxy::ProxyAction,
     harness::{TestCluster, configmap, widget, widget_crd},
@@ -166,7 +166,7 @@ async fn waits_for_the_dependents_of_an_unlabelled_object_in_a_crd_of_the_run() 
     let test = TestCluster::start_plain().await;
     create(&test, &labelled(widget_crd())).await;
     create(&test, &labelled(secret())).await;
-    let parent = create(&test, &widget("ns-0", "parent")).await;
+    let parent = create(&test, &created_by("kperf-host", widget("ns-0", "parent"))).await;
     create(&test, &owned_by(&parent, held("ns-0", "child"))).await;
     let report = clean_up_with_operator(&test, &test.cluster, None).await;
     assert!(report.is_complete(), "{report:?}");
@@ -255,7 +255,11 @@ async fn objects_in_a_recreated_crd_are_not_of_the_run() {
     let test = TestCluster::start_plain().await;
     create(&test, &labelled(widget_crd())).await;
     set_up(&test, &[secret(), held("ns-0", "held")]).await;
-    create(&test, &widget("ns-0", "of-the-load")).await;
+    create(
+        &test,
+        &created_by("kperf-host", widget("ns-0", "of-the-load")),
+    )
+    .await;
     let (hold, mut responses) = mpsc::unbounded_channel();
     let cluster = via_proxy(&test, move |request| {
         match request.starts_with("DELETE") && request.contains("/customresourcedefinitions") {

@@ -20,6 +20,8 @@ pub(crate) enum ProxyAction {
     Review {
         is_allowed: bool,
     },
+    /// Responds with 200 and this body.
+    Respond(serde_json::Value),
     /// Closes the connection without forwarding the request.
     DropConnection,
     /// Forwards the request, and holds the response until the receiver of the channel releases it.
@@ -86,6 +88,9 @@ async fn serve(
                 r#"{{"kind":"SelfSubjectAccessReview","status":{{"allowed":{is_allowed}}}}}"#
             );
             return respond(&mut client, "201 Created", &review).await;
+        }
+        ProxyAction::Respond(body) => {
+            return respond(&mut client, "200 OK", &body.to_string()).await;
         }
         ProxyAction::DropConnection => return Ok(()),
         ProxyAction::Forward => None,

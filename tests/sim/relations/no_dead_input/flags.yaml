@@ -27,6 +27,9 @@
 - exempt: applies to objects that this run does not create
   kinds: [Bench, ThirdPartyBenchmark]
   inputs: {--cleanup: {}}
+- exempt: is the default, and only a load profile can change that
+  kinds: [Generator, incident]
+  inputs: {--cleanup: {}}
 - exempt: an experiment always deletes the objects of its loads
   kinds: [Experiment]
   inputs: {--cleanup: {}}
@@ -285,8 +288,8 @@
     --keep: {given: *createsObject, effect: {fewer: request verb=delete /namespaces/}}
     --cleanup:
       given:
-        request: {request: &create {verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: load-$unique, namespace: ns-0}}}}
-        generator: *create
+        request: {request: {verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: load-$unique, namespace: ns-0}}}}
+        profile/cleanup: false
       effect: {more: request verb=delete /ns-0/}
     --cleanup-timeout: {value: 1ns, given: *createsObject, effect: {more: exit 7}}
 

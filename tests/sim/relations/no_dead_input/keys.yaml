@@ -167,7 +167,7 @@
     profile.description: {value: marker, effect: {more: report description=marker}}
     profile.warmUp: {value: 3, effect: {more: request load=}}
     profile.cleanup:
-      given: {request: {request: {verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: load-$unique, namespace: ns-0}}}}}
+      given: {profile/cleanup: false, request: {request: {verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: load-$unique, namespace: ns-0}}}}}
       effect: {more: request verb=delete /ns-0/}
     profile.spec: {value: &markedSpec {rate: 20, total: 4, requests: &markedRequests [{request: {path: /version?marker}}]}, change: {profile: {version: 1}}, effect: *marker}
     profile.specs: {value: [*markedSpec], change: {profile: {version: 1}}, effect: *marker}

@@ -311,6 +311,20 @@ fn fails_without_a_controller() {
 }
 
 #[test]
+fn keep_leaves_the_objects_that_were_not_ready() {
+    let testbed = Testbed::new();
+    let client = Client::from_kubeconfig(&testbed.sim.kubeconfig).unwrap();
+    for (flags, remaining) in [(&[][..], 0), (&["--keep"], COUNT)] {
+        testbed.run("run", &[&["--set", "timeout=300ms"], flags].concat(), 3);
+        let widgets = client.get("/apis/example.com/v1/widgets").unwrap().json();
+        assert_eq!(
+            json!(widgets["items"].as_array().unwrap().len()),
+            json!(remaining)
+        );
+    }
+}
+
+#[test]
 fn timeout_names_the_reason_of_the_condition() {
     let testbed = Testbed::new();
     let _controller = testbed.start_controller(Behaviour::NeverReady);
@@ -322,7 +336,7 @@ fn timeout_names_the_reason_of_the_condition() {
 fn timeout_names_stale_generations_and_finalizers() {
     let testbed = Testbed::new();
     let _controller = testbed.start_controller(Behaviour::OnlyCreates);
-    let (_, report) = testbed.run("run", &["--set", "timeout=4s", "--keep"], 3);
+    let (_, report) = testbed.run("run", &["--set", "timeout=4s", "--cleanup-timeout=1s"], 7);
     assert_all_missing(
         &report,
         "update_to_reconciled",

@@ -205,9 +205,10 @@ fn failed_object_that_does_not_go_is_unfinished_too() {
     let limits = [
         "--threshold=objects_failed <= 1",
         "--threshold=objects_unfinished <= 0",
-        "--keep",
+        "--cleanup-timeout=1s",
     ];
-    let (_, report) = testbed.run("run", &limits, 3);
+    let (_, report) = testbed.run("run", &limits, 7);
+    assert_eq!(report["thresholds"][1]["passed"], false);
     assert_eq!(metric(&report, "objects_unfinished", &[]), Some(1.0));
 }
 

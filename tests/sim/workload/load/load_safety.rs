@@ -143,7 +143,7 @@ fn suggested_cleanup_deletes_cluster_scoped_objects() {
     fixture.kperf.write("setup.yaml", &setup);
     for (command, code) in [
         ("run setup.yaml --namespace default --keep", "cleanup/kept"),
-        ("run load.yaml", "cleanup/remaining"),
+        ("run load.yaml --keep", "cleanup/remaining"),
         (
             "rg run --local --runnergroup group.yaml",
             "cleanup/remaining",

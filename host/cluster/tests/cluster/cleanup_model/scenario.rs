@@ -15,6 +15,8 @@ pub(super) struct Scenario {
     /// False for `cleanup --run`.
     pub(super) has_record: bool,
     pub(super) fault: Fault,
+    /// The index of a group whose CRD is of the run, but also has a foreign object.
+    pub(super) shared_crd: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -76,11 +78,18 @@ impl Scenario {
             3 => Fault::ForbiddenDeletion(victim),
             _ => Fault::None,
         };
+        let has_record = random.below(2) == 0;
+        let is_shared =
+            random.below(2) == 0 && matches!(fault, Fault::None | Fault::TransientErrors);
+        let shared_crd = groups
+            .iter()
+            .position(|group| is_shared && group.is_crd_of_run);
         Self {
             seed,
             groups,
-            has_record: random.below(2) == 0,
+            has_record,
             fault,
+            shared_crd,
         }
     }
 

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::scenario::{Creator, EXISTING_NAMESPACE, Fault, Group, RUN_NAMESPACE, Scenario};
 use crate::{
-    cleanup_fixture::{create, via_proxy},
+    cleanup_fixture::{create, created_by, labelled, via_proxy},
     fault_proxy::ProxyAction,
     harness::{TestCluster, widget_crd},
 };
@@ -45,12 +45,19 @@ impl<'a> World<'a> {
                     .create(&definition(group).to_string())
                     .await
                     .unwrap();
+                if scenario.shared_crd == Some(index) {
+                    create(&test, &manifest(group, EXISTING_NAMESPACE, "unlabelled")).await;
+                    foreign.push((index, "unlabelled"));
+                }
                 continue;
             }
             if !group.is_support() {
                 create(&test, &definition(group)).await;
             }
-            // Only a record distinguishes a copied label from the run's own.
+            let copy = labelled(manifest(group, EXISTING_NAMESPACE, "managed-copy"));
+            create(&test, &created_by("kubectl-create", copy)).await;
+            foreign.push((index, "managed-copy"));
+            // Without `managedFields`, only a record distinguishes a copied label from the run's own.
             let copied_label = scenario.has_record.then_some(("copy", "r1"));
             for (name, run) in [("other-run", "r2")].into_iter().chain(copied_label) {
                 let mut object = manifest(group, EXISTING_NAMESPACE, name);

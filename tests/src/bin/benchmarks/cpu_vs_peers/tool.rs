@@ -53,7 +53,8 @@ impl Tool<'_> {
         dir: &Path,
     ) -> anyhow::Result<Vec<String>> {
         let (program, arguments) = match self {
-            Self::KperfHost(program) => (program, ["run", "--plain"].as_slice()),
+            // The other tools leave their objects too.
+            Self::KperfHost(program) => (program, ["run", "--plain", "--keep"].as_slice()),
             Self::Kperf(program) => (program, ["runner", "run", "--config"].as_slice()),
             Self::K6(program) => return k6_command(program, case, control_plane, dir),
         };
