@@ -428,7 +428,7 @@
       fix: "Run `cleanup --run ID` when you no longer need them."
     - code: cleanup/remaining
       severity: [info]
-      meaning: "The load created objects outside a namespace of the run, and the run does not delete them."
+      meaning: "The load created objects outside a namespace of the run, and keeps them because of `cleanup: false`, `--keep` or kperf's default."
       fix: "Run `cleanup --run ID` when you no longer need them, or pass `--cleanup` next time."
     - code: cleanup/untracked
       severity: [info]
