@@ -69,7 +69,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
-    run::{self, earlier_reports, signals},
+    run::{self, consent::NoConsent, earlier_reports, signals},
 };
 
 const DEFAULT_COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
@@ -262,7 +262,10 @@ impl<'a> Experiment<'a> {
         let consent = self.obtain_consent(live)?;
         let mut execution = Execution::open(self, validated, run_outputs, consent, live)?;
         earlier_reports::replace();
-        let stopped = execution.run_all().err();
+        let stopped = match execution.run_all() {
+            Err(error) if error.error.is::<NoConsent>() => return Err(error),
+            result => result.err(),
+        };
         execution.directory().check_exists().or_exit(Exit::Output)?;
         let directory = &execution.directory().path;
         if let Some(error) = &stopped {

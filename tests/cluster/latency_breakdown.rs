@@ -37,7 +37,7 @@ fn attributes_planted_delays_to_their_components() {
     let proxy_url = format!("https://127.0.0.1:{}", network.port());
     kperf.write("kubeconfig", &kubeconfig.replace(plane.url(), &proxy_url));
 
-    let put = "--plugin=put --set=name=cm --set=keySpaceSize=50 --set=payloadSize=10";
+    let put = "--yes --plugin=put --set=name=cm --set=keySpaceSize=50 --set=payloadSize=10";
     for (component, slowdown, delay, load) in [
         ("webhook", webhook.slowdown(), DELAY, put),
         (
@@ -104,7 +104,7 @@ fn measures_authorization_and_audit_and_reports_a_webhook_that_fails_open() {
     ] {
         slowdown.set(Some(Delay::Constant(DELAY)));
     }
-    let run = "run --plugin=put --set=name=cm --set=keySpaceSize=50 --set=payloadSize=10 --set=resource=configmaps \
+    let run = "run --yes --plugin=put --set=name=cm --set=keySpaceSize=50 --set=payloadSize=10 --set=resource=configmaps \
                --set=namespace=ns-0 --rate=10 --total=20 --client=20 --kubeconfig=kubeconfig --output=json=r.json";
     let output = kperf
         .run(&run.split_whitespace().collect::<Vec<_>>())

@@ -10,7 +10,8 @@ use crate::{ClusterCli, ProcessOutput};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 const MAPS: &str = "/api/v1/namespaces/team/configmaps";
-const FLAGS: &str = "--namespace=team --server-metrics=off";
+const FLAGS: &str = "--server-metrics=off";
+const IN_TEAM: &str = "--namespace=team";
 
 /// The ConfigMaps `settings-0` to `settings-2` in the namespace `team`, with the label `app=shop`.
 pub struct Neighbours<'a> {
@@ -96,7 +97,9 @@ impl<'a> Neighbours<'a> {
 
     /// Like [`Self::assert_short_runs_need_no_consent`]. The results depend on the speed of the machine.
     pub fn assert_long_runs_need_no_consent(&self) {
-        let check = self.cli.run(&format!("check --duration=3s {FLAGS}"));
+        let check = self
+            .cli
+            .run(&format!("check --duration=3s {FLAGS} {IN_TEAM}"));
         assert_eq!(config_maps(&self.client), self.original, "{check:?}");
         let search = self.run("search --from=5 --to=5 --step=3s", &profile(own_workflow()));
         let incident = self.run("run", &incident(&own_workflow()));
@@ -109,7 +112,11 @@ impl<'a> Neighbours<'a> {
     #[track_caller]
     fn run(&self, command: &str, file: &Value) -> ProcessOutput {
         self.cli.kperf.write("test.yaml", &file.to_string());
-        let output = self.cli.run(&format!("{command} test.yaml {FLAGS}"));
+        // A ClusterLoader2 file names its namespaces.
+        let namespace = if file["steps"].is_null() { IN_TEAM } else { "" };
+        let output = self
+            .cli
+            .run(&format!("{command} test.yaml {FLAGS} {namespace}"));
         let current = config_maps(&self.client);
         assert_eq!(current, self.original, "{command} {file}: {output:?}");
         output
@@ -183,7 +190,7 @@ fn kube_burner(labels: &Value) -> Value {
 /// Scales the ConfigMaps with the label to zero.
 fn clusterloader2(basename: &str) -> Value {
     json!({
-        "name": "maps", "namespace": {"number": 0}, "tuningSets": [{"name": "steady", "qpsLoad": {"qps": 20}}],
+        "name": "maps", "tuningSets": [{"name": "steady", "qpsLoad": {"qps": 20}}],
         "steps": [{"name": "delete", "phases": [{
             "namespaceList": ["team"], "replicasPerNamespace": 0, "tuningSet": "steady",
             "objectBundle": [{

@@ -93,7 +93,7 @@ pub fn assert_patches_cannot_cause_deletion(kperf: &Kperf, kubeconfig: &str) {
         "get,patch:namespaces@bystander",
         "patch:namespaces/status@bystander",
     ];
-    let output = run_scripted_benchmark(kperf, kubeconfig, &[], &grants, &steps);
+    let output = run_scripted_benchmark(kperf, kubeconfig, &["--yes"], &grants, &steps);
     let label_denied =
         "ERR denied: the run is not allowed to change the label kperf-host.io/run of";
     let count_in_stderr = |text: &str| output.stderr.matches(text).count();

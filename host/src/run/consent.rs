@@ -36,10 +36,10 @@ pub enum Consent {
 #[derive(Debug, thiserror::Error)]
 pub enum NoConsent {
     #[error(
-        "the run needs your consent to modify or delete existing objects, and has changed nothing; to consent, add --yes, or run it on a terminal"
+        "the run was not started, because it needs your consent to modify or delete existing objects; add --yes, or run it on a terminal"
     )]
     NoTerminal,
-    #[error("you declined, so the run has changed nothing")]
+    #[error("the run was not started, because you declined")]
     Declined,
 }
 

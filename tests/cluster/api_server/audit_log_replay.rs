@@ -61,7 +61,7 @@ fn replays_requests_from_audit_log() {
         });
     let plane = ControlPlane::start(options).unwrap();
     let kubeconfig = plane.kubeconfig();
-    let target = ["--keep", "--kubeconfig", path_str(&kubeconfig)];
+    let target = ["--keep", "--yes", "--kubeconfig", path_str(&kubeconfig)];
     let profile = repo_root().join("examples/profiles/nine-kinds.yaml");
     // The cluster lacks some of the profile's objects, so the log has errors too.
     let profile = [&["run", path_str(&profile), "--total", "600"], &target[..]].concat();

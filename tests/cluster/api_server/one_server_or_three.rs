@@ -139,7 +139,13 @@ impl<'a> Row<'a> {
             "--kubeconfig={}",
             self.plane.kubeconfig(self.route).unwrap().display()
         );
-        let mut arguments = vec!["run", "load.yaml", "--output=json=report.json", &kubeconfig];
+        let mut arguments = vec![
+            "run",
+            "load.yaml",
+            "--yes",
+            "--output=json=report.json",
+            &kubeconfig,
+        ];
         arguments.extend(self.conns.into_iter().flat_map(|conns| ["--conns", conns]));
         kperf.start(&arguments)
     }

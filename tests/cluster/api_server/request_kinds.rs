@@ -81,7 +81,7 @@ fn runner_result_has_same_request_urls_on_simulator_and_real_server() {
             &["run", "--profile", path_str(&profile)],
             &kubeconfig[..],
             &["--rate", "0", "--total", "300", "--output", "json=r.json"],
-            &["--threshold", "errors count < 10"],
+            &["--yes", "--threshold", "errors count < 10"],
             flags,
         ]
         .concat();

@@ -118,7 +118,7 @@ fn server_metrics_match_requests_sent() {
         &kperf,
         kubeconfig,
         "put version=v1 resource=configmaps namespace=default name=map keySpaceSize=1 payloadSize=64",
-        "--total 50",
+        "--total 50 --yes",
     );
     assert_eq!(report["overall"]["succeeded"], 50, "{report:#}");
     let put = [("verb", "PUT"), ("resource", "configmaps")];

@@ -57,7 +57,7 @@ pub(super) fn requests(user: &User<'_>) {
     ];
     replacements.extend(shares.iter().map(|shares| (shares.as_str(), "shares: 1,")));
     write_example(user, "profiles/nine-kinds.yaml", "nine.yaml", &replacements);
-    run_load(user, "run nine.yaml");
+    run_load(user, "run nine.yaml --yes");
     run_load(user, "run examples/audit-logs/trace.txt");
     let watch = "--set version=v1 --set resource=pods --set watchers=1 --duration 1s";
     user.run_to_any_result(&format!("run --plugin watch {watch}"));

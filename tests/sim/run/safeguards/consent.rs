@@ -65,6 +65,15 @@ impl TerminalRun {
 }
 
 impl Production {
+    /// Has every ConfigMap that `put.yaml` replaces.
+    fn with_all_settings() -> Self {
+        let production = Self::new();
+        for index in [0, 1, 2, 4, 5, 6, 8, 9] {
+            production.create_config_map(&format!("settings-{index}"), "shop");
+        }
+        production
+    }
+
     fn has_config_map(&self, name: &str) -> bool {
         let path = format!("/api/v1/namespaces/shop/configmaps/{name}");
         self.client.get(&path).unwrap().error_for_status().is_ok()
@@ -144,7 +153,7 @@ fn benchmark_deletes_existing_objects_after_answer() {
 #[test]
 fn experiment_asks_once() {
     for commands in ["", "--before true"] {
-        let production = Production::new();
+        let production = Production::with_all_settings();
         let command_line = format!("run put.yaml --vary conns=1,2 --repeat 1 {commands}");
         let mut run = TerminalRun::start(&production, &command_line);
         run.answer("yes");
@@ -166,7 +175,7 @@ fn experiment_with_commands_ends_without_consent() {
 
 #[test]
 fn yes_flag_and_kperf_commands_do_not_ask() {
-    let production = Production::new();
+    let production = Production::with_all_settings();
     for (command_line, updates) in [
         ("run put.yaml --yes", 40),
         ("runner run --config put.yaml", 40),

@@ -58,7 +58,7 @@ pub(super) fn run(
     kperf.write("kubeconfig", &kubeconfig);
     let output = format!("--output=json={REPORT_FILE}");
     let start = |arguments: &[&str]| {
-        kperf.start(&[arguments, &["--kubeconfig=kubeconfig", &output]].concat())
+        kperf.start(&[arguments, &["--kubeconfig=kubeconfig", "--yes", &output]].concat())
     };
     let mut process = match scenario {
         Scenario::Incident(load, rate) => {
