@@ -123,7 +123,7 @@ fn rejects_oversized_runner_group_profile_before_loading_plugins() {
             "--runnergroup=group.yaml",
         ])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["the load profile is", "900 KiB for a ConfigMap"]);
+        .assert_stderr_contains(&["the load profile is", "900 KiB for a Secret"]);
 }
 
 #[test]
@@ -143,8 +143,9 @@ fn detects_profiles_whose_keys_follow_megabytes_of_text() {
 #[test]
 fn rejects_endless_devices() {
     let kperf = kperf!();
-    for command in ["validate", "run", "merge", "top"] {
-        let output = kperf.run(&[command, "/dev/zero"]).assert_exit_code(2);
+    // `merge` exits with 1 for any report that it cannot merge.
+    for (command, code) in [("validate", 2), ("run", 2), ("top", 2), ("merge", 1)] {
+        let output = kperf.run(&[command, "/dev/zero"]).assert_exit_code(code);
         output.assert_stderr_contains(&["/dev/zero", "it is a device"]);
     }
 }

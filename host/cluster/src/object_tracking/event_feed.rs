@@ -60,10 +60,18 @@ impl EventFeed {
         }
     }
 
-    /// Removes the oldest events. Returns `None` once an event has been lost.
-    pub(super) fn take(&mut self, max: usize) -> Option<Vec<ObjectEvent>> {
-        let events = Vec::from_iter(self.events.drain(..max.min(self.events.len())));
-        self.capture_bytes -= events.iter().map(ObjectEvent::capture_bytes).sum::<usize>();
+    /// Removes up to `max` of the oldest events, and stops once their captures have `capture_bytes`. Returns `None` once an
+    /// event has been lost.
+    pub(super) fn take(&mut self, max: usize, capture_bytes: usize) -> Option<Vec<ObjectEvent>> {
+        let (mut events, mut bytes) = (Vec::new(), 0);
+        while events.len() < max
+            && bytes < capture_bytes
+            && let Some(event) = self.events.pop_front()
+        {
+            bytes += event.capture_bytes();
+            events.push(event);
+        }
+        self.capture_bytes -= bytes;
         (!self.has_overflowed).then_some(events)
     }
 }

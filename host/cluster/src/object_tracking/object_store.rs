@@ -204,8 +204,12 @@ impl ObjectStore {
     }
 
     /// Removes up to `max` of the events since the first call.
-    pub fn take_events(&mut self, max: usize) -> Result<Vec<ObjectEvent>, TrackError> {
-        let events = self.feed.get_or_insert_default().take(max);
+    pub fn take_events(
+        &mut self,
+        max: usize,
+        capture_bytes: usize,
+    ) -> Result<Vec<ObjectEvent>, TrackError> {
+        let events = self.feed.get_or_insert_default().take(max, capture_bytes);
         events.ok_or_else(|| TrackError::TooManyEvents {
             name: self.name.clone(),
         })

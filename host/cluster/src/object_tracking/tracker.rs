@@ -252,9 +252,13 @@ impl Tracker {
 
     /// Removes up to `max` of the events since the first call. From then on, the tracker forgets deleted objects. Fails once
     /// the tracker has stopped and no event remains.
-    pub fn take_events(&self, max: usize) -> Result<Vec<ObjectEvent>, TrackError> {
+    pub fn take_events(
+        &self,
+        max: usize,
+        capture_bytes: usize,
+    ) -> Result<Vec<ObjectEvent>, TrackError> {
         let stop_reason = self.stop_reason();
-        let events = self.shared.store.lock().take_events(max)?;
+        let events = self.shared.store.lock().take_events(max, capture_bytes)?;
         stop_reason
             .filter(|_| events.is_empty())
             .map_or(Ok(events), Err)

@@ -44,6 +44,8 @@ use super::{
 
 /// The number of objects that one call returns, and that are read under one lock.
 const PAGE_SIZE: usize = 1000;
+/// A page ends once its captures have this size, so that it fits into the plugin's memory.
+const PAGE_CAPTURE_BYTES: usize = 2 << 20;
 /// How long pods may be unschedulable before the reason is shown to the user.
 const UNSCHEDULABLE_WARNING_DELAY: Duration = Duration::from_secs(10);
 /// Longer timeouts are clamped to this value, because adding them to an `Instant` could overflow.
@@ -266,7 +268,21 @@ impl NamedTracker {
 
     fn page(&self, offset: u64) -> Vec<ObjectRecord> {
         let first = usize::try_from(offset).unwrap_or(usize::MAX);
-        self.tracker.objects(first..first.saturating_add(PAGE_SIZE))
+        let objects = self.tracker.objects(first..first.saturating_add(PAGE_SIZE));
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        for object in objects {
+            bytes += object
+                .captures
+                .iter()
+                .flatten()
+                .map(|json| json.len())
+                .sum::<usize>();
+            page.push(object);
+            if bytes >= PAGE_CAPTURE_BYTES {
+                break;
+            }
+        }
+        page
     }
 
     /// Calls `visit` for every object, one page at a time.

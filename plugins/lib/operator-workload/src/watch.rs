@@ -17,8 +17,6 @@ pub(crate) const STATUS_DETAILS: [&str; 2] = ["/status/reason", "/status/message
 pub(crate) const OWN: usize = 0;
 /// The position of [`CONDITIONS`] in the captures of every source.
 const CONDITIONS_CAPTURE: usize = 1;
-/// The host returns at most this many events at once.
-const PAGE_SIZE: usize = 1000;
 /// The minimum time from the end of a list to the next list of the same source.
 const LIST_INTERVAL_NS: u64 = 1_000_000_000;
 /// A starting API server rejects requests until it has loaded its RBAC roles and custom resources.
@@ -264,11 +262,12 @@ impl Watch {
 
     /// Returns the new events in the order of their arrival.
     pub(crate) fn poll(&mut self) -> Result<Vec<Observation>, Failure> {
-        let mut observations = Vec::new();
+        let (mut observations, start_ns) = (Vec::new(), run::now_ns());
         for (source, watch) in self.0.iter_mut().enumerate() {
             loop {
                 let events = watch.tracker.events()?;
-                let is_last_page = events.len() < PAGE_SIZE;
+                // Under a steady stream, the next call gets the events that arrive meanwhile.
+                let is_last_page = events.last().is_none_or(|last| last.received_ns > start_ns);
                 if let Some(live) = events.iter().rfind(|event| event.exact) {
                     watch.synced_ns = watch.synced_ns.max(live.received_ns);
                 }

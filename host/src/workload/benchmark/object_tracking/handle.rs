@@ -12,7 +12,7 @@ use kperf_runtime::{
     },
 };
 
-use super::{PAGE_SIZE, PluginTracker, to_failure};
+use super::{PAGE_CAPTURE_BYTES, PAGE_SIZE, PluginTracker, to_failure};
 use crate::workload::benchmark::host_state::unless_stopped;
 
 #[async_trait]
@@ -132,7 +132,7 @@ impl TrackerHandle for PluginTracker {
         let events = self
             .named
             .tracker
-            .take_events(PAGE_SIZE)
+            .take_events(PAGE_SIZE, PAGE_CAPTURE_BYTES)
             .map_err(to_failure)?;
         let events = events.into_iter().map(|event| {
             if event.is_deleted {
