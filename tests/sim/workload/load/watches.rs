@@ -198,7 +198,7 @@ fn run_through_proxy(selector: &str, fault: Fault) -> Value {
     );
     let server = format!("--server=http://127.0.0.1:{}", proxy.port());
     let threshold = "--threshold=watch_delivery p90 < 1m";
-    let _ = kperf.run(&["run", "p.yaml", &server, threshold, "-o", "r.json"]);
+    let _ = kperf.run(&["run", "p.yaml", "--yes", &server, threshold, "-o", "r.json"]);
     kperf.json("r.json")
 }
 
