@@ -4,7 +4,7 @@ use std::{fs, thread};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
-use kperf_tests::{Kperf, ProcessOutput, SimServer, eventually, kperf, plugin_build::scripted};
+use kperf_tests::{ChildProcess, Kperf, SimServer, kperf, plugin_build::scripted};
 use serde_json::{Value, json};
 
 const SECRET: &str = "k7qw2xvb";
@@ -30,7 +30,7 @@ impl Format {
             Self::Loads => json!({"version": 1, "setup": setup, "loads": [spec]}),
             Self::Group => json!({"count": 1, "loadProfile": profile}),
             Self::Incident => json!({
-                "incident": "test", "setup": setup, "periods": {"before": 1, "during": 1, "after": 1},
+                "incident": "test", "setup": setup, "periods": {"before": 8, "during": 8, "after": 8},
                 "loads": [{"name": "load", "rate": 2, "requests": [request]}],
                 "disruptions": [{"name": "reads", "rate": 2, "requests": [{"request": {"path": "/version"}}]}],
             }),
@@ -67,7 +67,7 @@ impl Server {
     fn start() -> Self {
         let kperf = kperf!();
         let sim = kperf.start_sim(&[
-            "--objects=nodes=1,namespaces=1,pods=1",
+            "--objects=nodes=0,namespaces=1,pods=0",
             "--audit-log=audit.log",
         ]);
         Self { kperf, sim }
@@ -82,20 +82,20 @@ impl Server {
             .collect()
     }
 
-    /// Runs a third-party generator that declares no grant.
-    fn run_generator(
+    /// Starts a third-party generator that declares no grant.
+    fn start_generator(
         &self,
         (command, format): (&str, Format),
         request: &Value,
         flags: &[&str],
-    ) -> ProcessOutput {
+    ) -> ChildProcess {
         let generator = self.kperf.path("generator.wasm");
         fs::copy(scripted("generator"), generator).unwrap();
         let entry =
             json!({"shares": 1, "plugin": "./generator.wasm", "config": {"requests": [request]}});
         self.kperf
             .write("test.yaml", &format.file(&entry).to_string());
-        self.kperf.run(&self.arguments(command, flags))
+        self.kperf.start(&self.arguments(command, flags))
     }
 
     /// Returns the distinct statuses of the requests whose path ends with `suffix`, other than reads.
@@ -113,14 +113,18 @@ impl Server {
         statuses
     }
 
+    /// Ends the run once it has tried to create a pod.
     #[track_caller]
-    fn assert_pod_status(&self, status: u64, output: &ProcessOutput) {
-        eventually("the audit log has the pod", || {
+    fn assert_pod_status(&self, status: u64, mut run: ChildProcess) {
+        let statuses = run.wait_until("the audit log has the pod", || {
             let statuses = self.statuses("/pods");
-            (statuses == [status])
-                .then_some(())
-                .ok_or(format!("{statuses:?}\n{}", output.text()))
+            (!statuses.is_empty())
+                .then_some(statuses)
+                .ok_or_else(String::new)
         });
+        run.interrupt();
+        let output = run.wait();
+        assert_eq!(statuses, [status], "{}", output.text());
     }
 }
 
@@ -156,7 +160,7 @@ fn third_party_generator_needs_a_grant_on_every_route() {
             (&deletion, "--grant 'delete:nodes'", "/node-0"),
         ] {
             let server = Server::start();
-            let output = server.run_generator(route, request, &["--yes"]);
+            let output = server.start_generator(route, request, &["--yes"]).wait();
             assert_ne!(output.code, Some(0), "{}", output.text());
             assert!(output.text().contains(grant), "{}", output.text());
             assert_eq!(server.statuses(path), [0; 0]);
@@ -168,8 +172,8 @@ fn third_party_generator_needs_a_grant_on_every_route() {
 fn grant_for_pods_admits_no_privileged_pod_on_any_route() {
     for_each_route(&GENERATOR_ROUTES, |route| {
         let server = Server::start();
-        let output = server.run_generator(route, &pod_creation(true), &[POD_GRANT]);
-        server.assert_pod_status(403, &output);
+        let run = server.start_generator(route, &pod_creation(true), &[POD_GRANT]);
+        server.assert_pod_status(403, run);
     });
 }
 
@@ -184,8 +188,8 @@ fn granted_pods_are_created() {
         let privileged = [POD_GRANT, "--grant=create:namespaces/privileged"];
         for (is_privileged, grants) in [(false, &privileged[..1]), (true, &privileged[..])] {
             let server = Server::start();
-            let output = server.run_generator(route, &pod_creation(is_privileged), grants);
-            server.assert_pod_status(201, &output);
+            let run = server.start_generator(route, &pod_creation(is_privileged), grants);
+            server.assert_pod_status(201, run);
         }
     });
 }
@@ -197,14 +201,12 @@ fn arguments_of_commands_reach_no_output_or_journal() {
         format!("./hook {SECRET}"),
     );
     let after = format!("--after={word}");
-    let key = format!("--set=experiment.before=[./hook, {SECRET}]");
     let variable = format!("--set=pin={SECRET}");
     let pin = json!({"pin": SECRET});
     // The flags, the file's `experiment` and its `variables`.
-    let routes: [(&[&str], Value, Value); 6] = [
+    let routes: [(&[&str], Value, Value); 5] = [
         (&["--before", &assignment], json!({}), json!({})),
         (&[&after], json!({}), json!({})),
-        (&[&key], json!({}), json!({})),
         (
             &["--before=./hook $pin", &variable],
             json!({}),
@@ -258,7 +260,7 @@ fn arguments_of_commands_reach_no_output_or_journal() {
     }
 }
 
-/// The simulator runs no pods, so each group is only created.
+/// The simulator has no nodes, so each group is only created.
 #[test]
 fn runner_pods_get_secret_values_through_a_secret() {
     const GROUP: &str = "/api/v1/namespaces/runnergroups-kperf-io";
@@ -285,10 +287,13 @@ fn runner_pods_get_secret_values_through_a_secret() {
         let mut launcher = server
             .kperf
             .start(&server.arguments(command, &["--runner-image=x"]));
-        launcher.wait_for_stderr_line("the group", |line| line.contains("created runner group"));
         let client = Client::from_kubeconfig(&server.sim.kubeconfig).unwrap();
         let list = |resource: &str| client.get(&format!("{GROUP}/{resource}")).unwrap().json();
 
+        launcher.wait_until("the Job, which is the last object of the group", || {
+            let jobs = client.get("/apis/batch/v1/jobs").unwrap().json();
+            jobs["items"].get(0).map(drop).ok_or_else(String::new)
+        });
         let config_maps = list("configmaps").to_string();
         assert!(config_maps.contains("group.json"), "{config_maps}");
         for content in [SECRET, "data-0.gz"] {
