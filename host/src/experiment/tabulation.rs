@@ -36,6 +36,7 @@ use super::{
 };
 use crate::{
     input::report_files::{expand_paths, read_saved_results, stored_path},
+    plan::Warning,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::run_id,
 };
@@ -64,9 +65,19 @@ pub fn validate(
     Ok(columns.filter_map(ColumnSpec::into_threshold).collect())
 }
 
-pub(super) fn tolerance_warnings(options: &TableOptions) -> Vec<String> {
+pub(super) fn tolerance_warnings(options: &TableOptions) -> Vec<Warning> {
     let (columns, tolerances) = parse(options).unwrap_or_default();
-    TableBuilder::tolerance_warnings(&columns, &tolerances)
+    // A tolerance that looks like a ratio takes effect as written.
+    let ratios = Vec::from_iter(tolerances.iter().filter_map(Tolerance::ratio_warning));
+    let to_warning = |message| {
+        if ratios.contains(&message) {
+            Warning::General(message)
+        } else {
+            Warning::Ignored(message)
+        }
+    };
+    let messages = TableBuilder::tolerance_warnings(&columns, &tolerances);
+    messages.into_iter().map(to_warning).collect()
 }
 
 fn level_source(has_names: bool) -> LevelSource {

@@ -79,11 +79,12 @@ impl Experiment<'_> {
         review.extend(self.replaced_settings());
         review.extend(self.likely_mistakes());
         review.extend(self.difference_warnings(&plans, &inputs));
-        let unused_tolerances = tabulation::tolerance_warnings(&self.table);
-        review.extend(unused_tolerances.iter().cloned().map(Warning::Ignored));
+        let about_tolerances = tabulation::tolerance_warnings(&self.table);
+        let table_findings = Vec::from_iter(about_tolerances.iter().map(Warning::to_string));
+        review.extend(about_tolerances);
         let mut warnings = review.finish().or_exit(Exit::Usage)?;
         // The table has its own findings about tolerances.
-        warnings.retain(|warning| !unused_tolerances.contains(warning));
+        warnings.retain(|warning| !table_findings.contains(warning));
         Ok(Validated {
             estimate: TimeEstimate::new(durations),
             inputs,

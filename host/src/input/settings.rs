@@ -159,10 +159,7 @@ impl Settings {
         earlier: &'a Assignment,
         later: &'a Assignment,
     ) -> Option<&'a Assignment> {
-        if earlier
-            .variable()
-            .is_some_and(|name| self.keeps_other_uses(name, &later.replaced))
-        {
+        if self.hides_variable(earlier, later) {
             return differ(earlier.value.as_ref()?, later.value.as_ref()).then_some(later);
         }
         let key = if earlier.path.starts_with(&later.path) {
@@ -173,12 +170,38 @@ impl Settings {
         differ(earlier.value_at(&key.path)?, later.value_at(&key.path)).then_some(key)
     }
 
-    /// True if the `replaced` value used a variable that the file still uses. Otherwise, the variable is reported as unread.
-    fn keeps_other_uses(&self, variable: &str, replaced: &Value) -> bool {
+    /// True if `later` replaces a use of the variable that `earlier` sets, and the variable is varied or has no other use.
+    fn hides_variable(&self, earlier: &Assignment, later: &Assignment) -> bool {
         let InputFile {
             content, declared, ..
         } = &*self.file;
-        let mut pending = vec![replaced];
+        earlier.variable().is_some_and(|name| {
+            // A variable that the file no longer mentions is reported as unread.
+            used_in(&content.to_string(), declared).contains(name)
+                && self.uses_variable(&later.replaced, name)
+                && (earlier.origin.is_varied() || !self.uses_variable(&self.effective_keys(), name))
+        })
+    }
+
+    /// Returns the file without its variables, and without the keys that were changed after the substitution.
+    fn effective_keys(&self) -> Value {
+        let mut content = Value::clone(&self.file.content);
+        let changes = self
+            .assignments
+            .iter()
+            .filter(|change| change.value.is_none());
+        let pointers = changes.map(|change| format!("/{}", change.path.join("/")));
+        for pointer in pointers.chain(["/variables".to_owned()]) {
+            content.pointer_mut(&pointer).map(Value::take);
+        }
+        content
+    }
+
+    fn uses_variable(&self, value: &Value, variable: &str) -> bool {
+        let InputFile {
+            content, declared, ..
+        } = &*self.file;
+        let mut pending = vec![value];
         let mut used = BTreeSet::new();
         // A value may use the variable through other variables.
         while let Some(value) = pending.pop() {
@@ -188,7 +211,7 @@ impl Settings {
                 }
             }
         }
-        used.contains(variable) && used_in(&content.to_string(), declared).contains(variable)
+        used.contains(variable)
     }
 }
 

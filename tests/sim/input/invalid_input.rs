@@ -189,10 +189,6 @@ fn rejects_mixing_plugin_and_profile_flags() {
             .assert_exit_code(2)
             .assert_stderr_contains(&[expected]);
     }
-    kperf
-        .run(&["run", "--plugin", "stale_get", "--sim", "--lenient"])
-        .assert_exit_code(2)
-        .assert_stderr_contains(&["--lenient"]);
 }
 
 /// As in kperf, a zero in the file is replaced by the default, but a zero in a flag is not.
@@ -222,9 +218,9 @@ fn rejects_zero_and_negative_flag_values() {
     run(&[&by_duration[..], &["--output", "json=r.json"]].concat()).assert_exit_code(0);
     let counters = &kperf.json("r.json")["phases"][0]["counters"];
     assert_eq!(counters["intended"], 20, "{counters}");
-    run(&["--duration", "1"])
-        .assert_exit_code(0)
-        .assert_stderr_contains(&["warning: --duration: both total:5 and duration:1 are set"]);
+    run(&["--total", "5", "--duration", "1"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--duration: both total:5 and duration:1 are set"]);
 }
 
 #[test]

@@ -39,7 +39,11 @@ pub(super) fn warnings(kperf: &Kperf, command: &str, exit_code: i32) -> Vec<Stri
 pub(super) fn rejections(kperf: &Kperf, command: &str) -> Vec<String> {
     let messages = warnings(kperf, &format!("{command} --lenient"), 0);
     if !messages.is_empty() {
-        let arguments = Vec::from_iter(command.split_whitespace().chain(["--sim=pods=0"]));
+        let arguments = Vec::from_iter(
+            command
+                .split_whitespace()
+                .chain(["--sim=pods=0", "--output=json=rejected.json"]),
+        );
         let text = kperf.run(&arguments).assert_exit_code(2).text();
         for message in &messages {
             assert!(text.contains(message), "{message}\n{text}");

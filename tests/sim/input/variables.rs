@@ -73,7 +73,8 @@ fn overrides_reach_runners() {
 fn overrides_reach_a_search() {
     // A threshold on the median keeps the steps short.
     let profile = PROFILE.replace("errors ratio < $slo%", "response p50 < ${slo}0ms");
-    let (created, _) = run_with_overrides("search --from 20 --to 40 --step 1s", &profile);
+    // The search replaces the only use of `speed`.
+    let (created, _) = run_with_overrides("search --from 20 --to 40 --step 1s --lenient", &profile);
     assert!(created > 3 + 3, "{created}");
 }
 

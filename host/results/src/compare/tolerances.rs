@@ -52,7 +52,8 @@ impl Tolerance {
     }
 
     /// Returns a warning for a percentage that looks like a ratio, such as `0.05`.
-    fn ratio_warning(&self) -> Option<String> {
+    #[must_use]
+    pub fn ratio_warning(&self) -> Option<String> {
         let percent = |fraction: f64| (fraction * 1e12).round() / 1e10;
         let (written, meant) = (percent(self.fraction), percent(self.fraction * 100.0));
         (self.is_bare_number && written > 0.0 && written < 1.0).then(|| {

@@ -35,7 +35,7 @@ fn only_a_different_value_of_an_unintended_origin_is_reported() {
         (Origin::Set, Origin::Vary, 2.0, true),
         (Origin::VariableFile, Origin::Set, 2.0, false),
         (Origin::VariableFile, Origin::Vary, 2.0, false),
-        (Origin::VariableFile, flag(), 2.0, true),
+        (Origin::VariableFile, flag(), 2.0, false),
         (Origin::Environment, Origin::VariableFile, 2.0, true),
         (Origin::Default, flag(), 2.0, false),
     ] {
@@ -60,7 +60,8 @@ fn replacement_follows_mappings_and_variables() {
         ("labels", json!({"y": 1}), "labels.x", None),
         ("labels.x", json!(1), "labels", Some("labels.x at labels.x")),
         ("labels.x", json!(1), "labels.y", None),
-        ("variables.a", json!(1), "rate", Some("a at rate")),
+        // `a` still applies to `name`.
+        ("variables.a", json!(1), "rate", None),
         // No use of `b` remains, so it is reported as unread.
         ("variables.b", json!(1), "rate", None),
     ] {

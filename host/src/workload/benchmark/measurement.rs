@@ -143,7 +143,12 @@ impl Measurement for BenchmarkMeasurement {
         };
         let (host, benchmark) = (&self.host, &self.host.benchmark);
         host.report_unmeasured_work();
-        if !benchmark.is_dry_run() && outcome.is_pass() && !host.loads.has_started_any() {
+        // A built-in plugin rejects these flags before it starts.
+        if !benchmark.plugin.is_trusted()
+            && !benchmark.is_dry_run()
+            && outcome.is_pass()
+            && !host.loads.has_started_any()
+        {
             live.warn_all(&benchmark.warnings_without_load);
             run.job
                 .input_warnings

@@ -90,7 +90,8 @@ pub(super) fn run_context(run: &Run, benchmark: &Benchmark) -> RunContext {
     }
     if benchmark.is_lenient {
         labels.push((LENIENT_LABEL.to_owned(), true.to_string()));
-    } else if !benchmark.warnings_without_load.is_empty() {
+    }
+    if !benchmark.warnings_without_load.is_empty() {
         let messages = benchmark.warnings_without_load.join("\n");
         labels.push((LOAD_FLAGS_LABEL.to_owned(), messages));
     }

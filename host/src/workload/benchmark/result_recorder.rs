@@ -6,7 +6,7 @@ mod phases;
 mod run_info;
 mod thresholds;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, sync::atomic::AtomicBool, time::Duration};
 
 use kperf_engine::phase_result::EndReason;
 use kperf_formats::{finding_subjects::NEXT_SUBJECT, missing_samples::MissingSamples};
@@ -58,6 +58,8 @@ fn truncate_labels(labels: impl IntoIterator<Item = (String, String)>) -> report
 #[derive(Default)]
 pub(crate) struct Recorder {
     state: Mutex<RecorderState>,
+    /// Outlasts [`Self::take`].
+    keeps_objects: AtomicBool,
     pub(super) pauses: Arc<PauseDetector>,
 }
 
@@ -70,7 +72,6 @@ struct RecorderState {
     run_info: RunInfo,
     /// No part of the report, because the digest allows guessing the secrets in the templates.
     rendered_digest: Option<serde_json::Value>,
-    keeps_objects: bool,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
     missing_samples: Vec<MissingSamples>,

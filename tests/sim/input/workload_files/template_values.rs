@@ -3,6 +3,8 @@
 use kperf_tests::{Kperf, kperf};
 use serde_json::Value;
 
+use crate::input::unused_input::assert_rejected;
+
 const SIM: &str = "--sim=pods=0";
 const VERSION: &str = "jobs.0.objects.0.inputVars.version";
 
@@ -53,25 +55,15 @@ fn assert_warnings(kperf: &Kperf, arguments: &[&str], expected: &[&str]) {
 }
 
 #[test]
-fn warns_about_set_values_that_change_or_are_unused() {
+fn warns_about_set_values_that_change() {
     let kperf = write_workloads();
     let (digits, word) = ("is written with other digits", "write `false`");
-    let cases: [(&str, &[&str], &[&str]); 10] = [
+    let cases: [(&str, &[&str], &[&str]); 8] = [
         ("burner.yaml", &["TAG=1.30"], &[digits]),
         ("burner.yaml", &[&format!("{VERSION}=1234e5")], &[digits]),
         ("burner.yaml", &["TAG=\"1.30\"", "jobs.0.qps=5.0"], &[]),
         ("burner.yaml", &[&format!("{VERSION}=1.3")], &[]),
-        ("burner.yaml", &["TAGG=1"], &["no template uses: TAGG;"]),
-        (
-            "burner.yaml",
-            &["jobs.0.objects.0.inputVars.verison=7"],
-            &["no template uses: verison;"],
-        ),
-        (
-            "cl2.yaml",
-            &["CL2_TAG=1.30", "CL2_TGA=1"],
-            &[digits, "no template uses: CL2_TGA;"],
-        ),
+        ("cl2.yaml", &["CL2_TAG=1.30"], &[digits]),
         ("cl2.yaml", &["CL2_TAG=off"], &[word]),
         ("cl2.yaml", &["CL2_TAG=False"], &[word]),
         (
@@ -88,6 +80,26 @@ fn warns_about_set_values_that_change_or_are_unused() {
 }
 
 #[test]
+fn rejects_set_values_that_are_unused() {
+    let kperf = write_workloads();
+    for (file, setting, expected) in [
+        ("burner.yaml", "TAGG=1", "no template uses: TAGG;"),
+        (
+            "burner.yaml",
+            "jobs.0.objects.0.inputVars.verison=7",
+            "no template uses: verison;",
+        ),
+        ("cl2.yaml", "CL2_TGA=1", "no template uses: CL2_TGA;"),
+    ] {
+        assert_rejected(
+            &kperf,
+            &["validate", file, "--set", setting],
+            Some(expected),
+        );
+    }
+}
+
+#[test]
 fn warnings_are_printed_before_the_run_and_are_findings() {
     let kperf = write_workloads();
     kperf.write("overrides.yaml", "CL2_TGA: 1");
@@ -100,13 +112,11 @@ fn warnings_are_printed_before_the_run_and_are_findings() {
         .run(&[&["run", "cl2.yaml", SIM], &flags[..]].concat())
         .assert_exit_code(0);
     let findings = kperf.json("report.json")["findings"].to_string();
-    for message in [
-        "--set CL2_TAG: the value is a string",
-        "variables that no template uses: CL2_TGA",
-    ] {
-        output.assert_stderr_contains(&[&format!("warning: {message}")]);
-        assert!(findings.contains(message), "{findings}");
-    }
+    let message = "--set CL2_TAG: the value is a string";
+    output.assert_stderr_contains(&[&format!("warning: {message}")]);
+    assert!(findings.contains(message), "{findings}");
+    // A file of variables may serve other tests too.
+    assert!(findings.contains("no template uses: CL2_TGA"), "{findings}");
 }
 
 #[test]
@@ -130,25 +140,22 @@ fn varied_key_path_keeps_its_digits() {
 }
 
 #[test]
-fn warns_about_a_varied_variable_that_a_key_path_hides() {
+fn rejects_a_varied_variable_that_a_key_path_hides() {
     let kperf = write_workloads();
     for (set, is_hidden) in [("jobs.0.jobIterations=1", true), ("jobs.0.qps=5", false)] {
-        let text = kperf
-            .run(&[
-                "run",
-                "burner.yaml",
-                SIM,
-                "--dry-run",
-                "--vary=COUNT=1,2",
-                "--set",
-                set,
-            ])
-            .assert_exit_code(0)
-            .text();
-        assert_eq!(
-            text.contains("`COUNT` changes nothing"),
-            is_hidden,
-            "{text}"
+        let arguments = [
+            "run",
+            "burner.yaml",
+            SIM,
+            "--dry-run",
+            "--vary=COUNT=1,2",
+            "--set",
+            set,
+        ];
+        assert_rejected(
+            &kperf,
+            &arguments,
+            is_hidden.then_some("`COUNT` changes nothing"),
         );
     }
 }

@@ -1,5 +1,7 @@
 //! Records the facts, loads and runner groups of a benchmark.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use serde_json::Value;
 
 use super::{MAX_LABELS, MAX_NAME_BYTES, MAX_TEXT_BYTES, Recorder, truncate};
@@ -102,7 +104,7 @@ impl Recorder {
             return;
         }
         if name == KEEP_OBJECTS_FACT {
-            state.keeps_objects = value == true;
+            self.keeps_objects.store(value == true, Relaxed);
             return;
         }
         let facts = &mut state.run_info.facts;
@@ -115,7 +117,7 @@ impl Recorder {
     }
 
     pub(crate) fn keeps_objects(&self) -> bool {
-        self.state.lock().keeps_objects
+        self.keeps_objects.load(Relaxed)
     }
 
     pub(crate) fn rendered_digest(&self) -> Option<Value> {

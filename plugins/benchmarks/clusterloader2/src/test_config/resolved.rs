@@ -155,7 +155,7 @@ impl Test {
         ignored_input.extend(
             unmatched_skips.map(|name| format!("skipMeasurements: measurement `{name}` not found")),
         );
-        ignored_input.extend(ungathered_notes(&validated_steps));
+        notes.extend(ungathered_notes(&validated_steps));
         notes.sort();
         notes.dedup();
         unknown.0.sort();
