@@ -270,7 +270,8 @@ impl Setup {
     /// Adopts the Pod Security setting of the run.
     pub fn set_pod_security(&mut self, policy: &Policy) -> Result<(), ExitError> {
         self.enforces_baseline = policy.enforces_baseline;
-        self.defaults_to_baseline = policy.defaults_to_baseline;
+        // The set-up of a runner group already has the setting of its group, whose job does not know the generators.
+        self.defaults_to_baseline |= policy.defaults_to_baseline;
         if self.enforces_baseline && self.namespace_exists {
             return Err(Exit::Usage.with_error(anyhow::anyhow!(
                 "--pod-security-baseline does not change the existing namespace of --namespace; give that namespace the label \
