@@ -8,7 +8,11 @@ const KUBELETS: &str =
 
 #[test]
 fn excludes_simulated_nodes_from_load_balancers_and_warns_about_side_effects() {
-    for command in [KUBELETS, "vc nodepool add example --nodes 3"] {
+    for (command, remaining) in [
+        (KUBELETS, 0),
+        (&format!("{KUBELETS} --keep"), 3),
+        ("vc nodepool add example --nodes 3", 3),
+    ] {
         let kperf = kperf!();
         let server = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
         let user = ClusterCli {
@@ -22,7 +26,10 @@ fn excludes_simulated_nodes_from_load_balancers_and_warns_about_side_effects() {
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
         let selector = "node.kubernetes.io/exclude-from-external-load-balancers%3Dtrue,node.kubernetes.io/exclude-disruption";
         let nodes = client.get(&format!("/api/v1/nodes?labelSelector={selector}"));
-        assert_eq!(nodes.unwrap().json()["items"].as_array().unwrap().len(), 3);
+        assert_eq!(
+            nodes.unwrap().json()["items"].as_array().unwrap().len(),
+            remaining
+        );
     }
 }
 

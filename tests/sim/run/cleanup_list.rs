@@ -146,7 +146,7 @@ fn finds_and_deletes_the_pods_of_post_del() {
         kperf: &kperf,
         kubeconfig: server.kubeconfig(),
     };
-    let load = "run --plugin post_del --set namespace=default --set deleteRatio=0 --total 1";
+    let load = "run --plugin post_del --set namespace=default --set deleteRatio=0 --total 1 --keep";
     let report = user.run_json(load);
     let run = report["run_id"].as_str().unwrap();
     assert_eq!(list(user), [(run.to_owned(), "objects/pods=1".to_owned())]);

@@ -35,7 +35,7 @@ async fn with_frozen_namespace(test: &TestCluster, namespace: Value) -> Cluster 
 #[tokio::test]
 async fn namespace_is_empty_only_if_a_list_shows_no_pods() {
     let test = TestCluster::start_plain().await;
-    let objects = set_up(&test, &[]).await;
+    set_up(&test, &[]).await;
     let namespace = terminating(&json!([
         {"type": "NamespaceDeletionDiscoveryFailure", "status": "True", "message": "metrics.k8s.io is down"},
         {"type": "NamespaceContentRemaining", "status": "False"},
@@ -52,7 +52,7 @@ async fn namespace_is_empty_only_if_a_list_shows_no_pods() {
     create(&test, &pod).await;
     assert!(!is_empty_behind_discovery(&test.cluster, &namespace, deadline).await);
     let cluster = with_frozen_namespace(&test, namespace).await;
-    let report = clean_up_within(Duration::from_secs(10), &test, &cluster, Some(&objects)).await;
+    let report = clean_up_within(Duration::from_secs(10), &test, &cluster, None).await;
     assert_eq!(report.leftover_count, 1, "{report:?}");
     assert!(
         report.leftovers[0]
@@ -65,10 +65,10 @@ async fn namespace_is_empty_only_if_a_list_shows_no_pods() {
 #[tokio::test]
 async fn cleanup_empties_the_namespace_without_a_namespace_controller() {
     let test = TestCluster::start_plain().await;
-    let objects = set_up(&test, &[]).await;
+    set_up(&test, &[]).await;
     create(&test, &configmap("mine", "unlabelled")).await;
     let cluster = with_frozen_namespace(&test, terminating(&Value::Null)).await;
-    let report = clean_up_with_operator(&test, &cluster, Some(&objects)).await;
+    let report = clean_up_with_operator(&test, &cluster, None).await;
     assert!(report.is_complete(), "{report:?}");
     assert!(
         report.notes[0].contains("no namespace controller"),
