@@ -121,7 +121,10 @@ pub struct MergeArgs {
     /// The merged report notes the skipped reports.
     #[arg(long)]
     pub skip_bad: bool,
-    /// Allow merging runs with different phases, settings or plugins, or of different variants of an experiment.
+    /// Allow merging runs with different variants or profiles.
+    ///
+    /// Without this flag, the runs must have the same phases, settings and plugins. The runs of an experiment must also
+    /// be of the same variant.
     #[arg(long)]
     pub mixed: bool,
     /// Maximum number of runners whose individual results are included in the report.

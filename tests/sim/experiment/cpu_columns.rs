@@ -29,7 +29,7 @@ fn titles_name_whose_cpu_time_a_column_has() {
     ];
     assert_eq!(titles(&table), expected);
 
-    // Plant two servers that used 1.5 s of CPU time for the 20 requests.
+    // The last one is a default column for a real cluster. Plant two servers that used 1.5 s of CPU time for the 20 requests.
     let mut report = kperf.json(&format!(
         "out/{}",
         table["rows"][0]["runs"][0]["report"].as_str().unwrap()
@@ -39,11 +39,14 @@ fn titles_name_whose_cpu_time_a_column_has() {
     for (instance, seconds) in [("a", 1.0), ("b", 0.5)] {
         metrics.push(json!({"name": "server_cpu", "labels": {"instance": instance}, "value": seconds, "unit": "seconds"}));
     }
+    let environment = report["environment"].as_object_mut().unwrap();
+    environment.retain(|key, _| !key.contains("simulat"));
     kperf.write("planted/run.json", &report.to_string());
-    let _ = run("report planted --by client --column=server_cpu_per_request -o table.json");
-    let table = experiment_table(&kperf.json("table.json"));
+    let _ = run("report planted --by client -o table.json");
+    let cells = &kperf.json("table.json")["experiment"]["rows"][0]["cells"];
     assert_eq!(
-        table["rows"][0]["cells"]["server_cpu_per_request"]["values"],
-        json!([0.075])
+        cells["server_cpu_per_request"]["values"],
+        json!([0.075]),
+        "{cells}"
     );
 }
