@@ -43,7 +43,7 @@ use crate::{
     },
     run::{
         consent::{Consent, NoConsent},
-        job::{RunOutcome, Supervisor},
+        job::{Job, RunOutcome, Supervisor},
         server_warnings, signals,
     },
     terminal::print_message,
@@ -361,6 +361,9 @@ impl<'a> Execution<'a> {
         server_warnings::print_unreported();
         let exit =
             plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(|mut plan| {
+                if self.only_reports_errors(&plan.job) {
+                    plan.job.failure_limit = plan.job.failure_limit.without_errors();
+                }
                 plan.job.supervisor = Some(Arc::clone(&recorder) as Arc<dyn Supervisor>);
                 plan.job.outputs.extend(self.outputs_of(run));
                 plan.job.input_warnings.extend(&self.validated.warnings);
@@ -403,6 +406,12 @@ impl<'a> Execution<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Errors are only a column of a table that compares variants, and that has no criterion to pass.
+    fn only_reports_errors(&self, job: &Job) -> bool {
+        let Experiment { factors, table, .. } = self.experiment;
+        !factors.is_empty() && table.tolerances.is_empty() && job.thresholds.is_empty()
     }
 
     fn outputs_of(&self, run: &PlannedRun) -> Vec<ExportTarget> {

@@ -295,8 +295,10 @@ impl Reader {
             {
                 return;
             }
-            if RunResult::of(report) == RunResult::Error {
-                self.errors.push(Exit::from_report(report));
+            let exit = Exit::from_report(report);
+            // The experiment itself tracks leftover objects, which `--resume` may have deleted since.
+            if RunResult::of(report) == RunResult::Error && exit != Exit::Leftovers {
+                self.errors.push(exit);
             }
             let pairs = self.by.iter().zip(&levels);
             let variant = Vec::from_iter(pairs.map(|(name, level)| format!("{name}={level}")));

@@ -435,10 +435,6 @@ impl Experiment<'_> {
     pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
         let mut request = self.invocation.request(&variant.flags)?;
         request.is_in_experiment = true;
-        if self.table.tolerances.is_empty() {
-            // Errors are a column of the table. A gate keeps their limit, because a tolerance limits only a difference.
-            request.failure_limit = request.failure_limit.without_errors();
-        }
         request.outputs = OutputSelection::default();
         // The objects of one run would affect the next.
         request.deletes_load_objects = !request.cleanup.keep;

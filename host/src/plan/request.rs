@@ -58,7 +58,7 @@ pub struct RunRequest {
     pub runners: Option<u32>,
     pub pools: PoolPlacement,
     pub thresholds: Vec<ThresholdSpec>,
-    /// Off for kperf's commands, and for an experiment without a tolerance.
+    /// Off for kperf's commands.
     pub failure_limit: FailureLimit,
     /// Whether the command replaces one of kperf's, and so has kperf's defaults.
     pub is_kperf_command: bool,

@@ -340,7 +340,7 @@ fn failed_command_prints_the_end_of_its_output() {
         "variables: {password: hidden1}\nexperiment: {before: [[echo, earlier], [./hook, --token, hidden2]]}",
     );
     let text = run(&kperf, &[SIM, "--allow=echo"])
-        .assert_exit_code(3)
+        .assert_exit_code(1)
         .text();
     for expected in ["ends with: 112 113", "120 no chart: [redacted] [redacted]"] {
         assert!(text.contains(expected), "{text}");
@@ -368,7 +368,7 @@ experiment: {before: [./hook]}
 specs: [{total: 1, requests: [{request: {path: /api/v1/nodes/$node, query: {id: $tag}, headers: {X-Auth: $auth}}}]}]",
     );
     let text = run(&kperf, &[SIM, "--set=auth=hidden1"])
-        .assert_exit_code(3)
+        .assert_exit_code(1)
         .text();
     assert!(text.contains("fail [redacted] [redacted] node-1"), "{text}");
     assert!(!text.contains("hidden"), "{text}");

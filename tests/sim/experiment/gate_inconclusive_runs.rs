@@ -1,6 +1,6 @@
 //! Gates with runs that did not deliver their work.
 
-use kperf_report::{Answer, ConditionKind, Facts, Outcome};
+use kperf_report::{Answer, ConditionKind, EndState, Facts, Outcome};
 use run_result::experiment::RunStatus;
 use serde_json::{Value, json};
 
@@ -64,13 +64,31 @@ fn candidate_that_skips_its_webhook_does_not_pass() {
 }
 
 #[test]
+fn other_runs_do_not_stand_in_for_a_run_that_timed_out() {
+    let gate = [BASELINE, "--tolerance=10%", "--column=response p50"];
+    for (timeouts, exit_code) in [(0, 0), (1, 3)] {
+        let kperf = write_runs(&["a", "b"], |_, noise| run(20.0 * noise, None));
+        for index in 0..timeouts {
+            edit_run(&kperf, "b", index, |report| {
+                record(report, ConditionKind::TimedOut);
+                report["ended"] = json!(EndState::Interrupted.to_string());
+                report["answer"] = json!(Answer::new(Outcome::Inconclusive, "planted"));
+            });
+        }
+        tabulate(&kperf, &gate, exit_code);
+        tabulate(&kperf, &[], exit_code);
+    }
+}
+
+#[test]
 fn gate_needs_a_quorum_of_conclusive_runs_with_and_without_thresholds() {
     for threshold in [None, Some(("sent < 10", true))] {
-        for (kind, latency_ms, status) in [
-            (ConditionKind::WatchesNotHeld, 1.0, RunStatus::Invalid),
-            (ConditionKind::LoadNotDelivered, 20.0, RunStatus::Ok),
+        // Other runs cannot stand in for a run that dropped its load.
+        for (kind, latency_ms, status, code_with_quorum) in [
+            (ConditionKind::WatchesNotHeld, 1.0, RunStatus::Invalid, 0),
+            (ConditionKind::LoadNotDelivered, 20.0, RunStatus::Ok, 3),
         ] {
-            for (inconclusive, exit_code) in [(1, 0), (3, 3)] {
+            for (inconclusive, exit_code) in [(1, code_with_quorum), (3, 3)] {
                 let kperf = write_runs(&["a", "b"], |_, noise| run(20.0 * noise, threshold));
                 for index in 0..inconclusive {
                     edit_run(&kperf, "b", index, |report| {

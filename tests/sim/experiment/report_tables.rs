@@ -275,7 +275,7 @@ fn gate_does_not_pass_if_all_requests_of_a_run_failed() {
         report
     });
     assert_eq!(
-        tabulate(&kperf, &[], 0).rows[1].count(RunStatus::Invalid),
+        tabulate(&kperf, &[], 3).rows[1].count(RunStatus::Invalid),
         2
     );
     tabulate(&kperf, &["--tolerance=5%", BASELINE], 3);

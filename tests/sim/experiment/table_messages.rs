@@ -143,7 +143,7 @@ fn remedy_names_the_reports_to_remove() {
     report["answer"] = json!(Answer::new(Outcome::Unreachable, "planted"));
     kperf.write(&path, &report.to_string());
     let output = kperf.run(&["report", "results", "--tolerance=1000%"]);
-    let text = output.assert_exit_code(3).text();
+    let text = output.assert_exit_code(4).text();
     let expected = format!("remove the reports of those runs ({name}), and repeat the command");
     assert!(text.contains(&expected), "{text}");
 }

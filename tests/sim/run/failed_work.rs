@@ -54,6 +54,28 @@ fn implicit(kperf: &Kperf, command: &[&str]) -> Vec<String> {
 }
 
 #[test]
+fn errors_are_only_a_column_of_variants_without_criteria() {
+    for (flags, exit_code) in [
+        (&["--vary=client=1,2"][..], 0),
+        (
+            &[
+                "--vary=client=1,2",
+                r#"--threshold=response{name="get"} p50 < 1h"#,
+            ],
+            3,
+        ),
+        (&["--repeat=1"], 3),
+    ] {
+        let kperf = kperf!();
+        kperf.write("p.yaml", MIX);
+        let command = ["run", "p.yaml", SIM, DENIED, "--server-metrics=off"];
+        kperf
+            .run(&[&command[..], flags].concat())
+            .assert_exit_code(exit_code);
+    }
+}
+
+#[test]
 fn large_load_does_not_hide_the_failures_of_a_small_load() {
     let kperf = kperf!();
     kperf.write(

@@ -14,7 +14,7 @@ fn failed_runs_are_marked_and_resume_retries_them() {
         "experiment: {vary: {mode: [ok, fail, hang]}, before: [./hook, $mode], after: [./hook, after], commandTimeout: 5s}",
     );
     run(&kperf, &[SIM])
-        .assert_exit_code(3)
+        .assert_exit_code(1)
         .assert_stderr_contains(&["exit status: 9", "did not end within 5s", "--resume"]);
     assert_eq!(read(&kperf, "calls").matches("after").count(), 3);
     assert_eq!(table(&kperf)["rows"][1]["runs"][0]["status"], "error");
