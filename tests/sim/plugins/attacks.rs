@@ -543,7 +543,7 @@ impl Fixture<'_> {
         let config = self.config(&config);
         let plugin = plugin("generator");
         let args = [
-            "run", "--plugin", &plugin, "--config", &config, "--total", "4000",
+            "run", "--plugin", &plugin, "--config", &config, "--total", "4000", "--yes",
         ];
         self.kperf(&[&args, flags].concat())
     }
@@ -555,7 +555,7 @@ impl Fixture<'_> {
     fn benchmark_with(&self, steps: Value, flags: &[&str]) -> ProcessOutput {
         let config = self.config(&json!({"steps": steps}));
         let plugin = plugin("benchmark");
-        let args = ["run", "--plugin", &plugin, "--config", &config];
+        let args = ["run", "--plugin", &plugin, "--config", &config, "--yes"];
         self.kperf(&[&args, flags].concat())
     }
 

@@ -60,6 +60,9 @@ fn dry_run_names_what_the_run_uses() {
             .filter(|request| request.is_from_run && request.is_write());
         violations.require_eq("writes of the dry run", writes.count(), 0);
 
+        if differences::changes_existing_objects(kind) {
+            execution.arguments.push("--yes".to_owned());
+        }
         let outcome = execution.run(violations);
         violations.require(outcome.reported().succeeded > 0, "the run measured nothing");
         check_objects(kind, &preview, &outcome, violations);
@@ -360,7 +363,7 @@ fn dry_run_names_the_objects_of_all_runners_and_steps() {
             &json!({"count": 3, "loadProfile": load}).to_string(),
         );
         let mut arguments: Vec<&str> = command.splitn(6, ' ').collect();
-        arguments.extend(["--kubeconfig", sim.kubeconfig()]);
+        arguments.extend(["--yes", "--kubeconfig", sim.kubeconfig()]);
         let preview = kperf.run(&[&arguments[..], &["--dry-run"]].concat());
         violations.record(&preview);
         violations.record(&kperf.run(&arguments));

@@ -217,7 +217,11 @@ fn retries_namespace_creation_and_list_patch_and_delete_requests() {
         case.kperf
             .write("patch.yml", "metadata: {annotations: {a: b}}");
         case.write_jobs(&[patch.clone(), delete.clone()]);
-        let output = case.kperf.run(&RUN).assert_exit_code(0);
+        // Without the flag, the preview's list would receive the failure.
+        let output = case
+            .kperf
+            .run(&[&RUN[..], &["--yes"]].concat())
+            .assert_exit_code(0);
         assert!(
             !output.text().contains("already exists"),
             "{}",

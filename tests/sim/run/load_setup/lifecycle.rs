@@ -133,7 +133,7 @@ fn deletes_only_its_own_objects_in_an_existing_namespace() {
     fixture.write_profile(setup, "total: 60", entries);
     let report = fixture
         .cli()
-        .run_json("run profile.yaml --namespace default");
+        .run_json("run profile.yaml --namespace default --yes");
     assert_eq!(report["overall"]["succeeded"], 60);
     assert_eq!(fixture.names(MAPS), before);
     assert_eq!(fixture.names("/api/v1/namespaces/default/secrets"), secrets);

@@ -15,7 +15,10 @@ fn dollar_signs_keep_their_meaning_without_a_namespace() {
         "{{shares: 1, patch: {{version: v1, resource: configmaps, namespace: default, name: script, keySpaceSize: 1, patchType: merge, body: '{body}'}}}}"
     );
     fixture.write_profile("[]", "total: 1", &patch);
-    let output = fixture.cli().run("run profile.yaml").assert_exit_code(0);
+    let output = fixture
+        .cli()
+        .run("run profile.yaml --yes")
+        .assert_exit_code(0);
     assert!(
         !output.stderr.contains("using namespace"),
         "{}",

@@ -7,7 +7,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kperf_tests::{ChildProcess, ClusterCli, eventually, foreign_object_checks::Neighbours, kperf};
+use kperf_tests::{
+    ChildProcess, ClusterCli, eventually, foreign_object_checks::Neighbours, kperf,
+    plugin_build::scripted,
+};
 use nix::pty::openpty;
 use serde_json::{Value, json};
 
@@ -249,6 +252,26 @@ fn benchmark_spares_object_that_appears_after_preview() {
         "{output:?}"
     );
     assert!(production.has_config_map("late"));
+}
+
+#[test]
+fn undeclared_load_of_third_party_benchmark_needs_consent() {
+    let production = Production::new();
+    let path = "/api/v1/namespaces/shop/configmaps/settings-3";
+    let requests = json!([{"request": {"method": "DELETE", "path": path}}]);
+    let profile = json!({"version": 1, "specs": [{"total": 1, "requests": requests}]});
+    let steps = json!({"steps": [{"op": "load", "name": "purge", "profile": profile}]});
+    production.kperf.write("steps.json", &steps.to_string());
+    let command_line = format!(
+        "run --plugin {} --config steps.json --grant delete:configmaps@shop",
+        scripted("benchmark").display()
+    );
+    production
+        .run(&command_line)
+        .assert_stderr_contains(&["load `purge` would change configmaps shop/settings-3"]);
+    assert!(production.has_config_map("settings-3"));
+    let output = production.run(&format!("{command_line} --yes"));
+    assert!(!production.has_config_map("settings-3"), "{output:?}");
 }
 
 #[test]

@@ -56,6 +56,7 @@ specs:
         .run(&[
             "run",
             "p.yaml",
+            "--yes",
             "--output=json=r.json",
             "--kubeconfig",
             sim.kubeconfig(),

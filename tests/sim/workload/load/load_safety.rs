@@ -122,7 +122,9 @@ fn deletes_exactly_the_objects_that_a_workflow_created() {
   {{verb: update, manifest: {generated}}}]}}"#
     );
     fixture.kperf.write("p.yaml", &profile(&steps));
-    let report = fixture.cli().run_json("run p.yaml --namespace default");
+    let report = fixture
+        .cli()
+        .run_json("run p.yaml --namespace default --yes");
     assert_eq!(report["overall"]["succeeded"], 8);
     assert_eq!(fixture.names(MAPS), before);
     assert_eq!(cleanup_command(&report, "cleanup/remaining"), None);
