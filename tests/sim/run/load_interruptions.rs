@@ -45,7 +45,12 @@ fn load_with_request_total_stops_when_outage_exceeds_max_outage_flag() {
 #[test]
 fn dropped_requests_fail_thresholds() {
     let kperf = kperf!();
-    let flags = ["--rate=500", "--duration=4s", "--max-outage=1s"];
+    let flags = [
+        "--rate=500",
+        "--duration=4s",
+        "--client=1",
+        "--max-outage=1s",
+    ];
     let thresholds = [
         "--threshold=errors ratio <= 5%",
         "--threshold=response p99 <= 10s",
