@@ -129,7 +129,7 @@ impl CommonArgs {
 pub struct LoadRunArgs {
     #[command(flatten)]
     given: GivenFlags,
-    /// Warn about unknown keys and about input that has no effect, instead of failing.
+    /// Only warn about unknown keys and input without an effect.
     #[arg(long, help_heading = "Input", hide_short_help = true)]
     pub lenient: bool,
     #[command(flatten)]

@@ -109,7 +109,7 @@ pub struct ValidateArgs {
     /// File with only the key `experiment`, as for `run`.
     #[arg(long, value_name = "FILE")]
     pub experiment: Option<PathBuf>,
-    /// Warn about unknown keys and about input that has no effect, instead of failing.
+    /// Only warn about unknown keys and input without an effect.
     #[arg(long)]
     pub lenient: bool,
     /// Print each profile in normalised form, with defaults filled in.

@@ -257,13 +257,16 @@ fn rejects_invalid_selections_and_inputs() {
 }
 
 #[test]
-fn unmatched_exclusion_is_a_warning() {
+fn unmatched_exclusion_rejects_a_replay() {
     let kperf = kperf!();
     kperf.write("audit.log", &to_log([event("alice", "get", NODE, 0, 1)]));
-    for command in [&["top", "audit.log"][..], &["run", "audit.log", "--sim"]] {
+    for (command, exit_code) in [
+        (&["top", "audit.log"][..], 0),
+        (&["run", "audit.log", "--sim"], 2),
+    ] {
         kperf
             .run(&[command, &["--exclude-user=bob"]].concat())
-            .assert_exit_code(0)
+            .assert_exit_code(exit_code)
             .assert_stderr_contains(&["`bob` matches no user"]);
     }
 }
@@ -332,7 +335,11 @@ fn replay_reports_selects_and_scales_users() {
         (&["--only-user=a*"][..], &[("alice", 8.0)][..]),
         (&["--exclude-user=bob"], &[("alice", 8.0)]),
         (
-            &[r#"--set=exclude_users=["bob"]"#, "--exclude-user=carol"],
+            &[
+                r#"--set=exclude_users=["bob"]"#,
+                "--exclude-user=carol",
+                "--lenient",
+            ],
             &[("alice", 8.0)],
         ),
         (

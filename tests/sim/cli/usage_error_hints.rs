@@ -382,8 +382,8 @@ fn load_flag_sets_the_key_of_a_benchmark() {
     for (flags, expected) in [
         ("", "at 2 per second"),
         ("--rate 7", "at 7 per second"),
-        ("--rate 7 --vary rate=60,180", "at 3 per second"),
-        ("--qps 300/m --set rate=60", "at 5 per second"),
+        ("--rate 7 --vary rate=60,180 --lenient", "at 3 per second"),
+        ("--qps 300/m --set rate=60 --lenient", "at 5 per second"),
     ] {
         let output = run(&kperf, &format!("run o.yaml --sim --dry-run {flags}"));
         let output = output.assert_exit_code(0);

@@ -66,7 +66,7 @@ fn mistakes_are_reported_before_the_first_run() {
             2,
             "--total overrides",
         ),
-        (["--vary=unused=1,2", "--rate=5"], 0, "uses `unused`"),
+        (["--vary=unused=1,2", "--rate=5"], 2, "uses `unused`"),
         (
             ["--vary=qps=1,2", "--tolerance=5%"],
             0,

@@ -280,7 +280,7 @@ experiment: {vary: {dataset: {small: {lists: 2}, large: {lists: 4, page: 5, toke
 specs: [{total: $lists, requests: [{shares: 1, quorumList: {version: v1, resource: pods, limit: $page}}]}]");
     let [_, markdown, ..] = export(
         &kperf,
-        "run p.yaml --sim --set page=7 --column run_duration",
+        "run p.yaml --sim --set page=7 --column run_duration --lenient",
         0,
     );
     assert_contains(

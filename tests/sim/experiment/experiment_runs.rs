@@ -475,6 +475,7 @@ experiment: {vary: {pin: [hidden4, hidden5]}, before: [./hook, --token, hidden6,
         SIM,
         "--set",
         "code=hidden8",
+        "--lenient",
         "--vary=variables.code=hidden10",
         "--vary=setup.0.manifest.stringData.c=hidden11",
         "--after=./hook --token hidden9 https://me:hidden@127.0.0.1/",
@@ -511,6 +512,7 @@ fn files_of_other_tools_and_scenarios_vary() {
         SIM,
         "--experiment=sizes.yaml",
         "--results-dir=out",
+        "--lenient",
     ];
     kperf
         .run(&command)
@@ -566,7 +568,7 @@ fn overrides_pin_factors_and_define_experiments() {
     };
     write_profile(&kperf, "variables: {size: 1}");
     kperf.write("sizes.yaml", "experiment: {vary: {size: [1, 2]}}");
-    preview("run load.yaml --experiment=sizes.yaml --set=variables.size=7")
+    preview("run load.yaml --experiment=sizes.yaml --set=variables.size=7 --lenient")
         .assert_stderr_contains(&["1 variant,", "size=7"]);
     preview("bench list_configmaps --experiment=sizes.yaml --size=7")
         .assert_stderr_contains(&["1 variant,", "size=7"]);

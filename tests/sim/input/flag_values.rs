@@ -29,14 +29,14 @@ fn accepts_the_flag_values_of_kperf() {
 }
 
 #[test]
-fn errors_name_the_file_that_sets_a_variable() {
+fn messages_name_the_file_that_sets_a_variable() {
     let kperf = kperf!();
     kperf.write("load.yaml", PROFILE);
     let line = "validate load.yaml --variables values.yaml";
-    for values in ["cuont: 1", "count: many"] {
+    for (values, exit_code) in [("cuont: 1", 0), ("count: many", 2)] {
         kperf.write("values.yaml", values);
         run(&kperf, line)
-            .assert_exit_code(2)
+            .assert_exit_code(exit_code)
             .assert_stderr_contains(&["is set by --variables values.yaml"]);
     }
     let output = run(&kperf, &format!("{line} --set count=few")).assert_exit_code(2);

@@ -113,7 +113,7 @@ fn thresholds_of_a_flag_file_apply_unless_it_has_a_workload() {
     for (threshold, keys, exit_code) in [
         ("component_memory max < $large", "", 0),
         ("component_memory max < $small", "", 3),
-        (r#"response p99 < 1s in "other""#, workload, 0),
+        (r#"response p99 < 1s in "other""#, workload, 2),
     ] {
         let observe = format!("observe: [{{name: app, url: '{}'}}]", endpoint.url());
         let variables = "variables: {small: 50MiB, large: 200MiB}";

@@ -35,7 +35,7 @@ specs:
       {shares: 2, staleList: {version: v1, resource: pods}},
       {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-1}},
       {shares: 1, quorumGet: {version: v1, resource: nodes, name: none-such}}]}
-  - {total: 30, rate: 400, conns: 1, client: 2, contentType: json, requests: [
+  - {total: 30, rate: 400, conns: 2, client: 2, contentType: json, requests: [
       {shares: 1, quorumList: {version: v1, resource: configmaps, limit: 10}}]}
 ";
 

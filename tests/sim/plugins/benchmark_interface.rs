@@ -179,8 +179,12 @@ fn dry_run_previews_declared_requests() {
 #[test]
 fn builtin_plugins_use_only_documented_names_of_the_host() {
     let root = repo_root();
-    let documentation =
-        fs::read_to_string(root.join("wit/deps/kperf-benchmark/benchmark.wit")).unwrap();
+    let documentation = [
+        "wit/deps/kperf-benchmark/benchmark.wit",
+        "docs/plugins/benchmarks.md",
+    ]
+    .map(|path| fs::read_to_string(root.join(path)).unwrap())
+    .concat();
     let mut pending = ["plugins/benchmarks", "plugins/lib"]
         .map(|path| root.join(path))
         .to_vec();

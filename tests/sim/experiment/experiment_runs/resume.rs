@@ -135,9 +135,11 @@ fn journal_with_parsed_levels_is_resumed_with_a_warning() {
         &kperf,
         "variables: {flag: a, tag: 1.30, size: 2}\nexperiment: {vary: {flag: [True, False]}, baseline: flag=false}",
     );
-    let _ = run(&kperf, &[SIM]).assert_exit_code(0);
+    let _ = run(&kperf, &[SIM, "--lenient"]).assert_exit_code(0);
     let warning = "had another value or spelling";
-    let text = run(&kperf, &[SIM, "--resume"]).assert_exit_code(0).text();
+    let text = run(&kperf, &[SIM, "--lenient", "--resume"])
+        .assert_exit_code(0)
+        .text();
     assert!(!text.contains(warning), "{text}");
     // Earlier releases stored the parsed values.
     for entry in fs::read_dir(kperf.path("out")).unwrap() {
@@ -148,7 +150,7 @@ fn journal_with_parsed_levels_is_resumed_with_a_warning() {
         }
         fs::write(path, stored).unwrap();
     }
-    let text = run(&kperf, &[SIM, "--resume", "--repeat=2"])
+    let text = run(&kperf, &[SIM, "--lenient", "--resume", "--repeat=2"])
         .assert_exit_code(0)
         .text();
     assert!(text.contains(&format!("`tag` {warning}")), "{text}");
