@@ -41,7 +41,7 @@ pub struct LoadArgs {
     pub total: Option<u64>,
     /// Duration of the load, such as 90s or 5m.
     ///
-    /// A number without a unit means seconds. Ignored if a total is set.
+    /// A number without a unit means seconds. Replaces the `total` of a profile.
     #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration)]
     pub duration: Option<Duration>,
     /// Number of connections, or `auto` to spread the load.
