@@ -97,7 +97,7 @@ fn declarations_of_a_third_party_generator_take_effect() {
     ] {
         kperf.write("config.yaml", config);
         let plugin = format!("--plugin=./{plugin}.wasm");
-        let flags = "--config=config.yaml --files=. --total=1 --namespace=ns-0 --threshold=succeeded==1 --sim";
+        let flags = "--config=config.yaml --files=. --total=1 --namespace=ns-0 --threshold=succeeded==1 --sim --lenient";
         let arguments = Vec::from_iter(["run", &plugin].into_iter().chain(flags.split(' ')));
         let output = kperf.run(&arguments).assert_exit_code(0);
         assert_eq!(

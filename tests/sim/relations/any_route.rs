@@ -168,6 +168,10 @@ fn received_service(&(place, route, default): &Row, violations: &mut Violations)
     if route == Route::Variables {
         command.arg("--variables=values.yaml");
     }
+    if route == Route::Vary {
+        // The comma after each value makes it a list, even if the value is empty.
+        command.arg("--lenient");
+    }
     for (index, value) in VALUES.into_iter().enumerate() {
         let name = name(index);
         match route {

@@ -165,7 +165,7 @@ periods: {before: 8s, during: $seconds, after: 10}
 disposable: true
 thresholds: ['errors ratio < 5%']
 setup:
-  - {count: 2, rate: 5, payload: 9, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$index}}}
+  - {count: 2, rate: 5, payload: 9, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$index}, data: {a: $payload}}}
 loads:
   - name: reads
     client: $clients

@@ -138,7 +138,6 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("network/cancelled", PreventsPass(RESPONSE, time_out)),
     // ClusterLoader2
     ("test-config", NO_CRITERION),
-    ("unused-variables", NO_CRITERION),
     ("other-namespaces", Harmless("the measurement covers all objects of the test")),
     ("late-actions", AS_ORIGINAL),
     ("measured-otherwise", Harmless("names the data source of a measurement")),
@@ -168,5 +167,5 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("query-failed", Harmless("the query belongs to no criterion")),
     ("too-many-series", Harmless("the query belongs to no criterion")),
     ("workload", NO_CRITERION),
-    ("input/ignored", AS_ORIGINAL),
+    ("input/ignored", Harmless("the user has accepted such input, with --lenient or one of kperf's commands")),
 ];
