@@ -42,6 +42,7 @@ defaults:
   --kubeconfig: kubeconfig.yaml
   --output: json=report.json
   --seed: 1
+  --yes: true
   /files/kubeconfig.yaml:
     apiVersion: v1
     kind: Config
