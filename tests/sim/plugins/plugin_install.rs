@@ -151,14 +151,11 @@ fn installed_generator_works_by_name_and_remains_untrusted() {
     )
     .assert_exit_code(0);
     let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
-    let maps = client.get("/api/v1/namespaces/runnergroups-kperf-io/configmaps");
-    let maps: Value = maps.unwrap().json();
+    let secrets = client.get("/api/v1/namespaces/runnergroups-kperf-io/secrets");
+    let secrets: Value = secrets.unwrap().json();
     let digest = installed(&kperf)[0]["sha256"].as_str().unwrap()[..12].to_owned();
-    let file = format!("./hot-configmaps-{digest}.wasm");
-    assert!(
-        maps.to_string().contains(&file),
-        "no ConfigMap names {file}"
-    );
+    let file = format!("hot-configmaps-{digest}.wasm.gz.0");
+    assert!(secrets.to_string().contains(&file), "no Secret has {file}");
 }
 
 #[test]
