@@ -172,8 +172,9 @@ fn compare(benchmark: &str, violations: &mut Violations) -> BTreeSet<String> {
 fn run(benchmark: &str, is_copy: bool) -> (BTreeSet<String>, Outcome) {
     let mut execution = match input(benchmark) {
         Input::File(kind) => {
-            let execution = Execution::prepare(Scenario::new(kind, &[]));
+            let mut execution = Execution::prepare(Scenario::new(kind, &[]));
             add_declared_input(&execution.kperf, kind);
+            execution.arguments.push("--lenient".to_owned());
             execution
         }
         Input::Config(config) => {

@@ -27,8 +27,8 @@
 - exempt: applies to objects that this run does not create
   kinds: [Bench, ThirdPartyBenchmark]
   inputs: {--cleanup: {}}
-- exempt: is the default, and only a load profile can change that
-  kinds: [Generator, incident]
+- exempt: is the default, and this kind of run has no key that changes it
+  kinds: [Generator, incident, operator, Perfscale]
   inputs: {--cleanup: {}}
 - exempt: an experiment always deletes the objects of its loads
   kinds: [Experiment]
@@ -253,6 +253,9 @@
     --insecure-skip-tls-verify: {effect: *authorised}
 
 # Results
+- kinds: [foreign]
+  inputs:
+    --raw-data: {}
 - kinds: [Search]
   inputs:
     --threshold: {value: response p50 < 1ns, given: {--timeout: 1s}, effect: {more: report/metrics lowest_rate_missed}}
@@ -269,6 +272,9 @@
     --verbose: {effect: {more: stderr DEBUG}}
 
 # Run
+- kinds: [KubeBurner, ClusterLoader2]
+  inputs:
+    --cleanup: {given: {deletesObjects: false}, effect: {more: request verb=delete /namespaces/}}
 - kinds: [Bench]
   inputs:
     --dry-run: {effect: {fewer: request verb=create /configmaps}}
@@ -438,5 +444,5 @@
 - given: {--vary: "context=sim,other"}
   inputs:
     --baseline: {value: context=other, effect: {more: report/experiment/baseline level=other}}
-    --tolerance: {value: 5%, given: {--repeat: 1}, named: tolerance, effect: {differs: report/answer outcome=}}
+    --tolerance: {value: 5%, given: {--repeat: 1}, named: tolerance, effect: {differs: report/answer outcome=}, warns: a search that ends at its upper bound is inconclusive with any tolerance}
     --fail-on-inconclusive: {}

@@ -122,7 +122,7 @@
   given: {common/experiment: {vary: {context: [sim, other]}}}
   inputs:
     common.experiment.baseline: {value: context=other, effect: {more: report/experiment/baseline level=other}}
-    common.experiment.tolerance: {value: 5%, given: {common/experiment/repeat: 1}, effect: {differs: report/answer outcome=}}
+    common.experiment.tolerance: {value: 5%, given: {common/experiment/repeat: 1}, effect: {differs: report/answer outcome=}, warns: a search that ends at its upper bound is inconclusive with any tolerance}
 
 - kinds: [search]
   at: common/thresholds/0

@@ -196,7 +196,7 @@ kinds:
   - name: KubeBurner
     command: run test.yaml
     tags: [foreign, benchmark]
-    places: {length: /files/test.yaml/jobs/0/jobIterations}
+    places: {length: /files/test.yaml/jobs/0/jobIterations, deletesObjects: /files/test.yaml/global/gc}
     given:
       /files/object.yaml: {apiVersion: v1, kind: ConfigMap, metadata: {name: "load-{{.Iteration}}"}}
       /files/test.yaml:
@@ -213,7 +213,7 @@ kinds:
   - name: ClusterLoader2
     command: run test.yaml
     tags: [foreign, benchmark]
-    places: {length: /files/test.yaml/steps/0/phases/0/replicasPerNamespace}
+    places: {length: /files/test.yaml/steps/0/phases/0/replicasPerNamespace, deletesObjects: /files/test.yaml/namespace/deleteAutomanagedNamespaces}
     given:
       /files/object.yaml: {apiVersion: v1, kind: ConfigMap, metadata: {name: "{{.Name}}"}}
       /files/test.yaml:
