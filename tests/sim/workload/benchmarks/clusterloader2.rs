@@ -352,6 +352,7 @@ fn run_steps(steps: &[&str], exit_code: i32) -> String {
         "nodes=2,pods=10",
         "--allow",
         "sleep",
+        "--lenient",
     ];
     kperf.run(&run).assert_exit_code(exit_code).text()
 }
@@ -611,6 +612,7 @@ fn reads_latency_thresholds_from_start_or_gather_like_clusterloader2() {
         &url,
         "--output",
         "junit=j.xml",
+        "--lenient",
     ];
     let stdout = kperf.run(&run).assert_exit_code(3).stdout;
     assert!(stdout.contains("params.Threshold"), "{stdout}");

@@ -41,7 +41,7 @@ fn compare_detects_changed_settings_and_files_without_storing_their_text() {
         let set = format!("--set=PASSWORD={password}");
         let output = format!("--output=json={report}");
         kperf
-            .run(&["run", "config.yml", "--sim", &set, &output])
+            .run(&["run", "config.yml", "--sim", "--lenient", &set, &output])
             .assert_exit_code(0);
         assert!(!kperf.json(report).to_string().contains(password));
     };
