@@ -8,9 +8,10 @@ use kperf_tests::{ClusterCli, foreign_object_checks::Neighbours, kperf};
 fn no_kind_of_run_changes_foreign_objects() {
     let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let kperf = kperf!();
+    let kubeconfig = crate::admin_kubeconfig(&plane);
     let neighbours = Neighbours::create(ClusterCli {
         kperf: &kperf,
-        kubeconfig: plane.kubeconfig().to_str().unwrap(),
+        kubeconfig: &kubeconfig,
     });
     neighbours.assert_foreign_changes_are_rejected();
     neighbours.assert_names_in_use_are_spared();

@@ -220,14 +220,14 @@ fn discovery_resolves_irregular_plurals_and_scopes() {
         .run("run p.yaml --dry-run")
         .assert_exit_code(0)
         .assert_stderr_contains(&["create mice.example.com in default"]);
-    server.run("run p.yaml").assert_exit_code(0);
+    server.run("run p.yaml --keep").assert_exit_code(0);
     assert_eq!(server.names(MICE), ["mouse-0", "mouse-1", "mouse-2"]);
 
     let node =
         "request: {verb: create, manifest: {apiVersion: v1, kind: Node, metadata: {name: new}}}";
     server.kperf.write("p.yaml", &profile(1, node));
     server
-        .run("run p.yaml --namespace default")
+        .run("run p.yaml --namespace default --keep")
         .assert_exit_code(0);
     assert_eq!(server.names("/api/v1/nodes"), ["new", "node-0"]);
 }
