@@ -180,7 +180,7 @@ fn explicit_client_count_stays_fixed_and_drops_arrivals() {
 fn later_specs_get_defaults_and_survive_normalisation() {
     let kperf = kperf!();
     let specs = format!(
-        "- {{rate: 5, total: 5, {REQUESTS}}}\n- {{rate: 10, stages: [{{duration: 1m, rate: 30}}], arrivals: poisson, {REQUESTS}}}"
+        "- {{rate: 5, total: 5, client: 1, {REQUESTS}}}\n- {{rate: 10, stages: [{{duration: 1m, rate: 30}}], arrivals: poisson, {REQUESTS}}}"
     );
     kperf.write("p.yaml", &format!("version: 1\nspecs:\n{specs}\n"));
     let normalised = run(&kperf, "validate p.yaml --show").assert_exit_code(0);
