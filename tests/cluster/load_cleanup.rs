@@ -67,7 +67,7 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
     };
 
     let report = eventually("the binding takes effect", || {
-        let output = writer.run("run p.yaml --keep --user-agent tester/1 --output json");
+        let output = writer.run("run p.yaml --yes --keep --user-agent tester/1 --output json");
         let report: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
         (output.code == Some(0) && report["overall"]["succeeded"] == 2)
             .then_some(report)
@@ -83,7 +83,7 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
     admin.run(&cleanup).assert_exit_code(0);
     assert_eq!(count(&report), 0);
 
-    let report = admin.run_json("run p.yaml");
+    let report = admin.run_json("run p.yaml --yes");
     assert_eq!(
         (report["overall"]["succeeded"].as_u64(), count(&report)),
         (Some(2), 0)
@@ -95,7 +95,10 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
         request("POST", MAPS, r#"{"metadata": {"name": "a"}}"#, ""),
         update,
     );
-    assert_eq!(admin.run_json("run p.yaml")["overall"]["succeeded"], 2);
+    assert_eq!(
+        admin.run_json("run p.yaml --yes")["overall"]["succeeded"],
+        2
+    );
 }
 
 #[test]

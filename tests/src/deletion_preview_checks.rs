@@ -37,6 +37,11 @@ fn cases() -> Vec<(Value, i32, &'static [&'static str])> {
         ),
         (
             collection(json!({"name": "one"}), json!({"labelSelector": "app=b"})),
+            2,
+            &[],
+        ),
+        (
+            collection(json!({}), json!({"labelSelector": "app=b"})),
             0,
             &["three"],
         ),

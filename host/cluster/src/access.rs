@@ -12,3 +12,4 @@ pub mod rbac_preflight;
 pub mod request_body;
 pub(crate) mod run_id;
 pub(crate) mod run_start;
+pub(crate) mod test_data;

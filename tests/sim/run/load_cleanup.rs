@@ -108,7 +108,7 @@ fn cleanup_deletes_only_the_objects_that_a_third_party_generator_created() {
     ];
     fixture.write_profile(&json!({"requests": requests}), false);
     // The objects also remain in the namespace of `--namespace`.
-    let report = fixture.cli().run_json("run p.yaml --namespace ns-0");
+    let report = fixture.cli().run_json("run p.yaml --yes --namespace ns-0");
     assert_eq!(fixture.objects(MAPS).len(), 4);
     let remaining = finding(&report, "cleanup/remaining");
     assert!(
@@ -249,7 +249,7 @@ fn update_keeps_the_label_only_on_an_object_that_the_generator_created() {
     let mut first = create(&json!({"name": "a"}));
     first["capture"] = json!([""]);
     fixture.write_profile(&json!({"requests": [first], "then": put("a")}), true);
-    let report = fixture.cli().run_json("run p.yaml");
+    let report = fixture.cli().run_json("run p.yaml --yes");
     assert_eq!(report["overall"]["succeeded"], 2);
     assert_eq!(finding(&report, "cleanup/untracked"), "");
     assert_eq!(fixture.objects(MAPS).len(), 1);
@@ -258,7 +258,7 @@ fn update_keeps_the_label_only_on_an_object_that_the_generator_created() {
     let get = json!({"path": format!("{MAPS}/a"), "capture": [""]});
     let requests = [create(&json!({"name": "a"})), get];
     fixture.write_profile(&json!({"requests": requests, "then": put("a")}), true);
-    let report = fixture.cli().run_json("run p.yaml");
+    let report = fixture.cli().run_json("run p.yaml --yes");
     let untracked = finding(&report, "cleanup/untracked");
     assert!(untracked.contains("updated configmaps"), "{untracked}");
     assert_eq!(fixture.objects(MAPS).len(), 2);
@@ -276,7 +276,7 @@ fn reports_objects_that_lost_their_label_in_a_patch() {
             "headers": {"content-type": "application/json-patch+json"},
         });
         fixture.write_profile(&json!({"requests": [first], "then": patch}), cleanup);
-        let report = fixture.cli().run_json("run p.yaml");
+        let report = fixture.cli().run_json("run p.yaml --yes");
         let untracked = finding(&report, "cleanup/untracked");
         assert!(untracked.contains("find 1 configmap "), "{untracked}");
     }

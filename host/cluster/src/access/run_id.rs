@@ -22,6 +22,9 @@ pub(crate) const CREATED_BY_LABEL: &str = "kperf-host.io/created-by";
 /// The label on the objects of a set-up. Its value is the position of their step, from which a cleanup derives their order.
 pub const SETUP_LABEL: &str = "kperf-host.io/setup";
 
+/// The label on every object of a node pool. Its value is the pool's name.
+pub const POOL_LABEL: &str = "alpha.kperf.io/nodepool";
+
 /// A valid, non-empty label value, so that a selector built from it matches exactly this run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId(String);

@@ -1,23 +1,21 @@
 //! Data sets that populate a cluster: ConfigMaps, Secrets, DaemonSets, Pods and Events with kperf's names and labels.
 //!
 //! ```text
-//! DataSpec → kind (names, labels) → object → add, delete (rate-limited)      list: finds sets by object name
+//! DataSpec → DataKind (names, labels) → object → add, delete (rate-limited)      list: finds sets by object name
 //! ```
 //!
 //! The members of a set are identified by name, because a PUT may have replaced their labels.
 
 mod create_and_delete;
-mod kind;
 mod list;
 mod manifests;
 
 use std::collections::BTreeMap;
 
 pub use create_and_delete::{DataError, add, delete};
-pub use kind::DataKind;
 pub use list::{DataSet, list};
-use serde_json::Value;
 
+pub use crate::access::test_data::DataKind;
 use crate::api::{is_namespace_name, typed_objects::string_map};
 
 /// Maximum payload size of an object, in bytes. The API server rejects objects that are much larger.
@@ -109,15 +107,6 @@ impl DataSpec {
             (position_label, &position.to_string()),
         ])
     }
-}
-
-/// Returns whether an object is a member of any data set. `resource` is a name such as `daemonsets.apps`.
-pub(crate) fn is_test_data(resource: &str, metadata: &Value) -> bool {
-    let name = metadata["name"].as_str().unwrap_or_default();
-    DataKind::from_resource(resource).is_some_and(|kind| {
-        kind.parse_member_name(name)
-            .is_some_and(|(set, _)| create_and_delete::is_member(kind, set, metadata))
-    })
 }
 
 fn check_name(name: &str) -> Result<(), DataError> {

@@ -10,8 +10,8 @@ use super::{
     planned_requests::TargetObjects,
 };
 use crate::{
+    access::test_data::{DataKind, is_test_data},
     api::{ApiFailure, Code, Resource, Scope, json_accessors::string_or_empty},
-    provisioning::dataset::{self, DataKind},
 };
 
 /// Up to this many objects are fetched individually, which is cheaper for the server than a list of unknown size.
@@ -83,7 +83,7 @@ impl Inspector {
             let path = format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}");
             metadata = self.get_json(&path).await.unwrap_or_default()["metadata"].clone();
         }
-        dataset::is_test_data(&object.resource, &metadata)
+        is_test_data(&object.resource, &metadata)
     }
 
     async fn addressed_objects(&mut self, intents: &Intents) -> Vec<AffectedObject> {

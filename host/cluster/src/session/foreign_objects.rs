@@ -20,12 +20,11 @@ use super::{
     object_operation::{Operation, OperationType},
 };
 use crate::{
-    access::run_start::creation_second,
+    access::{run_id::POOL_LABEL, run_start::creation_second, test_data::is_test_data},
     api::{
         ApiFailure, Code, Resource,
         json_accessors::{full_name, string_or_empty},
     },
-    provisioning::{dataset::is_test_data, nodepool::POOL_LABEL},
 };
 
 /// Maximum number of objects in a chain of owners, such as a pod, its ReplicaSet and its Deployment.

@@ -188,6 +188,7 @@ fn grant_allows_only_its_verbs_resources_and_namespace() {
             &set,
             "--kubeconfig",
             kubeconfig,
+            "--yes",
             "--grant",
             grant,
         ])

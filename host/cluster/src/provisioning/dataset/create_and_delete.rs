@@ -7,6 +7,7 @@ use super::{
     manifests::{PodSecurity, manifest},
 };
 use crate::{
+    access::test_data::is_member,
     api::{ApiFailure, Cluster, Code, DeleteOptions, Scope, backoff::retry_with, typed_objects},
     session::{
         Session,
@@ -191,17 +192,6 @@ async fn check_name_collisions(session: &Session, spec: &DataSpec) -> Result<(),
             kind.plural()
         ))(failure)),
         _ => Ok(()),
-    }
-}
-
-/// An update of a load may have removed the labels of a member.
-pub(super) fn is_member(kind: DataKind, set: &str, metadata: &serde_json::Value) -> bool {
-    let label = |key: &str| metadata["labels"][key].as_str();
-    match label(kind.set_label()) {
-        Some(label) => label == set,
-        None => {
-            kind.is_identified_by_name() && label("app").is_none_or(|app| app == kind.app_label())
-        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+pub use crate::access::run_id::POOL_LABEL;
 use crate::api::ApiFailure;
 
 /// The namespace of the controllers of all pools.
@@ -9,8 +10,6 @@ pub const NAMESPACE: &str = "virtualnodes-kperf-io";
 /// A label on every virtual node, with the value [`TYPE_VALUE`].
 pub const TYPE_LABEL: &str = "type";
 pub const TYPE_VALUE: &str = "kperf-virtualnodes";
-/// A label on every object of a pool. Its value is the pool's name.
-pub const POOL_LABEL: &str = "alpha.kperf.io/nodepool";
 /// A `NoSchedule` taint that keeps real pods off virtual nodes.
 pub const TAINT_KEY: &str = "kperf.io/nodepool";
 pub const TAINT_VALUE: &str = "fake";

@@ -1,4 +1,6 @@
-//! The kinds of objects in a data set, and their naming scheme.
+//! The kinds of objects in a data set, and their naming scheme. Every run may change these objects.
+
+use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DataKind {
@@ -59,7 +61,7 @@ impl DataKind {
     }
 
     /// Returns the name of the object at `index` in a set.
-    pub(super) fn member_name(self, set: &str, index: u64) -> String {
+    pub(crate) fn member_name(self, set: &str, index: u64) -> String {
         format!("{}{set}-{index}", self.prefix())
     }
 
@@ -74,7 +76,7 @@ impl DataKind {
     }
 
     /// Parses an object name into the set name and the index.
-    pub(super) fn parse_member_name(self, name: &str) -> Option<(&str, u64)> {
+    pub(crate) fn parse_member_name(self, name: &str) -> Option<(&str, u64)> {
         let (set, index) = name.strip_prefix(self.prefix())?.rsplit_once('-')?;
         // Members never have an index such as `007` or `+7`.
         let number: u64 = index.parse().ok()?;
@@ -82,7 +84,7 @@ impl DataKind {
     }
 
     /// The value of the `app` label.
-    pub(super) fn app_label(self) -> &'static str {
+    pub(crate) fn app_label(self) -> &'static str {
         match self {
             Self::DaemonSet => "fake-daemonset",
             _ => "runkperf",
@@ -90,7 +92,7 @@ impl DataKind {
     }
 
     /// The key of the label that contains the set name.
-    pub(super) fn set_label(self) -> &'static str {
+    pub(crate) fn set_label(self) -> &'static str {
         match self {
             Self::ConfigMap => "cmName",
             Self::Secret => "secretName",
@@ -102,9 +104,29 @@ impl DataKind {
 
     /// True if the name alone identifies an object as a member. An unrelated DaemonSet may have a matching name, so
     /// DaemonSets need the label too.
-    pub(super) fn is_identified_by_name(self) -> bool {
+    pub(crate) fn is_identified_by_name(self) -> bool {
         !self.prefix().is_empty()
     }
+}
+
+/// An update of a load may have removed the labels of a member.
+pub(crate) fn is_member(kind: DataKind, set: &str, metadata: &Value) -> bool {
+    let label = |key: &str| metadata["labels"][key].as_str();
+    match label(kind.set_label()) {
+        Some(label) => label == set,
+        None => {
+            kind.is_identified_by_name() && label("app").is_none_or(|app| app == kind.app_label())
+        }
+    }
+}
+
+/// Returns whether an object is a member of any data set. `resource` is a name such as `daemonsets.apps`.
+pub(crate) fn is_test_data(resource: &str, metadata: &Value) -> bool {
+    let name = metadata["name"].as_str().unwrap_or_default();
+    DataKind::from_resource(resource).is_some_and(|kind| {
+        kind.parse_member_name(name)
+            .is_some_and(|(set, _)| is_member(kind, set, metadata))
+    })
 }
 
 #[cfg(test)]
