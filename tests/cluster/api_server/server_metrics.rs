@@ -153,7 +153,7 @@ fn server_metrics_match_requests_sent() {
     let mut load = kperf.start_load(&run_args(
         "quorum_list version=v1 resource=podtemplates",
         &["--kubeconfig", kubeconfig],
-        "--rate 20 --total 200 --server-metrics-interval=1s",
+        "--rate 20 --total 200 --client 1 --server-metrics-interval=1s",
     ));
     plane.kill_api_server().unwrap();
     // The run sees an outage of one scrape interval. It is then paused, so that it outlasts even a slow restart.

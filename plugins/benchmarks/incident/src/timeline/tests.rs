@@ -18,7 +18,7 @@ fn background_load_has_before_during_and_after_phases() {
     let profile = measured_profile(&load, periods);
     assert_eq!(
         profile["specs"][1],
-        json!({"name": "during", "duration": 20, "rate": 20, "client": 5, "conns": 1, "contentType": "json"})
+        json!({"name": "during", "duration": 20, "rate": 20, "client": 5})
     );
     assert_eq!(profile["specs"].as_array().map(Vec::len), Some(3));
 }
