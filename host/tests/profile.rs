@@ -38,7 +38,8 @@ fn render_case(path: &Path) -> (&'static str, String) {
         let warnings: String = parsed
             .warnings
             .iter()
-            .chain(&resolved.warnings)
+            .map(ToString::to_string)
+            .chain(resolved.warnings.iter().map(ToString::to_string))
             .map(|warning| format!("# warning: {warning}\n"))
             .collect();
         let yaml = parsed.profile.to_yaml(&resolved).unwrap();
