@@ -413,6 +413,9 @@ impl<'a> Parser<'a> {
             ("KiB" | "Ki", _) => (number * 1024.0, Unit::Bytes),
             ("MiB" | "Mi", _) => (number * 1_048_576.0, Unit::Bytes),
             ("GiB" | "Gi", _) => (number * 1_073_741_824.0, Unit::Bytes),
+            _ if let Ok(ns) = go_duration::parse(&format!("{digits}{unit}")) => {
+                (ns as f64 / 1e9, Unit::Seconds)
+            }
             _ => {
                 let message = format!(
                     "unknown unit `{unit}`; expected ns, us, ms, s, m, h, %, KiB, MiB, GiB or no unit"

@@ -308,7 +308,7 @@ fn parse_errors_report_column_and_expected_input() {
         ("pod_startup p99 <= 5", 21, "requires a time unit"),
         ("pod_startup p99 <= 5%", 21, "requires a time unit"),
         ("pod_startup p99 <= 5 sec", 22, "ns, us, ms, s, m, h, %"),
-        ("pod_startup p99 <= 1m30s", 21, "unknown unit `m30s`"),
+        ("pod_startup p99 <= 1m30", 21, "unknown unit `m30`"),
         ("pod_startup p99 <= 5s!", 21, "unknown unit `s!`"),
         (
             "pod_startup p99 <= 5s or so",
@@ -572,4 +572,10 @@ fn labelled_server_event_is_zero_only_if_the_scrapes_would_show_it() {
     ] {
         assert_eq!(measured(failed_pods, &[hiding]), None);
     }
+}
+
+#[test]
+fn limit_may_be_a_compound_duration() {
+    let spec = ThresholdSpec::parse("response p99 < 1m30s").unwrap();
+    assert_eq!((spec.limit, spec.unit), (90.0, Unit::Seconds));
 }
