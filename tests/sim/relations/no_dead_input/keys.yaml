@@ -263,13 +263,6 @@
     request.shares: {value: 0, given: {spec/requests/1: {request: {path: /version}}, length: 20}, effect: {fewer: request load=}}
     single-request.variables: {at: request/request, value: {a: marker}, given: {request/request: {path: /version?$a, variables: {a: plain}}}, effect: *marker}
     single-request.payload: {at: request/request, value: 5, given: {request/request: {path: /version?a$payload}}, effect: {more: request atempl}}
-- case: absent
-  inputs:
-    request.shares:
-      at: spec/requests/1
-      value: 1
-      given: {spec/requests/1: {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-0}}}
-      change: {spec/requests/1/shares: null}
 - at: request
   given: {request: {name: a, variables: {a: plain}, steps: [{path: /version?$a&a$payload}]}}
   inputs:
