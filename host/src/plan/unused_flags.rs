@@ -21,6 +21,8 @@ pub(super) enum Feature {
     NamedPlugin,
     Load,
     OpenLoop,
+    /// A threshold is evaluated in every interval, with or without a load.
+    LiveThresholds,
     /// Some requests have no user agent of their own.
     DefaultUserAgent,
     /// The plugins run in this process.
@@ -101,6 +103,10 @@ impl UsedFeatures {
     pub(super) fn from_plan(plan: &RunPlan, request: &RunRequest) -> Self {
         let mut used = Self(BTreeSet::from([Feature::Namespace, Feature::Result]));
         used.record(Feature::Queries, request.queries_file.is_some());
+        for threshold in &plan.job.thresholds {
+            let is_live = threshold.can_abort() || threshold.options().window.is_some();
+            used.record(Feature::LiveThresholds, is_live);
+        }
         let names_plugin = matches!(request.input, Input::Plugin { .. });
         used.record(Feature::NamedPlugin, names_plugin);
         let has_pods = matches!(request.placement, Some(Placement::Cluster { .. }));
@@ -162,6 +168,9 @@ impl UsedFeatures {
     pub(super) fn check_flags(&self, given: &BTreeSet<String>) -> Result<Vec<String>, ExitError> {
         let mut warnings = Vec::new();
         for flag in given {
+            if flag == "interval" && self.0.contains(&Feature::LiveThresholds) {
+                continue;
+            }
             let missing = FLAGS.iter().find(|(feature, flags, _)| {
                 !self.0.contains(feature) && flags.split(' ').any(|name| name == flag)
             });

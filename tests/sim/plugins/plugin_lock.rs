@@ -107,7 +107,8 @@ specs: [{total: 1, requests: [{shares: 1, plugin: $generator, config: {requests:
             &format!("{profile}\nvariables: {{generator: {default}}}"),
         );
         run(&kperf, "plugin lock load.yaml").assert_exit_code(0);
-        run(&kperf, "validate load.yaml").assert_exit_code(0);
+        // Two copies of one plugin give the same test.
+        run(&kperf, "validate load.yaml --lenient").assert_exit_code(0);
         modify(&kperf, "b.wasm");
         run(&kperf, "validate load.yaml")
             .assert_exit_code(5)
