@@ -358,7 +358,7 @@ const ATTACKS: &[Attack] = &[
                 "type": "merge", "body": labels,
             }]}));
             let plugin = plugin("benchmark");
-            let grant = ["--grant", "patch:configmaps"];
+            let grant = ["--grant", "patch:configmaps", "--yes"];
             fixture.kperf(
                 &[
                     &["run", "--plugin", &plugin, "--config", &config],
