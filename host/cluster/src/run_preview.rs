@@ -4,6 +4,7 @@
 //! requests of a load, calls of a benchmark → Intents → affected objects, missing permissions and grants, exceeded quotas
 //! ```
 
+mod adopted_objects;
 mod affected_objects;
 mod cascading_deletion;
 mod intent;
@@ -15,11 +16,13 @@ mod request_options;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+pub use adopted_objects::creates_workload;
 pub use affected_objects::{AffectedObject, Effect, Evidence};
 pub use planned_requests::Intents;
 use tokio::time::Instant;
 
 use crate::{
+    RunId,
     access::grant::Grant,
     api::{ApiFailure, Cluster, Code, Resource},
 };
@@ -30,6 +33,8 @@ use intent::Intent;
 pub struct Inspector {
     cluster: Cluster,
     deadline: Instant,
+    /// The run in progress, whose objects are not reported.
+    run: Option<RunId>,
     /// By API version and kind. Discovery does not cache unknown kinds.
     resources: BTreeMap<(String, String), Result<Arc<Resource>, ApiFailure>>,
 }
@@ -40,8 +45,20 @@ impl Inspector {
         Self {
             cluster,
             deadline: Instant::now() + timeout,
+            run: None,
             resources: BTreeMap::new(),
         }
+    }
+
+    /// Omits the objects that a run in progress has created from the affected objects.
+    #[must_use]
+    pub fn during(mut self, run: &RunId) -> Self {
+        self.run = Some(run.clone());
+        self
+    }
+
+    fn is_own(&self, metadata: &serde_json::Value) -> bool {
+        (self.run.as_ref()).is_some_and(|run| run.may_have_created(metadata))
     }
 
     async fn query<T>(
@@ -110,7 +127,9 @@ pub fn allows_foreign_changes(grants: &[Grant]) -> bool {
         .iter()
         .filter(|grant| !grant.is_run_scoped())
         .flat_map(Grant::requests)
-        .any(|request| Intent::from_request(&request, "v1").effect().is_some())
+        .any(|request| {
+            Intent::from_request(&request, "v1").effect().is_some() || creates_workload(&request)
+        })
 }
 
 /// Returns `in shop`, `in a, b` or `in a and 39 more namespaces`; empty for cluster-wide requests.

@@ -26,7 +26,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Consent {
     Given,
-    /// The preview has yet to show whether the run needs consent.
+    /// The preview has yet to show whether the run needs consent. A benchmark in this state previews each load at its start.
     Pending,
     /// The preview has found no such object, so the user was not asked.
     Unneeded,
@@ -50,6 +50,7 @@ pub struct ForeignChanges {
     /// Has the caveats of the previews that have found objects, or that are incomplete.
     notes: Intents,
     has_unknown_targets: bool,
+    has_unexamined_loads: bool,
     /// The descriptions of the clusters with such changes.
     targets: BTreeSet<String>,
 }
@@ -62,8 +63,9 @@ impl ForeignChanges {
         target: &RunTarget,
         stop: &StopSignal,
     ) -> Result<(), ExitError> {
+        self.has_unexamined_loads |= writes.has_unexamined_loads;
         let mut objects = Vec::new();
-        if writes.may_affect_existing() {
+        if writes.may_affect_existing() || writes.may_adopt_existing() {
             objects = inspect(target, stop, async |inspector| {
                 inspector.foreign_objects(writes).await
             })?;
@@ -92,7 +94,10 @@ impl ForeignChanges {
             return Err(aborted());
         }
         if self.targets.is_empty() {
-            return Ok(Consent::Unneeded);
+            return Ok(match self.has_unexamined_loads {
+                true => Consent::Pending,
+                false => Consent::Unneeded,
+            });
         }
         if !self.objects.is_empty() {
             print_objects(&Vec::from_iter(self.objects));

@@ -95,7 +95,7 @@ impl Inspector {
                 groups.or_default().push((intent, targets, effect));
             }
         }
-        let mut affected = Vec::new();
+        let mut affected = self.adopted_objects(&intents.workloads).await;
         for groups in by_kind.into_values() {
             affected.extend(self.affected_of_kind(&groups).await);
         }
@@ -233,6 +233,7 @@ impl Inspector {
         for name in targets.names.keys() {
             let object = self.cluster.get(resource, namespace, name);
             match self.query(object).await {
+                Ok(object) if self.is_own(&object["metadata"]) => {}
                 Ok(_) => matches.push((namespace.to_owned(), name.clone(), Evidence::Addressed)),
                 Err(failure) if failure.code == Code::NotFound => {}
                 Err(failure) => return Err(failure),
@@ -247,6 +248,9 @@ impl Inspector {
             .query(self.cluster.list_metadata(resource, scope))
             .await?
         {
+            if self.is_own(&metadata) {
+                continue;
+            }
             let names = listing
                 .entry(string_or_empty(&metadata["namespace"]))
                 .or_default();

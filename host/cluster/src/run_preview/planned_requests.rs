@@ -7,6 +7,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::{
+    adopted_objects::{Workloads, creates_workload},
     describe_namespaces,
     intent::{Intent, qualified_name},
     quota_demand::QuotaDemand,
@@ -56,6 +57,9 @@ pub struct Intents {
     unclassified: BTreeSet<String>,
     caveats: BTreeSet<String>,
     has_failed: bool,
+    /// Whether a benchmark may start loads that these requests lack.
+    pub has_unexamined_loads: bool,
+    pub(super) workloads: Workloads,
     /// The requests that the run tries, and can do without.
     optional: Option<Box<Self>>,
     pub(super) quota_demand: QuotaDemand,
@@ -102,6 +106,7 @@ impl Intents {
         };
         self.has_failed |= self.items >= MAX_ITEMS;
         self.groups.retain(|intent, _| !is_new(&intent.namespace));
+        self.workloads.0.retain(|(namespace, _)| !is_new(namespace));
         self.items = self.groups.len();
         for targets in self.groups.values_mut() {
             targets.names.retain(|name, _| !is_new(name));
@@ -154,6 +159,10 @@ impl Intents {
                 (parameter("labelSelector"), parameter("fieldSelector")),
             );
         } else {
+            if creates_workload(&request) {
+                let manifest = serde_json::from_slice(body.unwrap_or_default());
+                self.add_creation(&intent.namespace, &manifest.unwrap_or_default());
+            }
             let is_deletion = intent.verb == Verb::Delete && intent.subresource.is_empty();
             if is_deletion || intent.creates_object() {
                 let count = if is_deletion { -1.0 } else { 1.0 };
@@ -166,6 +175,15 @@ impl Intents {
             }
             self.add(intent, request.name.unwrap_or_default(), 1);
         }
+    }
+
+    /// Adds the manifest of a new object, which may be a workload that adopts existing objects.
+    pub fn add_creation(&mut self, namespace: &str, manifest: &Value) {
+        self.workloads.add(namespace, manifest);
+    }
+
+    pub fn may_adopt_existing(&self) -> bool {
+        !self.workloads.0.is_empty()
     }
 
     /// Counts the objects of the HTTP requests against the quotas. The run sends `factor` times these requests.
@@ -198,6 +216,9 @@ impl Intents {
         let manifest = has_manifest
             .then(|| Manifest::parse(&operation.body).ok())
             .flatten();
+        if let Some(parsed) = &manifest {
+            self.add_creation(&parsed.namespace, &parsed.value);
+        }
         let (api_version, kind, namespace, name) = match &manifest {
             Some(parsed) => (
                 parsed.api_version.clone(),
@@ -381,6 +402,8 @@ impl Intents {
         self.unclassified.extend(other.unclassified.iter().cloned());
         self.caveats.extend(other.caveats.iter().cloned());
         self.has_failed |= other.has_failed;
+        self.has_unexamined_loads |= other.has_unexamined_loads;
+        self.workloads.0.extend(other.workloads.0.iter().cloned());
         self.quota_demand.merge(&other.quota_demand, 1.0);
         if let Some(optional) = &other.optional {
             self.optional_mut().merge(optional);

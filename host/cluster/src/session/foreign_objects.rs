@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use super::{
     Session,
+    cleanup::{Orphans, may_adopt},
     object_operation::{Operation, OperationType},
 };
 use crate::{
@@ -35,6 +36,7 @@ pub(super) struct ForeignObjectGuard {
     hasher: RandomState,
     /// The objects that the session has created outside the run's namespaces. Changing them needs no extra request.
     created: Mutex<HashSet<u64>>,
+    orphans: tokio::sync::Mutex<Orphans>,
     has_denied: AtomicBool,
 }
 
@@ -51,10 +53,6 @@ impl Session {
     pub fn protecting_foreign_objects(mut self) -> Self {
         self.foreign_guard = Some(Arc::default());
         self
-    }
-
-    pub fn protects_foreign_objects(&self) -> bool {
-        self.foreign_guard.is_some()
     }
 
     pub fn has_denied_foreign_change(&self) -> bool {
@@ -93,7 +91,14 @@ impl Session {
         let Some(guard) = &self.foreign_guard else {
             return Ok(());
         };
-        if is_harmless || self.owns_namespace(namespace) {
+        if self.owns_namespace(namespace) {
+            return Ok(());
+        }
+        // The set-up has checked its own workloads.
+        if self.checks_grants && may_adopt(&resource.group, &resource.kind) {
+            self.check_adopts_nothing(guard, operation).await?;
+        }
+        if is_harmless {
             return Ok(());
         }
         let object = format!("{resource} {}", full_name(namespace, name));
@@ -117,6 +122,29 @@ impl Session {
             Err(failure) => return Err(failure),
         };
         Err(self.deny_foreign_change(&problem))
+    }
+
+    /// A new workload would scale and delete the objects without a controller that match its selector.
+    async fn check_adopts_nothing(
+        &self,
+        guard: &ForeignObjectGuard,
+        operation: &Operation,
+    ) -> Result<(), ApiFailure> {
+        if !matches!(
+            operation.op_type,
+            OperationType::Create | OperationType::Apply
+        ) {
+            return Ok(());
+        }
+        let workload: Value = serde_json::from_str(&operation.body).unwrap_or_default();
+        let mut orphans = guard.orphans.lock().await;
+        match orphans.find_adopted_by(&self.cluster, &workload).await? {
+            Some(object) => {
+                let kind = string_or_empty(&workload["kind"]);
+                Err(self.deny_foreign_change(&format!("a new {kind} would adopt {object}")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Returns whether an object exists that is neither the run's, nor test data, nor a dependent of either.

@@ -44,7 +44,7 @@ use crate::{
     output::run_exporters::IntervalSender,
     plugins::Plugins,
     process::blocking_runtime::BlockingRuntime,
-    run::{LiveThresholds, Run},
+    run::{LiveThresholds, Run, consent::Consent},
     workload::{
         load::{
             default_account, object_hints,
@@ -67,6 +67,7 @@ pub(super) struct BackgroundLoads {
     /// `report-diagnosis` has no field for them.
     pub(super) diagnosed_stages: Mutex<VecDeque<(Vec<f64>, StageTimes)>>,
     needs_default_account: bool,
+    consent: Consent,
     /// The number of loads started so far.
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
@@ -160,6 +161,7 @@ impl BackgroundLoads {
             request_log: Arc::default(),
             diagnosed_stages: Mutex::default(),
             needs_default_account: default_account::is_needed(run),
+            consent: run.job.target.consent(),
             started: AtomicU32::new(0),
             threads: Mutex::default(),
             groups: Mutex::default(),

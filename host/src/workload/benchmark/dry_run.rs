@@ -137,6 +137,7 @@ impl Host {
             let caveat =
                 format!("the dry run examined only the benchmark's first {MAX_LOADS} loads");
             declared.intents.add_caveat(caveat);
+            declared.intents.has_unexamined_loads = true;
         }
     }
 

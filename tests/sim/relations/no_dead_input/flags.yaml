@@ -2,7 +2,9 @@
 
 # Exemptions
 - exempt: acts only on a terminal
-  inputs: {--plain: {}, --yes: {}}
+  inputs: {--plain: {}}
+- exempt: every run of this relation needs it; run::safeguards::consent tests its effect
+  inputs: {--yes: {}}
 - exempt: needs the service account of a pod
   inputs: {--in-cluster: {}}
 - exempt: changes only the CPU usage or the precision of the load generator

@@ -275,6 +275,46 @@ fn undeclared_load_of_third_party_benchmark_needs_consent() {
 }
 
 #[test]
+fn workload_that_would_adopt_existing_pod_needs_consent() {
+    let production = Production::new();
+    let pod = |app: &str| {
+        let spec = json!({"containers": [{"name": "app", "image": "app"}]});
+        json!({"metadata": {"name": "bare", "labels": {"app": app}}, "spec": spec})
+    };
+    production.create("/api/v1/namespaces/shop/pods", &pod("web"));
+    let replica_set = |name: &str, app: &str| {
+        let spec =
+            json!({"replicas": 0, "selector": {"matchLabels": {"app": app}}, "template": pod(app)});
+        json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": name}, "spec": spec})
+    };
+    let clusterloader2 = json!({
+        "name": "sets", "tuningSets": [{"name": "steady", "qpsLoad": {"qps": 20}}],
+        "steps": [{"name": "create", "phases": [{
+            "namespaceList": ["shop"], "replicasPerNamespace": 1, "tuningSet": "steady",
+            "objectBundle": [{"basename": "set", "objectTemplatePath": "set.yaml"}],
+        }]}],
+    });
+    production
+        .kperf
+        .write("sets.yaml", &clusterloader2.to_string());
+    for (app, exit_code) in [("web", 2), ("other", 0)] {
+        let creation = json!({"verb": "create", "manifest": replica_set("set-$unique", app)});
+        production.write_profile("create.yaml", &json!({"request": creation}));
+        production
+            .kperf
+            .write("set.yaml", &replica_set("{{.Name}}", app).to_string());
+        for command_line in ["run create.yaml --namespace shop", "run sets.yaml"] {
+            let output = production.run(command_line).assert_exit_code(exit_code);
+            assert_eq!(
+                output.text().contains("shop/bare"),
+                exit_code == 2,
+                "{output:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn simulator_replaces_only_its_own_kubeconfig() {
     let production = Production::new();
     let read = || std::fs::read_to_string(production.kperf.path("prod.yaml")).unwrap();

@@ -1,20 +1,21 @@
-//! Previews the load of a third-party benchmark when it starts, because the plugin need not have declared it.
+//! Previews a load when it starts, if the preview of the run may have missed it: a third-party plugin need not declare its loads,
+//! and a dry run may fail.
 
 use std::time::Duration;
 
-use kperf_cluster::{
-    api::json_accessors::full_name,
-    run_preview::{Inspector, allows_foreign_changes},
-};
+use kperf_cluster::{api::json_accessors::full_name, run_preview::Inspector};
 use kperf_runtime::Failure;
 
 use super::load_request::LoadRequest;
-use crate::workload::{
-    benchmark::{
-        dry_run::discover_kinds,
-        host_state::{Host, to_plugin_failure},
+use crate::{
+    run::consent::Consent,
+    workload::{
+        benchmark::{
+            dry_run::discover_kinds,
+            host_state::{Host, to_plugin_failure},
+        },
+        load,
     },
-    load,
 };
 
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
@@ -25,18 +26,16 @@ impl Host {
         &self,
         request: &LoadRequest,
     ) -> Result<(), Failure> {
-        if self.benchmark.plugin.is_trusted() || !self.session.protects_foreign_objects() {
+        if self.loads.consent != Consent::Pending {
             return Ok(());
         }
         let policy = self.session.gate().access().policy;
-        if !allows_foreign_changes(&policy.grants) {
-            return Ok(());
-        }
         let (phases, _) = self.loads.prepare(request)?;
         discover_kinds(&phases, &self.target, &self.setup);
         let mut writes = load::preview::writes(&phases, 1, &policy.grants);
         writes.remove_new_objects(|name| policy.run_namespaces().any(|own| own == name));
-        let mut inspector = Inspector::new(self.session.cluster().clone(), INSPECTION_TIMEOUT);
+        let mut inspector = Inspector::new(self.session.cluster().clone(), INSPECTION_TIMEOUT)
+            .during(self.session.run());
         let name = &request.name;
         let problem = match inspector.foreign_objects(&writes).await.first() {
             Some(object) => format!(

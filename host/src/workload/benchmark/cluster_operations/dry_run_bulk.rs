@@ -46,6 +46,7 @@ impl Declarations {
                     .unwrap_or_default()
             });
         self.intents.count_objects(namespace, &object, count);
+        self.intents.add_creation(namespace, &object);
         let creation = kperf_cluster::Operation::for_object(
             OperationType::Create,
             api_version,

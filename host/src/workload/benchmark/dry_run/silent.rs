@@ -33,7 +33,8 @@ const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
 ///
-/// A failed dry run is no reason to ask: the real run reports a failure that recurs, and denies undeclared changes.
+/// A failed dry run is no reason to ask: the real run reports a failure that recurs, and checks each write and
+/// each load before it is sent.
 pub fn writes(
     job: &Job,
     benchmark: &Benchmark,
@@ -46,6 +47,7 @@ pub fn writes(
     }
     let declared = silent_dry_run(job, benchmark, target, live)?;
     let mut intents = declared.intents;
+    intents.has_unexamined_loads |= !declared.has_passed || !benchmark.plugin.is_trusted();
     intents.remove_new_objects(|name| name.contains(&declared.run_id));
     for (_, specs) in &declared.loads {
         discover_kinds(specs, &target.server, &job.setup);

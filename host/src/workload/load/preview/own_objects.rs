@@ -3,7 +3,7 @@
 use http::Method;
 use kperf_cluster::{
     access::grant::{Request, RequestClass},
-    run_preview::Intents,
+    run_preview::{Intents, creates_workload},
 };
 use kperf_engine::request::Template;
 
@@ -12,10 +12,11 @@ use crate::workload::load::workflow_sampling::CREATED_NAME;
 /// How the default path of a built-in generator shows a name that differs in every run.
 const UNIQUE_PLACEHOLDER: &str = "$unique";
 
-/// Returns whether the requests of a template may modify or delete an object, according to its method and default path.
+/// Returns whether the requests of a template may modify, adopt or delete an object, according to its method and default path.
 pub(in crate::workload::load) fn is_change(template: &Template) -> bool {
     let is_creation = template.method == Method::POST
-        && default_request(template).is_some_and(|request| request.name.is_none());
+        && default_request(template)
+            .is_some_and(|request| request.name.is_none() && !creates_workload(&request));
     !template.method.is_safe() && !is_creation
 }
 

@@ -1,0 +1,79 @@
+//! Finds the existing objects that the run's new workloads would adopt, and then scale or delete.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{AffectedObject, Effect, Evidence, Inspector};
+use crate::{
+    access::grant::{Request, Verb},
+    api::json_accessors::string_or_empty,
+    session::cleanup::{Orphans, may_adopt},
+};
+
+/// Bounds the memory that an untrusted plugin can make the host use, together with [`MAX_WORKLOAD_BYTES`].
+const MAX_WORKLOADS: usize = 10_000;
+const MAX_WORKLOAD_BYTES: usize = 4096;
+
+/// Returns whether a request may create a workload, which adopts the objects that match its selector.
+pub fn creates_workload(request: &Request<'_>) -> bool {
+    let is_workload = matches!(
+        request.resource,
+        "deployments"
+            | "replicasets"
+            | "statefulsets"
+            | "daemonsets"
+            | "jobs"
+            | "replicationcontrollers"
+    );
+    request.verb == Verb::Create && (is_workload || request.resource == "*")
+}
+
+/// The namespace of each new workload, and the fields that determine what it adopts, as JSON.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Workloads(pub(super) BTreeSet<(String, String)>);
+
+impl Workloads {
+    /// Ignores the manifests of other kinds.
+    pub(super) fn add(&mut self, namespace: &str, manifest: &Value) {
+        let [api_version, kind] = ["apiVersion", "kind"].map(|key| string_or_empty(&manifest[key]));
+        let (group, _) = api_version.split_once('/').unwrap_or_default();
+        let spec = &manifest["spec"];
+        if !may_adopt(group, &kind) || !spec.is_object() || self.0.len() >= MAX_WORKLOADS {
+            return;
+        }
+        let template = json!({"metadata": {"labels": spec["template"]["metadata"]["labels"]}});
+        let fields = json!({
+            "kind": kind,
+            "metadata": {"namespace": namespace, "name": manifest["metadata"]["name"]},
+            "spec": {"selector": spec["selector"], "template": template},
+        });
+        let fields = fields.to_string();
+        if !namespace.is_empty() && fields.len() <= MAX_WORKLOAD_BYTES {
+            self.0.insert((namespace.to_owned(), fields));
+        }
+    }
+}
+
+impl Inspector {
+    /// Returns at most one object for each workload.
+    pub(super) async fn adopted_objects(&self, workloads: &Workloads) -> Vec<AffectedObject> {
+        let (mut orphans, mut adopted) = (Orphans::default(), Vec::new());
+        for (namespace, fields) in &workloads.0 {
+            let workload: Value = serde_json::from_str(fields).unwrap_or_default();
+            let found = orphans.find_adopted_by(&self.cluster, &workload);
+            let Ok(found) = self.query(found).await else {
+                break;
+            };
+            let parts = found.as_deref().and_then(|object| object.split_once(' '));
+            adopted.extend(parts.map(|(resource, full_name)| AffectedObject {
+                evidence: Evidence::Addressed,
+                effect: Effect::Modify,
+                resource: resource.to_owned(),
+                namespace: namespace.clone(),
+                name: full_name.rsplit('/').next().unwrap_or_default().to_owned(),
+            }));
+        }
+        adopted
+    }
+}
