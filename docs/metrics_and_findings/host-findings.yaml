@@ -81,7 +81,7 @@
   findings:
     - code: input/warning
       severity: [warning]
-      meaning: "A value is probably a mistake, or the run [accepted input without an effect](../result.md#input-takes-effect). The warning is also printed before the run."
+      meaning: "A value is probably a mistake, or the run [accepted input without an effect](common-keys.md#input-takes-effect). The warning is also printed before the run."
       fix: "Change or remove the setting that the message names."
 
 - title: Failed requests
