@@ -48,10 +48,14 @@ pub fn is_default(manager: &str) -> bool {
 }
 
 impl Creator {
-    /// `load_manager` is the field manager that results from the run's user agent, if that is known.
-    pub(crate) fn from_metadata(run: &RunId, metadata: &Value, load_manager: Option<&str>) -> Self {
-        let is_own =
-            |entry: &Value| is_default(manager(entry)) || Some(manager(entry)) == load_manager;
+    /// An object without the run label counts as the run's if only the run's managers have written it. Other runs have the
+    /// same managers, so the caller must check where such an object is.
+    pub(crate) fn from_metadata(
+        run: &RunId,
+        metadata: &Value,
+        is_own_manager: impl Fn(&str) -> bool,
+    ) -> Self {
+        let is_own = |entry: &Value| is_own_manager(manager(entry));
         let is_of_run = if run.is_label_of(metadata) {
             let mut labellers = entries(metadata)
                 .filter(|entry| owns_run_label(entry))

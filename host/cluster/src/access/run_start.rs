@@ -10,7 +10,7 @@
 use serde_json::Value;
 
 use super::{
-    field_managers::{Creator, entries, owned_labels, owns_content, owns_run_label},
+    field_managers::{Creator, entries, is_default, owned_labels, owns_content, owns_run_label},
     run_id::RunId,
 };
 use crate::api::{Resource, json_accessors::array_items};
@@ -98,7 +98,7 @@ impl RunId {
     pub(crate) fn is_copied_to(&self, metadata: &Value) -> bool {
         let has_owner = array_items(&metadata["ownerReferences"]).next().is_some();
         was_labelled_later(metadata)
-            || (!has_owner && Creator::from_metadata(self, metadata, None) == Creator::Other)
+            || (!has_owner && Creator::from_metadata(self, metadata, is_default) == Creator::Other)
     }
 }
 

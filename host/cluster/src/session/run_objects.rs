@@ -10,11 +10,12 @@ use serde_json::Value;
 use crate::{
     access::{
         cleanup_scope::CleanupScope,
+        field_managers,
         ledger::{Creations, Ledger, WHOLE_CLUSTER, Writer},
         load_objects::LoadObjects,
         run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
     },
-    api::{Resource, api_group_of},
+    api::{FIELD_MANAGER, Resource, api_group_of},
     object_tracking::request_timing::RequestTimings,
 };
 
@@ -254,6 +255,16 @@ impl RunObjects {
             && (!metadata["labels"][CREATED_BY_LABEL].is_null()
                 || (self.ledger.is_used_by_loads(resource, namespace)
                     && !self.owns_by_record(resource, metadata)))
+    }
+
+    /// Returns whether the run writes as this field manager. Only a run that may have runners accepts their names.
+    pub(super) fn is_own_manager(&self, manager: &str) -> bool {
+        let may_have_runners = self.origin != Origin::Run
+            || self.loads.has_runners
+            || self.ledger.has_runner_collections();
+        manager == FIELD_MANAGER
+            || self.loads.field_manager.as_deref() == Some(manager)
+            || (may_have_runners && field_managers::is_default(manager))
     }
 
     /// Returns whether the run owns every new object with its label in this namespace.

@@ -68,24 +68,34 @@ async fn crd_is_kept_only_while_it_has_foreign_objects() {
     )
     .await;
     create(&test, &widget("ns-0", "unknown")).await;
+    test.session("r2", "")
+        .create_namespace("theirs", &[])
+        .await
+        .unwrap();
+    create(
+        &test,
+        &created_by("kperf-host", widget("theirs", "unlabelled")),
+    )
+    .await;
 
     let report = clean_up_with_operator(&test, &test.cluster, None).await;
     assert_eq!(report.leftover_count, 1, "{report:?}");
     assert!(
-        report.errors[0].contains("such as ns-0/copy, ns-0/of-other-run, ns-0/unknown;"),
+        report.errors[0]
+            .contains("such as ns-0/copy, ns-0/of-other-run, ns-0/unknown, theirs/unlabelled;"),
         "{report:?}"
     );
     let foreign = test.names("example.io/v1", "Widget").await;
-    assert_eq!(foreign, ["copy", "of-other-run", "unknown"]);
+    assert_eq!(foreign, ["copy", "of-other-run", "unknown", "unlabelled"]);
 
     let widgets = test
         .cluster
         .resolve_kind("example.io/v1", "Widget")
         .await
         .unwrap();
-    for name in foreign {
+    for (namespace, name) in ["ns-0", "ns-0", "ns-0", "theirs"].into_iter().zip(foreign) {
         test.cluster
-            .delete(&widgets, "ns-0", &name, &Default::default())
+            .delete(&widgets, namespace, &name, &Default::default())
             .await
             .unwrap();
     }
@@ -117,7 +127,10 @@ async fn workload_is_kept_only_if_it_has_adopted_a_foreign_pod() {
     let test = TestCluster::start_plain().await;
     for (name, creator) in [("adopter", "kubectl"), ("control", "kperf-host")] {
         let owner = create(&test, &labelled(replica_set(name))).await;
-        let mut adopted = owned_by(&owner, created_by(creator, pod(&format!("of-{name}"))));
+        let mut adopted = owned_by(
+            &owner,
+            created_by(creator, labelled(pod(&format!("of-{name}")))),
+        );
         let adoption = json!({"manager": "kube-controller-manager", "fieldsV1": {"f:metadata": {"f:ownerReferences": {}}}});
         adopted["metadata"]["managedFields"]
             .as_array_mut()

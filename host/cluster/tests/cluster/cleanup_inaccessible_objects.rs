@@ -178,7 +178,7 @@ async fn kind_in_a_namespace_that_is_already_gone_retains_nothing() {
 }
 
 #[tokio::test]
-async fn kind_that_cannot_be_listed_is_no_leftover_after_its_crd_is_gone() {
+async fn crd_is_kept_if_its_objects_cannot_be_listed() {
     let test = TestCluster::start_plain().await;
     let grants = "create:*.*@ns-0 create:customresourcedefinitions.apiextensions.k8s.io";
     let session = test.session("r1", grants);
@@ -189,7 +189,11 @@ async fn kind_that_cannot_be_listed_is_no_leftover_after_its_crd_is_gone() {
         .unwrap();
     let cluster = failing_lists(&test, "/widgets", || ProxyAction::Forbid).await;
     let report = clean_up_with_operator(&test, &cluster, Some(&session.objects())).await;
-    assert!(report.is_complete(), "{report:?}");
+    assert!(
+        report.errors[0].contains("the search for foreign objects failed"),
+        "{report:?}"
+    );
+    assert_eq!(test.names("example.io/v1", "Widget").await, ["w"]);
 }
 
 #[tokio::test]

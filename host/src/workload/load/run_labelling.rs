@@ -20,6 +20,7 @@ use kperf_cluster::{
         load_objects::{Collection, Effect, add_resource},
         request_body::{Labeller, with_field_manager},
     },
+    api::FIELD_MANAGER,
 };
 use kperf_engine::request::{
     ApiPath, Batch, Creation, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
@@ -55,7 +56,8 @@ pub(super) fn track(
             let tracker = Tracker {
                 labeller: Labeller::new(&run),
                 run_namespace: scope.default_namespace(),
-                field_manager: gate.load_objects().field_manager.clone(),
+                field_manager: (gate.load_objects().field_manager.clone())
+                    .filter(|manager| !field_managers::is_default(manager)),
                 gate: Arc::clone(gate),
             };
             Box::new(TrackedSource::new(source, tracker))
@@ -76,7 +78,7 @@ struct TrackedSource {
 struct Tracker {
     labeller: Labeller,
     run_namespace: String,
-    /// The field manager that results from the load's user agent.
+    /// The field manager that results from the load's user agent, unless it is a default.
     field_manager: Option<String>,
     gate: Arc<Gate>,
 }
@@ -232,9 +234,7 @@ impl Tracker {
                 let manager = (parameter.as_ref())
                     .or(state.field_manager.as_ref())
                     .or(self.field_manager.as_ref());
-                manager
-                    .filter(|manager| !field_managers::is_default(manager))
-                    .cloned()
+                manager.filter(|manager| *manager != FIELD_MANAGER).cloned()
             }
             Effect::None | Effect::Unknown => None,
         };

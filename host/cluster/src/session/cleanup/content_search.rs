@@ -20,7 +20,7 @@ use super::{
     wave::is_support_kind,
 };
 use crate::{
-    access::{ledger::WHOLE_CLUSTER, load_objects::Containers},
+    access::{ledger::WHOLE_CLUSTER, load_objects::Containers, run_id::RUN_LABEL},
     api::{ApiFailure, Code, Resource, Scope, count_objects},
     server_metrics::is_extension_group,
 };
@@ -36,6 +36,8 @@ type Contents = BTreeMap<String, Vec<ListedObject>>;
 pub(super) struct ContentFilter {
     /// Only those that still exist.
     pub(super) containers: Containers,
+    /// The namespaces that belong to no run. They are listed only if the run has a CRD.
+    pub(super) shared_namespaces: BTreeSet<String>,
     /// Where to search for the dependents of the run's custom resources.
     dependent_namespaces: BTreeSet<String>,
     /// The run's objects and their dependents, including those that are gone.
@@ -116,6 +118,10 @@ impl Cleaner {
         if !may_have_contents && filter.dependent_namespaces.is_empty() {
             return;
         }
+        if !filter.containers.definitions.is_empty() {
+            let shared = self.list_shared_namespaces(deadline).await;
+            Arc::make_mut(&mut self.contents).shared_namespaces = shared;
+        }
         let Some(kinds) = self.list_all_contents(has_support, deadline).await else {
             return inventory.unsearched.clone_from(&inventory.containers);
         };
@@ -139,6 +145,22 @@ impl Cleaner {
                 kind.target.content_scopes.extend(contents.into_keys());
             }
         }
+    }
+
+    /// Another run does not label the objects in its own namespaces. After a failure, any namespace may be of another run.
+    async fn list_shared_namespaces(&self, deadline: Instant) -> BTreeSet<String> {
+        let namespaces = Resource {
+            version: "v1".to_owned(),
+            ..Resource::unresolved("", "namespaces")
+        };
+        let scope = Scope::default().labels(format!("{MATCH_ALL},!{RUN_LABEL}"));
+        let add = |names: &mut BTreeSet<String>, metadata: &Value| {
+            names.extend(metadata["name"].as_str().map(str::to_owned));
+        };
+        let list = || fold_metadata(&self.cluster, &namespaces, &scope, deadline, add);
+        retry_until(retry_deadline(deadline), list)
+            .await
+            .unwrap_or_default()
     }
 
     /// Returns `None` if the discovery fails.

@@ -54,7 +54,7 @@ impl Cleaner {
         for object in &due {
             let reason = match &found {
                 Ok(reasons) => reasons.get(&object.uid).cloned(),
-                Err(failure) => Some(format!("the search for foreign objects failed: {failure}")),
+                Err(failure) => Some(describe_failure(failure)),
             };
             if let Some(reason) = reason {
                 inventory.keep(&name, object, &reason);
@@ -72,7 +72,7 @@ impl Cleaner {
             || self.objects.created_namespace(&object.namespace)
     }
 
-    /// Returns the objects with their owner references. Finds nothing without the permission to list them.
+    /// Returns the objects with their owner references.
     async fn list_selected(
         &self,
         resource: &Resource,
@@ -88,9 +88,7 @@ impl Cleaner {
         let scope = Scope::namespace(namespace).labels(MATCH_ALL);
         let list = || fold_metadata(&self.cluster, resource, &scope, self.deadline, &add);
         match retry_until(self.deadline, list).await {
-            Err(failure) if matches!(failure.code, Code::Forbidden | Code::NotFound) => {
-                Ok(Vec::new())
-            }
+            Err(failure) if failure.code == Code::NotFound => Ok(Vec::new()),
             result => result,
         }
     }
@@ -105,7 +103,12 @@ impl Cleaner {
             for resource in [replica_sets(), pods()] {
                 let listed = self
                     .list_selected(&resource, namespace, |object| !object.owner_uids.is_empty());
-                for (object, _) in listed.await? {
+                let listed = match listed.await {
+                    // A role for workloads need not include their pods.
+                    Err(failure) if failure.code == Code::Forbidden => continue,
+                    result => result?,
+                };
+                for (object, _) in listed {
                     dependents.push((format!("{resource} {}", object.full_name()), object));
                 }
             }
@@ -157,11 +160,18 @@ impl Cleaner {
                     kind.is_some_and(|kind| kind.listing.foreign.contains(&object.full_name()));
                 !self.is_in_run_namespace(object) && (is_copy || !object.is_of_run())
             };
-            let mut foreign = Vec::new();
-            for (object, owners) in self
+            let listed = match self
                 .list_selected(resource, WHOLE_CLUSTER, may_be_foreign)
-                .await?
+                .await
             {
+                Ok(listed) => listed,
+                Err(failure) => {
+                    reasons.insert(definition.uid.clone(), describe_failure(&failure));
+                    continue;
+                }
+            };
+            let mut foreign = Vec::new();
+            for (object, owners) in listed {
                 // Further names would only cost requests.
                 if foreign.len() < MAX_NAMES_IN_MESSAGE
                     && !run_uids.contains(&object.uid)
@@ -233,4 +243,10 @@ impl Cleaner {
         };
         self.cluster.get(&resource, namespace, &name).await
     }
+}
+
+fn describe_failure(failure: &ApiFailure) -> String {
+    format!(
+        "the search for foreign objects failed: {failure}; resolve the error, or ask an administrator to repeat the cleanup"
+    )
 }

@@ -85,12 +85,23 @@ impl Cleaner {
 
     pub(super) fn to_listed(&self, resource: &Resource, metadata: &Value) -> ListedObject {
         let mut object = ListedObject::new(&self.run, metadata);
-        let load_manager = self.objects.loads.field_manager.as_deref();
+        let is_own_manager = |manager: &str| self.objects.is_own_manager(manager);
         object.creator = match self.objects.creation_ns(resource, metadata) {
             Some(_) => Creator::Run,
-            None => Creator::from_metadata(&self.run, metadata, load_manager),
+            None if !object.is_selectable
+                && !self.may_have_unlabelled_objects(&object.namespace) =>
+            {
+                Creator::Other
+            }
+            None => Creator::from_metadata(&self.run, metadata, is_own_manager),
         };
         object
+    }
+
+    fn may_have_unlabelled_objects(&self, namespace: &str) -> bool {
+        namespace == WHOLE_CLUSTER
+            || self.objects.existing_namespaces.contains(namespace)
+            || self.contents.shared_namespaces.contains(namespace)
     }
 
     pub(super) async fn list(&self, target: &Target) -> Listing {

@@ -139,10 +139,14 @@ impl TerminatingNamespaces {
             return;
         };
         served.resources.retain(|resource| resource.namespaced);
+        // The controller may only be slow, so anything beyond an ordinary deletion needs proof.
+        let is_forced = cleaner.lacks_controller_manager().await;
+        let can_finalize = is_forced && served.unavailable.is_empty();
         for namespace in terminating {
             let name = &namespace.name;
-            let can_finalize = served.unavailable.is_empty();
-            if cleaner.empty_namespace(&served.resources, name).await
+            if cleaner
+                .empty_namespace(&served.resources, name, is_forced)
+                .await
                 && cleaner
                     .finalize(&kind.target.resource, namespace, can_finalize)
                     .await
@@ -166,13 +170,27 @@ enum Removal {
 }
 
 impl Cleaner {
+    /// kube-controller-manager creates this service account in every namespace.
+    async fn lacks_controller_manager(&self) -> bool {
+        let account = self
+            .cluster
+            .get_json("/api/v1/namespaces/default/serviceaccounts/default");
+        let result = with_deadline(self.deadline, account).await;
+        result.is_err_and(|failure| failure.code == Code::NotFound)
+    }
+
     /// Returns whether lists have shown that the namespace is empty.
-    async fn empty_namespace(&self, resources: &[Resource], namespace: &str) -> bool {
+    async fn empty_namespace(
+        &self,
+        resources: &[Resource],
+        namespace: &str,
+        is_forced: bool,
+    ) -> bool {
         let results = map_concurrently(resources.to_vec(), |resource| {
             let (cleaner, namespace) = (self.clone(), namespace.to_owned());
             async move {
                 cleaner
-                    .empty_collection(Arc::new(resource), &namespace)
+                    .empty_collection(Arc::new(resource), &namespace, is_forced)
                     .await
             }
         });
@@ -186,14 +204,15 @@ impl Cleaner {
         &self,
         resource: Arc<Resource>,
         namespace: &str,
+        is_forced: bool,
     ) -> Result<bool, ApiFailure> {
         let objects = self.list_contents(&resource, namespace).await?;
         if objects.is_empty() {
             return Ok(true);
         }
-        // Such a cluster has no kubelet that would confirm the deletion of a pod.
+        // A cluster without controllers has no kubelet that would confirm the deletion of a pod.
         let options = DeleteOptions {
-            grace_period_seconds: resource.is("", "pods").then_some(0),
+            grace_period_seconds: (is_forced && resource.is("", "pods")).then_some(0),
             ..DeleteOptions::default()
         };
         let scope = Scope::namespace(namespace).labels(MATCH_ALL);
@@ -205,12 +224,12 @@ impl Cleaner {
         Ok(self.list_contents(&resource, namespace).await?.is_empty())
     }
 
-    /// Removes the finalizer `kubernetes` from an empty namespace. `is_searched` is false if an API could not be searched.
+    /// Removes the finalizer `kubernetes` from an empty namespace. With `can_finalize` false, only checks whether it remains.
     async fn finalize(
         &self,
         resource: &Resource,
         namespace: &ListedObject,
-        is_searched: bool,
+        can_finalize: bool,
     ) -> Result<Removal, ApiFailure> {
         let get = || {
             with_deadline(
@@ -227,7 +246,7 @@ impl Cleaner {
         {
             return Ok(Removal::Expected);
         }
-        if is_searched {
+        if can_finalize {
             current["spec"] = json!({"finalizers": []});
             let update = self
                 .cluster
