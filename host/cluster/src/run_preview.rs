@@ -22,8 +22,7 @@ pub use planned_requests::Intents;
 use tokio::time::Instant;
 
 use crate::{
-    RunId,
-    access::grant::Grant,
+    access::{grant::Grant, run_id::RunId},
     api::{ApiFailure, Cluster, Code, Resource},
 };
 use intent::Intent;
