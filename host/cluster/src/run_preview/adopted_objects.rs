@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{AffectedObject, Effect, Evidence, Inspector};
 use crate::{
     access::grant::{Request, Verb},
-    api::json_accessors::string_or_empty,
+    api::{is_namespace_name, json_accessors::string_or_empty},
     session::cleanup::{Orphans, may_adopt},
 };
 
@@ -49,7 +49,7 @@ impl Workloads {
             "spec": {"selector": spec["selector"], "template": template},
         });
         let fields = fields.to_string();
-        if !namespace.is_empty() && fields.len() <= MAX_WORKLOAD_BYTES {
+        if is_namespace_name(namespace) && fields.len() <= MAX_WORKLOAD_BYTES {
             self.0.insert((namespace.to_owned(), fields));
         }
     }
@@ -59,7 +59,18 @@ impl Inspector {
     /// Returns at most one object for each workload.
     pub(super) async fn adopted_objects(&self, workloads: &Workloads) -> Vec<AffectedObject> {
         let (mut orphans, mut adopted) = (Orphans::default(), Vec::new());
-        for (namespace, fields) in &workloads.0 {
+        let mut namespaces = BTreeSet::from_iter(workloads.0.iter().map(|(name, _)| name));
+        for name in namespaces.clone() {
+            // A benchmark needs no permission to search the namespaces that it has yet to create.
+            if self.is_missing(&format!("/api/v1/namespaces/{name}")).await {
+                namespaces.remove(name);
+            }
+        }
+        let existing = workloads
+            .0
+            .iter()
+            .filter(|(name, _)| namespaces.contains(name));
+        for (namespace, fields) in existing {
             let workload: Value = serde_json::from_str(fields).unwrap_or_default();
             let found = orphans.find_adopted_by(&self.cluster, &workload);
             let Ok(found) = self.query(found).await else {
