@@ -233,7 +233,7 @@ fn check_webhook_and_apf_metrics(kperf: &Kperf, plane: &ControlPlane) {
         kperf,
         path_str(&tenant),
         "put version=v1 resource=configmaps namespace=default name=map keySpaceSize=1 payloadSize=64",
-        "--total 3 --client 1",
+        "--total 3 --client 1 --yes",
     );
     let webhook_labels = [("webhook", webhook), ("type", "validating")];
     let metric_value = |name: &str, labels: &[(&str, &str)]| {
