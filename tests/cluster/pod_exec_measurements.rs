@@ -331,7 +331,7 @@ fn clusterloader2_measures_load_balancer_node_sync_latency() {
     let namespace = json!({"metadata": {"name": "synced-1"}});
     client.post("/api/v1/namespaces", &namespace).unwrap();
     post_update_event("web-0");
-    let run = ["run", "config.yaml", "--output=json=r.json"];
+    let run = ["run", "config.yaml", "--yes", "--output=json=r.json"];
     let mut running =
         kperf.start(&[&run[..], &["--kubeconfig", &admin_kubeconfig(&PLANE)]].concat());
     let count_excluded = || {
