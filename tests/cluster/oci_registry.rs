@@ -318,7 +318,7 @@ fn experiment_is_not_resumed_after_its_tag_has_moved() {
     kperf.write(
         "load.yaml",
         &format!(
-            "version: 1\nspecs:\n- total: 10\n  requests: [{{shares: 1, plugin: '{reference}'}}]\n"
+            "version: 1\nspecs:\n- total: 10\n  requests: [{{plugin: '{reference}', expect: [200, 404]}}]\n"
         ),
     );
     for (input, directory) in [
