@@ -85,7 +85,7 @@ fn paused_etcd_increases_max_latency() {
     let mut load = kperf.start_load(&run_args(
         "put version=v1 resource=configmaps namespace=default name=cm keySpaceSize=1 payloadSize=16",
         &["--kubeconfig", path_str(&kubeconfig)],
-        "--rate 20 --duration 8s --conns 2 --client 160",
+        "--rate 20 --duration 8s --conns 2 --client 160 --yes",
     ));
     plane.pause_etcd().unwrap();
     thread::sleep(Duration::from_secs(2));
