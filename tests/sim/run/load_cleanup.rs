@@ -147,6 +147,10 @@ fn objects_are_deleted_by_default_except_by_the_commands_of_kperf() {
         (Some(false), search, true),
     ] {
         let mut profile = json!({"version": 1, "specs": [{"total": 2, "requests": [{"shares": 1, "request": request}]}]});
+        if command == search {
+            // With the default threshold, a step lasts until it has enough samples for a p99.
+            profile["thresholds"] = json!(["response p50 < 1m"]);
+        }
         if let Some(key) = key {
             profile["cleanup"] = Value::Bool(key);
         }
