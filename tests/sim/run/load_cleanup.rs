@@ -134,7 +134,8 @@ fn objects_are_deleted_by_default_except_by_the_commands_of_kperf() {
     let fixture = Fixture::start();
     let request =
         json!({"method": "POST", "path": MAPS, "body": {"metadata": {"generateName": "a-"}}});
-    let search = "search p.yaml --from 5 --to 5 --step 1s";
+    // Without the timeout, the search lengthens its step to collect more samples.
+    let search = "search p.yaml --from 5 --to 5 --step 1s --timeout 8s";
     for (key, command, is_kept) in [
         (None, "run p.yaml", false),
         (None, "run p.yaml --runners 2 --local", false),
@@ -147,10 +148,6 @@ fn objects_are_deleted_by_default_except_by_the_commands_of_kperf() {
         (Some(false), search, true),
     ] {
         let mut profile = json!({"version": 1, "specs": [{"total": 2, "requests": [{"shares": 1, "request": request}]}]});
-        if command == search {
-            // With the default threshold, a step lasts until it has enough samples for a p99.
-            profile["thresholds"] = json!(["response p50 < 1m"]);
-        }
         if let Some(key) = key {
             profile["cleanup"] = Value::Bool(key);
         }
