@@ -36,8 +36,8 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
         server_warnings::print_pending(live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
-    } else if deletes_load_objects {
-        // After a SIGKILL, the log is the only source of the ID.
+    } else if deletes_load_objects && !measurement.creates_objects() {
+        // After a SIGKILL, the log is the only source of the ID. A benchmark prints it anyway.
         live.print_message(&format!(
             "run {}: the load's objects are deleted at the end",
             run.id
